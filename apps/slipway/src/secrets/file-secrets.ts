@@ -9,10 +9,13 @@ const CIPHER = "aes-256-gcm";
 const KEY_BYTES = 32;
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
-/** First part of every sealed text, for the day on which there is another form. */
+/** The version prefix of every sealed string, to allow for future formats. */
 const FORM = "v1";
 
-/** Seals with a key in a file that only its owner may read. Whoever copies the data directory without it cannot read variables. */
+/**
+ * Encrypts with a key from a file that only its owner can read. A copy of the data directory without that file does not
+ * reveal any variables.
+ */
 export class FileSecrets implements Secrets {
   readonly #key: Uint8Array;
 
@@ -20,7 +23,7 @@ export class FileSecrets implements Secrets {
     this.#key = key;
   }
 
-  /** Reads the key, or makes one when there is none. */
+  /** Reads the key, or creates one if there is none. */
   static open(path: string): FileSecrets {
     const key = readKey(path) ?? createKey(path);
     if (key.length === KEY_BYTES) return new FileSecrets(key);
@@ -29,7 +32,7 @@ export class FileSecrets implements Secrets {
     );
   }
 
-  /** A secret for another purpose that lasts as long as the key, and tells nothing of it. */
+  /** Derives a secret for another purpose. It is stable for the lifetime of the key, and does not reveal the key. */
   derive(purpose: string): string {
     return createHmac("sha256", this.#key).update(purpose).digest("base64url");
   }
@@ -73,7 +76,7 @@ function readKey(path: string): Uint8Array | undefined {
   }
 }
 
-/** On the disk before anything is sealed with it. */
+/** Creates a key and syncs it to disk before anything is sealed with it. */
 function createKey(path: string): Uint8Array {
   const key = randomBytes(KEY_BYTES);
   const file = openSync(path, "wx", 0o600);

@@ -9,7 +9,7 @@ import { DirectoryStore } from "../storage/directory-store.ts";
 import { World } from "../testing/world.ts";
 import { LocalSources } from "./local-sources.ts";
 
-it("the source of a folder is without what is installed in it, and without Slipway's own data", async (t) => {
+it("a directory's source excludes installed dependencies and Slipway's own data", async (t) => {
   await using world = await World.open();
   const directory = new TemporaryDirectory().path;
   const dataDirectory = join(directory, "data");

@@ -29,17 +29,20 @@ export interface LocalSourcesParts {
   readonly recorder: StepRecorder;
   readonly repositories: Repositories;
   readonly objects: ObjectStore;
-  /** For files that are only there for a moment. */
+  /** The directory for temporary files. */
   readonly workDirectory: string;
   readonly dataDirectory: string;
   /** See `SourceOptions`. */
   readonly buildsImages?: boolean;
 }
 
-/** Sources in folders of this machine, those that were pushed with Git, and those that were sent from other machines. */
+/** Provides sources from local directories, Git pushes, and uploads from other machines. */
 export class LocalSources implements Uploads {
   readonly #parts: LocalSourcesParts;
-  /** By deployment. Its workflow looks for a source that is late, while whoever has begun it may still be packing. */
+  /**
+   * In-flight lookups by deployment. The workflow polls for a late source while the request that created the deployment may
+   * still be packing it.
+   */
   readonly #underWay = new Map<string, Promise<Tree | null>>();
 
   constructor(parts: LocalSourcesParts) {
@@ -48,7 +51,7 @@ export class LocalSources implements Uploads {
 
   async find(deployment: string): Promise<Tree | null> {
     const earlier = this.#underWay.get(deployment);
-    // An upload may have arrived since the earlier call has looked.
+    // An upload may have arrived since the earlier call checked.
     if (earlier !== undefined) return (await earlier) ?? this.find(deployment);
     const found = this.#fetch(deployment).finally(() => this.#underWay.delete(deployment));
     this.#underWay.set(deployment, found);
@@ -76,7 +79,7 @@ export class LocalSources implements Uploads {
     }
   }
 
-  /** What was sent from another machine. Null as long as it is on its way. */
+  /** Stores a source that was uploaded from another machine. Returns null while the upload is still in progress. */
   async #take(deployment: string, upload: string): Promise<Tree | null> {
     const { database, objects, store, recorder, workDirectory } = this.#parts;
     const announced = await database.read
@@ -86,10 +89,10 @@ export class LocalSources implements Uploads {
       .executeTakeFirst();
     if (announced === undefined) return null;
     const step = { deployment, name: "upload", key: `upload:${deployment}` };
-    // A store that cannot be asked is shown as an attempt that has failed.
+    // Record an unreachable store as a failed attempt.
     const isThere = await objects.has(upload).catch(async (error: unknown) => {
       await recorder.record(step, () => Promise.reject(error as Error));
-      return true; // An earlier attempt has taken the source.
+      return true; // An earlier attempt has already stored the source.
     });
     if (!isThere) return null;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
@@ -111,7 +114,7 @@ export class LocalSources implements Uploads {
     }
   }
 
-  /** The files of a commit that was pushed. */
+  /** Checks out and stores the files of a pushed commit. */
   async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<Tree> {
     const { repositories, workDirectory } = this.#parts;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
@@ -123,7 +126,7 @@ export class LocalSources implements Uploads {
     }
   }
 
-  /** Packs a folder as the source of a deployment. Doing it again gives the first result. */
+  /** Packs a directory as a deployment's source. Repeated calls return the first result. */
   async pack(
     deployment: string,
     directory: string,
@@ -143,7 +146,7 @@ export class LocalSources implements Uploads {
     );
   }
 
-  /** Digest of the folder's present source. */
+  /** Returns the digest of the source currently in the directory. */
   digestOf(directory: string): Promise<string> {
     const { store, dataDirectory, buildsImages } = this.#parts;
     const { root, leaveOut } = findSource(directory, dataDirectory, { buildsImages });
@@ -161,7 +164,7 @@ function sizeOf(tree: Tree): string {
   return `${shownFiles(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
 }
 
-/** It has the right digest, so it was packed like this. */
+/** The digest has been verified, so an unpacking error means that the archive was already invalid when it was sent. */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
     await unpackFrom(piecesOf(file), folder, new SourceBudget(folder));

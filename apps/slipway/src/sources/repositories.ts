@@ -12,45 +12,52 @@ import { SourceBudget } from "../storage/source-budget.ts";
 import { PIECE_BYTES } from "../storage/tar-writer.ts";
 import { readGitLines, runGit, type GitOptions } from "./run-git.ts";
 
-/** Followed by a commit that is there with its whole history. */
+/** The ref prefix for commits that were received with their full history. The commit id follows it. */
 const RECEIVED = "refs/received/";
-/** Refs that only keep commits, and of which no client is told. Earlier versions have written those below heads/ and pushed/. */
+/**
+ * Refs that only keep commits reachable and are never advertised to clients. Earlier versions wrote them under heads/ and
+ * pushed/.
+ */
 const HIDDEN = /^refs\/(?:received|heads|pushed)(?:\/|$)/;
 const MODE_PRIVATE = 0o700;
-/** Of one push, and of a repository. What is deployed is stored elsewhere, so a larger repository is begun anew. */
+/**
+ * Size limits for one push and for a repository. Deployed sources are stored elsewhere, so an oversized repository is simply
+ * recreated.
+ */
 const PUSH_MB_MAX = 512;
 const REPOSITORY_KB_MAX = 2 * 1024 * 1024;
 const SUBJECT_BYTES_MAX = 4096;
 const SUBMODULES_SHOWN = 100;
 const LFS = /^[^#].*\bfilter=lfs\b/m;
 
-/** Git's id for "there is none". */
+/** Git's null object id. */
 export const NO_OBJECT = "0".repeat(40);
 
 export interface RefUpdate {
-  /** With "refs/" in front. */
+  /** The full ref name, starting with "refs/". */
   readonly name: string;
-  /** What the client was told about it. */
+  /** The value that was advertised to the client. */
   readonly from: string;
-  /** `NO_OBJECT` deletes it. */
+  /** The new value. `NO_OBJECT` deletes the ref. */
   readonly to: string;
 }
 
 export interface Contents {
-  /** Commits that are there with their whole history. */
+  /** Commits that are present with their full history. */
   readonly whole: ReadonlySet<string>;
-  /** Tags, and what else was pushed that is no branch. */
+  /** Tags and other pushed refs that are not branches. */
   readonly refs: ReadonlyMap<string, string>;
 }
 
-/** The objects of a push are damaged, or too many. */
+/** The objects of a push are corrupt or exceed the size limit. */
 export class PackError extends Error {
   override readonly name = "PackError";
 }
 
 /**
- * A bare repository for each project that somebody pushes to. It only serves to receive what has changed: branches are rows of the
- * database, and the source of a deployment is in the store as soon as that has begun. So it may be lost at any time.
+ * Keeps a bare repository for each project that receives pushes. It exists only to make pushes incremental. Branches are
+ * stored in the database, and a deployment's source is in the store as soon as the deployment has started, so losing a
+ * repository is harmless.
  */
 export class Repositories {
   readonly #directory: string;
@@ -59,10 +66,10 @@ export class Repositories {
     this.#directory = directory;
   }
 
-  /** Makes the repository of a project if there is none. The caller opens one project once at a time. */
+  /** Creates a project's repository if it does not exist. The caller must serialize calls for each project. */
   async open(project: string): Promise<void> {
     const path = this.pathOf(project);
-    // Git does not know a repository that a crash has left half made.
+    // Git does not recognize a repository that a crash left half-initialized.
     const isMade = ["HEAD", "objects/pack", "refs"].every((name) => existsSync(join(path, name)));
     if (isMade && (await sizeKb(path)) <= REPOSITORY_KB_MAX) return;
     await rm(path, { recursive: true, force: true });
@@ -71,7 +78,7 @@ export class Repositories {
   }
 
   pathOf(project: string): string {
-    // A name that leads elsewhere gets here only by mistake.
+    // A safeguard: only a bug could pass a name that escapes the directory.
     if (!/^[a-z0-9-]+$/.test(project)) throw new Error(`"${project}" is no name of a project.`);
     return join(this.#directory, `${project}.git`);
   }
@@ -88,10 +95,10 @@ export class Repositories {
     };
   }
 
-  /** Stores the objects of a push: all of them, on the disk, or none. */
+  /** Stores the objects of a push atomically and durably. */
   async receive(project: string, pack: AsyncIterable<Uint8Array>): Promise<void> {
     const name = `pack-${randomUUID().replaceAll("-", "")}`;
-    // What a crash leaves here, `keepOnly` deletes.
+    // `keepOnly` deletes any files that a crash leaves here.
     const incoming = join(this.#directory, name);
     const limit = `--max-input-size=${PUSH_MB_MAX * 1024 * 1024}`;
     try {
@@ -101,7 +108,7 @@ export class Repositories {
           throw new PackError(reasonOf(error));
         },
       );
-      // Git sees a pack when its index is there.
+      // Git sees a pack only once its index exists.
       for (const end of [".pack", ".idx"])
         await rename(incoming + end, join(this.pathOf(project), "objects", "pack", name + end));
     } finally {
@@ -110,8 +117,8 @@ export class Repositories {
   }
 
   /**
-   * The commit that an object stands for, with the first line of its message. Undefined if it is none, or if files of it are missing,
-   * or, unless it is shallow, of its history.
+   * Resolves an object to a commit and the first line of its message. Returns undefined if the object is not a commit or any
+   * of its files are missing. Unless `isShallow`, the full history must be present too.
    */
   async admit(project: string, object: string, isShallow: boolean) {
     const reach = isShallow ? ["--no-walk", object] : [object, "--not", "--all"];
@@ -124,7 +131,7 @@ export class Repositories {
       .catch(() => "");
     const [, commit, message = ""] = /^(\w+) (.*)/.exec(text) ?? [];
     if (commit === undefined) return undefined;
-    // Another push of this commit may hold the lock. Without the ref, the next push only sends more than it had to.
+    // Another push of this commit may hold the lock. Without the ref, the next push merely sends more than necessary.
     if (!isShallow) await this.#git(project, ["update-ref", RECEIVED + commit, commit]).catch(() => "");
     return { commit, message };
   }
@@ -136,7 +143,7 @@ export class Repositories {
     );
   }
 
-  /** Sets or deletes a ref that is no branch. */
+  /** Sets or deletes a ref that is not a branch. */
   async store(project: string, { name, from, to }: RefUpdate): Promise<void> {
     if (HIDDEN.test(name)) throw new Error("Slipway needs this name itself");
     if (to !== NO_OBJECT)
@@ -144,7 +151,10 @@ export class Repositories {
     await this.#git(project, ["update-ref", name, to, from]);
   }
 
-  /** Joins the packs of many pushes, when it is worth it. Commits of shallow clones have no ref, and go after two weeks. */
+  /**
+   * Repacks the repository when enough packs have accumulated. Commits from shallow clones have no ref, and are pruned after
+   * two weeks.
+   */
   async compact(project: string): Promise<void> {
     await this.#git(project, ["gc", "--auto", "--quiet"]);
   }
@@ -153,7 +163,7 @@ export class Repositories {
     return runGit(args, { ...options, environment: { GIT_DIR: this.pathOf(project) } });
   }
 
-  /** Writes the files of a commit into a new folder. Returns what the user may not expect, in whole sentences. */
+  /** Writes a commit's files to a new directory. Returns user-facing notices about anything unexpected. */
   async checkOut(project: string, commit: string, folder: string): Promise<readonly string[]> {
     const path = this.pathOf(project);
     if (!existsSync(path)) throw notFound(`The repository of ${project} is not there any more. Push again.`);
@@ -204,7 +214,10 @@ async function measure(repository: string, commit: string, budget: SourceBudget)
   return submodules;
 }
 
-/** Fails when the disk fills up, but only at the end of the pack: a client reads the response after it has sent everything. */
+/**
+ * Passes a pack through, and fails if the disk fills up. The failure is deferred to the end, because a client reads the
+ * response only after it has sent everything.
+ */
 async function* whileSpaceLasts(
   pack: AsyncIterable<Uint8Array>,
   directory: string,

@@ -2,7 +2,7 @@ import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 
-/** Settings of the machine and its users must not change what a push does, and hooks are not run. */
+/** System and user Git settings must not affect a push, and hooks never run. */
 const SETTINGS = [
   "core.hooksPath=/dev/null",
   "safe.directory=*",
@@ -21,7 +21,7 @@ export interface GitOptions {
   readonly input?: AsyncIterable<Uint8Array> | undefined;
 }
 
-/** The machine has no Git. */
+/** Git is not installed on this machine. */
 export class NoGitError extends Error {
   override readonly name = "NoGitError";
 
@@ -30,7 +30,7 @@ export class NoGitError extends Error {
   }
 }
 
-/** Starts Git without a shell: names of branches are only ever arguments. */
+/** Starts Git without a shell, so branch names are only ever passed as arguments. */
 function startGit(args: readonly string[], options: GitOptions): ChildProcessWithoutNullStreams {
   const settings = SETTINGS.flatMap((setting) => ["-c", setting]);
   return spawn("git", [...settings, ...args], {
@@ -45,7 +45,7 @@ function startGit(args: readonly string[], options: GitOptions): ChildProcessWit
   });
 }
 
-/** Runs Git to its end. Resolves with what it prints. */
+/** Runs Git to completion and resolves with its output. */
 export async function runGit(args: readonly string[], options: GitOptions = {}): Promise<string> {
   const git = startGit(args, options);
   const output = collect(git.stdout, options.outputBytesMax);
@@ -75,9 +75,9 @@ export async function readGitLines(
   }
 }
 
-/** Reads the input to its end, also when Git has refused it: a client listens only after it has sent everything. */
+/** Consumes the whole input even if Git rejects it, because a client reads the response only after it has sent everything. */
 async function feed(stdin: Writable, input: AsyncIterable<Uint8Array> | readonly never[]): Promise<void> {
-  stdin.on("error", () => undefined); // Git's exit code says what went wrong.
+  stdin.on("error", () => undefined); // Git's exit code reports the failure.
   try {
     for await (const piece of input) await new Promise((resolve) => stdin.write(piece, resolve));
   } finally {
@@ -85,7 +85,7 @@ async function feed(stdin: Writable, input: AsyncIterable<Uint8Array> | readonly
   }
 }
 
-/** Resolves with the exit code. Rejects with `NoGitError` if there is no Git. */
+/** Resolves with the exit code. Rejects with `NoGitError` if Git is not installed. */
 function endOf(git: ChildProcessWithoutNullStreams): Promise<number | null> {
   return new Promise((resolve, reject) => {
     git.once("error", (error: NodeJS.ErrnoException) =>

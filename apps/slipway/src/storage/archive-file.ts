@@ -1,6 +1,6 @@
 /**
- * Trees in files: tar, compressed with Zstandard. Those of the first released format are not compressed. GNU tar reads both. A tree's
- * digest is that of its tar, so it is the same in both.
+ * Stores trees as tar files compressed with Zstandard. The first released format was uncompressed. GNU tar reads both. A
+ * tree's digest is computed from the uncompressed tar, so it is the same in both formats.
  */
 
 import { createHash, type Hash } from "node:crypto";
@@ -17,18 +17,18 @@ import { unpackTree } from "./tar-reader.ts";
 import { packTree, PIECE_BYTES, tooLarge, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
 
 export const ALGORITHM = "sha256";
-/** Trees hold secrets of applications, such as a `.env` that only its owner may read. */
+/** Trees can contain application secrets, such as a `.env` file that only its owner may read. */
 const MODE_PRIVATE = 0o600;
-/** What a compressed file begins with, and no tar: a name in UTF-8 cannot. */
+/** The Zstandard magic number. No tar starts with these bytes, because they are not valid in a UTF-8 name. */
 const COMPRESSED = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
-/** Packages of Node get three times smaller, for two seconds of one processor for 400 MB. */
+/** This level shrinks Node packages to a third of their size, and takes about two CPU seconds for 400 MB. */
 const FAST = { chunkSize: PIECE_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 export interface Packed {
-  /** Digest in hexadecimal digits. */
+  /** The digest in hexadecimal. */
   readonly hex: string;
   readonly files: number;
-  /** Size of the tar. */
+  /** The size of the uncompressed tar. */
   readonly bytes: number;
 }
 
@@ -61,7 +61,10 @@ export async function packInto(target: string, directory: string, options: PackO
   return { hex: hash.digest("hex"), files, bytes };
 }
 
-/** Unpacks a packed tree into `directory`, which exists and is empty. Returns the digest of what it has read. See `unpackTree`. */
+/**
+ * Unpacks a tree into `directory`, which must exist and be empty. Returns the digest of the data that it read. See
+ * `unpackTree`.
+ */
 export async function unpackFrom(
   packed: AsyncIterable<Uint8Array>,
   directory: string,
@@ -77,7 +80,7 @@ export async function unpackFrom(
   return hash.digest("hex");
 }
 
-/** Digest of a packed tree. Throws if it is cut, or no longer what was compressed. */
+/** Returns the digest of a packed tree. Throws if the compressed data is truncated or corrupt. */
 export async function digestOfPacked(packed: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash(ALGORITHM);
   for await (const _ of tarOf(packed, hash));

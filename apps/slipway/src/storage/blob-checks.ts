@@ -4,7 +4,7 @@ import { BlobMismatchError, type BlobFacts } from "../model/interfaces/blobs.ts"
 
 const KEY = /^\w[\w.-]*(?:\/\w[\w.-]*)+$/;
 
-/** No key leads out of its store. */
+/** Validates a key, so that it cannot escape its store. */
 export function checkedKey(key: string): string {
   if (!KEY.test(key)) throw new Error(`"${key}" is not the key of a blob.`);
   return key;
@@ -15,7 +15,10 @@ export function checkedFolder(folder: string): string {
   return folder;
 }
 
-/** Holds the last piece back until the digest is known. So whoever has got `bytes` bytes has got the right ones. */
+/**
+ * Withholds the last chunk until the digest is verified. A consumer that has received all `bytes` bytes therefore has the
+ * correct content.
+ */
 export async function* verified(
   content: AsyncIterable<Uint8Array>,
   { bytes, sha256 }: BlobFacts,

@@ -28,7 +28,10 @@ export async function readBlob(blobs: Blobs, key: string, range?: BlobRange): Pr
   return content === undefined ? undefined : buffer(content);
 }
 
-/** What every store of blobs does. `open` gives an empty one. `largeBytes` is a size that it does not write in one go. */
+/**
+ * Contract tests for every blob store. `open` returns an empty store. `largeBytes` is a size that the store writes in
+ * several parts.
+ */
 export function testBlobs(name: string, largeBytes: number, open: () => Promise<Blobs>): void {
   describe(name, () => {
     testReading(largeBytes, open);
@@ -37,7 +40,7 @@ export function testBlobs(name: string, largeBytes: number, open: () => Promise<
 }
 
 function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
-  it("gives back what it was given: nothing, little and much", async () => {
+  it("round-trips empty, small and large blobs", async () => {
     const blobs = await open();
     for (const bytes of [0, 5, largeBytes]) {
       const [key, content] = [`a/b/${bytes}.bin`, randomBytes(bytes)];
@@ -48,7 +51,7 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
     }
   });
 
-  it("gives ranges", async () => {
+  it("returns byte ranges", async () => {
     const blobs = await open();
     await putBlob(blobs, "a/digits", Buffer.from("0123456789"));
     const read = async (range: BlobRange) => String(await readBlob(blobs, "a/digits", range));
@@ -59,7 +62,7 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
     assert.equal(await blobs.get("a/none", { first: 2 }), undefined);
   });
 
-  it("lists a folder with all below it, and deletes, also twice", async () => {
+  it("lists a folder recursively, and deletes idempotently", async () => {
     const blobs = await open();
     for (const key of ["a/2", "a/1", "a/b/3", "ab/4"]) await putBlob(blobs, key, Buffer.from(key));
     assert.deepEqual(await blobs.list("a/"), ["a/1", "a/2", "a/b/3"]);
@@ -70,7 +73,7 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
     assert.equal(await blobs.sizeOf("a/1"), undefined);
   });
 
-  it("refuses keys that would lead elsewhere", async () => {
+  it("rejects keys that would escape the store", async () => {
     const blobs = await open();
     for (const key of ["../a", "a/../../b", "/a/b", "a//b", "a", "a/b?c"]) {
       await assert.rejects(putBlob(blobs, key, Buffer.from("x")), /is not the key/);
@@ -82,7 +85,7 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
 }
 
 function testWriting(largeBytes: number, open: () => Promise<Blobs>): void {
-  it("stores nothing that is not what was announced, and keeps what it had", async () => {
+  it("rejects content that does not match the announced size or digest, and keeps the existing blob", async () => {
     const blobs = await open();
     for (const bytes of [5, largeBytes]) {
       const [key, right] = [`a/${bytes}`, randomBytes(bytes)];
@@ -96,7 +99,7 @@ function testWriting(largeBytes: number, open: () => Promise<Blobs>): void {
     }
   });
 
-  it("stores nothing of a content that breaks off, and passes its error on", async () => {
+  it("stores nothing if the content stream fails, and rethrows its error", async () => {
     const blobs = await open();
     const [content, failure] = [randomBytes(largeBytes), new Error("The client is gone.")];
     const broken = piecesOf(content.subarray(0, -1), failure);
@@ -104,14 +107,14 @@ function testWriting(largeBytes: number, open: () => Promise<Blobs>): void {
     assert.deepEqual(await blobs.list("a/"), []);
   });
 
-  it("takes the same blob from several at once", async () => {
+  it("accepts concurrent writes of the same blob", async () => {
     const blobs = await open();
     const content = randomBytes(100_000);
     await Promise.all([1, 2, 3].map(() => putBlob(blobs, "a/same", content)));
     assert.ok((await readBlob(blobs, "a/same"))?.equals(content));
   });
 
-  it("takes a file over", async () => {
+  it("moves a file into the store", async () => {
     const blobs = await open();
     const file = new TemporaryDirectory().file("layer");
     writeFileSync(file, "layer");

@@ -7,7 +7,10 @@ import { checkedFolder, checkedKey, verified } from "./blob-checks.ts";
 import { asUnavailable, type BucketPlace } from "./bucket-place.ts";
 import { piecesOf } from "./folder-blobs.ts";
 
-/** Blobs in a bucket. What `folder` has from the time without one stays there until it is deleted, and is read without the network. */
+/**
+ * Stores blobs in a bucket. Blobs written to `folder` before the bucket was configured stay there until they are deleted,
+ * and are read locally.
+ */
 export class BucketBlobs implements Blobs {
   readonly #place: BucketPlace;
   readonly #prefixes: readonly string[];
@@ -57,7 +60,7 @@ export class BucketBlobs implements Blobs {
     const keys = new Set(await this.#folder.list(checkedFolder(folder)));
     for (const prefix of this.#prefixes) {
       const found = await this.#place.bucket.list(prefix + folder).catch(asUnavailable);
-      // Some stores list folders as well.
+      // Some stores also list folder entries.
       for (const key of found) if (!key.endsWith("/")) keys.add(key.slice(prefix.length));
     }
     return [...keys].toSorted();

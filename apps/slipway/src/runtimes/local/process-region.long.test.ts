@@ -11,7 +11,7 @@ import { get, openHarness as open } from "./testing/region-harness.ts";
 
 const STEP_APP = readFileSync(join(import.meta.dirname, "../../testing/step-app/main.cjs"), "utf8");
 
-/** Answers with its process id; /die makes it exit, and /say?TEXT print a text. */
+/** A server that responds with its pid. /die makes it exit, and /say?TEXT makes it print TEXT. */
 const SERVER = `
   require("node:http").createServer((request, response) => {
     if (request.url === "/die") process.exit(7);
@@ -21,7 +21,7 @@ const SERVER = `
 
 const { signal } = new AbortController();
 
-// Most of their time, these wait for processes and for the pauses between restarts.
+// These tests spend most of their time waiting for processes and restart backoffs.
 describe("a region on this machine", { concurrency: 4 }, () => {
   regionContract(async (t, options) => {
     const harness = await open(t, options);
@@ -32,7 +32,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     return { ...harness, appOf, program: "node server.cjs" };
   });
 
-  it("leaves no folder of what no longer runs", async (t) => {
+  it("removes the directory of a deployment that no longer runs", async (t) => {
     const { root, region, specOf } = await open(t);
     region.apply({ generation: 1, instances: [await specOf("shop-1", SERVER)] });
     await region.whenHealthy("shop-1", signal);
@@ -41,7 +41,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     assert.deepEqual(readdirSync(join(root, "apps")), []);
   });
 
-  it("forgets starts that failed as soon as one does not", async (t) => {
+  it("forgets failed starts as soon as a start succeeds", async (t) => {
     const { region, specOf } = await open(t);
     const rest = `
       const { appendFileSync, statSync } = require("node:fs");
@@ -53,7 +53,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     assert.equal(region.list()[0]?.trouble, undefined);
   });
 
-  it("gives up on what does not answer in time, answers 500, or speaks another protocol", async (t) => {
+  it("fails an instance that does not respond in time, responds with 500, or speaks another protocol", async (t) => {
     const { region, specOf } = await open(t, { healthTimeoutMs: 500 });
     const parrot = `
       require("node:net").createServer((socket) => {
@@ -76,13 +76,13 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     region.apply({ generation: 1, instances: specs });
     for (const [index, { reason }] of expected.entries()) {
       const failure = (): Promise<unknown> => region.whenHealthy(`shop-${index}`, signal).catch(String);
-      // On a busy machine, it has not begun to listen when the first time limit is over.
+      // On a busy machine, the server may not be listening yet when the first timeout expires.
       await until(async () => reason.test(String(await failure())), `${reason}`);
       await until(() => region.list()[index]?.trouble?.kind === "start", "the trouble");
     }
   });
 
-  it("ends a program that does not listen to requests to end, with all it has started", async (t) => {
+  it("kills a program that ignores SIGTERM, along with its children", async (t) => {
     const { region, untilNothingRuns, specOf } = await open(t, { graceMs: 100 });
     const stubborn = `
       process.on("SIGTERM", () => {});
@@ -95,7 +95,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     await untilNothingRuns();
   });
 
-  it("does not count the wait for a worker of the version before as time to become healthy", async (t) => {
+  it("does not count the wait for the previous version's worker toward the health timeout", async (t) => {
     const { region, specOf, logOf } = await open(t, { graceMs: 500, healthTimeoutMs: 50 });
     const deaf = 'process.on("SIGTERM", () => {}); console.log("at work"); setInterval(() => {}, 1000)';
     const [old, next] = [await specOf("shop-1", deaf), await specOf("shop-2", deaf)];
@@ -108,7 +108,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     assert.ok(hasEnded);
   });
 
-  it("restarts an instance that hangs, and says so", async (t) => {
+  it("restarts a hung instance and reports the reason", async (t) => {
     const { region, specOf } = await open(t, { checkMs: 50 });
     const program = SERVER.replace("/die", "/hang").replace("process.exit(7)", "for (;;);");
     region.apply({ generation: 1, instances: [await specOf("shop-1", program)] });
@@ -119,7 +119,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     await region.whenHealthy("shop-1", signal);
   });
 
-  it("says to a program with a port of its own choice that it has to listen on PORT", async (t) => {
+  it("reports that a program which chose its own port must listen on PORT", async (t) => {
     if (process.platform !== "linux") {
       t.skip("ports are found in /proc");
       return;
@@ -133,7 +133,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     );
   });
 
-  it("runs as many instances as are asked for, which see the same files", async (t) => {
+  it("runs the requested number of instances, which all see the same files", async (t) => {
     const { region, specOf } = await open(t);
     const program = SERVER.replace(
       "response.end(",

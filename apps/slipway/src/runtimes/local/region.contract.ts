@@ -1,4 +1,7 @@
-/** What every `Region` does. The application is `testing/step-app`, whose arguments and queries are steps. */
+/**
+ * Contract tests for every `Region`. The application is `testing/step-app`, which executes its arguments and queries as
+ * steps.
+ */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -14,11 +17,11 @@ import { get } from "./testing/region-harness.ts";
 
 export interface RegionSubject {
   readonly region: Region;
-  /** The same region, as the next Slipway sees it. */
+  /** Opens the same region again, as Slipway would after a restart. */
   openRegion(): Region;
-  /** The command line that starts the application, before its steps. */
+  /** The command line that starts the application, without steps. */
   readonly program: string;
-  /** A deployment of the application that takes these steps. */
+  /** Returns a deployment of the application that executes these steps. */
   appOf(deployment: string, steps: string): Promise<InstanceSpec>;
   logOf(deployment: string): string;
   /** Resolves when nothing is left of any instance. */
@@ -30,20 +33,20 @@ type Open = (t: TestContext, options?: { graceMs?: number; lingerMs?: number }) 
 type It = (name: string, run: (t: TestContext) => Promise<void>) => void;
 
 const { signal } = new AbortController();
-/** How the application answers: with a number that differs for each start. */
+/** Matches the application's response: a number that differs for each start. */
 const LIFE = /^\d+$/;
-/** Nobody refuses a connection to the address of a pod that is gone. */
+/** Connecting to the address of a deleted pod is not refused. It times out or finds the host unreachable. */
 const GONE = /ECONNREFUSED|EHOSTUNREACH|aborted/;
 const GONE_MS = 2_000;
 
-/** `except` finds the names of the tests that a kind of region is known not to pass. */
+/** `except` matches the names of the tests that this kind of region is known not to pass. */
 export function regionContract(open: Open, except?: RegExp): void {
   const it: It = (name, run) => void (except?.test(name) === true || test(name, run));
   for (const part of [running, ending, withoutSlipway, files, commands]) part(open, it);
 }
 
 function running(open: Open, it: It): void {
-  it("runs what is wanted, keeps what it prints, and stops what no longer is", async (t) => {
+  it("runs the desired instances, logs their output, and stops those that are no longer desired", async (t) => {
     const { region, untilNothingRuns, appOf, logOf } = await open(t);
     const spec = { ...(await appOf("shop-1", "say=ahoy serve")), variables: { SHOP: "Bakery" } };
     region.apply({ generation: 1, instances: [spec] });
@@ -65,7 +68,7 @@ function running(open: Open, it: It): void {
     assert.match(await get(address, "/", GONE_MS), GONE);
   });
 
-  it("gives up on a deployment that exits again and again, with its last words", async (t) => {
+  it("fails a deployment that keeps exiting, and reports its last log lines", async (t) => {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "'say=no anchor' exit=3")] });
     await assert.rejects(region.whenHealthy("shop-1", signal), {
@@ -81,7 +84,7 @@ function running(open: Open, it: It): void {
     );
   });
 
-  it("tells an accident from an instance that ends again and again", async (t) => {
+  it("distinguishes an occasional crash from a crash loop", async (t) => {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     for (let end = 1; end <= 3; end++) {
@@ -94,7 +97,7 @@ function running(open: Open, it: It): void {
     assert.deepEqual(region.list()[0]?.trouble, { kind: "end", reason });
   });
 
-  it("lets an instance reach another project by its link", async (t) => {
+  it("lets an instance reach another project through its link", async (t) => {
     const { region, appOf } = await open(t);
     const link = createServer((_, response) => response.end("flour")).listen(0, "127.0.0.1");
     t.after(() => link.close());
@@ -114,14 +117,14 @@ function ending(open: Open, it: It): void {
     await outcome;
   });
 
-  it("does not wait for what it has never been told to run, once it has been told anything", async (t) => {
+  it("rejects a wait for an unknown deployment once it has received a desired state", async (t) => {
     const { region } = await open(t);
     const asked = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
     region.apply({ generation: 1, instances: [] });
     await asked;
   });
 
-  it("rejects a wait for health when the region is closed, and keeps no program from ending", async (t) => {
+  it("rejects a wait for health when the region is closed, and does not keep the process alive", async (t) => {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "idle")] });
     const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /fra has been closed/);
@@ -129,7 +132,7 @@ function ending(open: Open, it: It): void {
     await outcome;
   });
 
-  it("kills a program that does not listen to requests to end, when the time that it asked for is over", async (t) => {
+  it("kills a program that ignores the stop signal once its grace period is over", async (t) => {
     const { region, untilNothingRuns, appOf } = await open(t, { graceMs: 3_600_000 });
     region.apply({ generation: 1, instances: [{ ...(await appOf("shop-1", "deaf serve")), graceMs: 100 }] });
     await region.whenHealthy("shop-1", signal);
@@ -140,7 +143,7 @@ function ending(open: Open, it: It): void {
 }
 
 function withoutSlipway(open: Open, it: It): void {
-  it("leaves its instances to the next Slipway, which ends those that are no longer wanted", async (t) => {
+  it("leaves its instances to the next Slipway process, which stops those that are no longer wanted", async (t) => {
     const { region, openRegion, untilNothingRuns, logOf, appOf } = await open(t);
     const specs = await Promise.all(["shop-1", "blog-1", "wiki-1"].map((name) => appOf(name, "serve")));
     const [shop, blog] = specs;
@@ -167,7 +170,7 @@ function withoutSlipway(open: Open, it: It): void {
     await untilNothingRuns();
   });
 
-  it("has an instance started again that ends while no Slipway is there, and tells the next one", async (t) => {
+  it("restarts an instance that exits while Slipway is down, and reports that to the next Slipway process", async (t) => {
     const { region, openRegion, logOf, appOf } = await open(t);
     const instances = [await appOf("shop-1", "serve")];
     region.apply({ generation: 1, instances });
@@ -187,7 +190,7 @@ function withoutSlipway(open: Open, it: It): void {
     assert.deepEqual([restarts, lastExit.reason], [1, "its process ended with exit code 7"]);
   });
 
-  it("ends an instance by itself when no Slipway comes back in the time that was set", async (t) => {
+  it("stops an instance automatically if Slipway does not return within the configured time", async (t) => {
     const { region, untilNothingRuns, appOf } = await open(t, { lingerMs: 100 });
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     await region.whenHealthy("shop-1", signal);
@@ -197,7 +200,7 @@ function withoutSlipway(open: Open, it: It): void {
 }
 
 function files(open: Open, it: It): void {
-  it("gives files to the next version when the one before has had the time that it asked for", async (t) => {
+  it("hands files to the next version only after the previous one has had its grace period", async (t) => {
     const { region, openRegion, appOf } = await open(t, { graceMs: 0 });
     const careful = await appOf("shop-1", "'careful=$DATA_DIR/note' serve");
     region.apply({ generation: 1, instances: [{ ...careful, files: "shop", graceMs: 60_000 }] });
@@ -211,7 +214,7 @@ function files(open: Open, it: It): void {
     assert.equal(await next.keepsFiles("shop-2", "shop"), true);
   });
 
-  it("runs as many instances as are asked for, and workers, which all see the same files", async (t) => {
+  it("runs the requested number of instances and workers, which all see the same files", async (t) => {
     const { region, appOf, program } = await open(t);
     const web = { ...(await appOf("shop-1", "'append=$DATA_DIR/starts' serve")), count: 2, files: "shop" };
     const worker = { ...web, worker: "mail", count: 1, start: `${program} 'append=$DATA_DIR/starts' idle` };
@@ -225,7 +228,7 @@ function files(open: Open, it: It): void {
 }
 
 function commands(open: Open, it: It): void {
-  it("runs a release command once, with the variables of its version, and says how it failed", async (t) => {
+  it("runs a release command once with its version's variables, and reports how it failed", async (t) => {
     const { region, appOf, logOf, program, untilNothingRuns } = await open(t);
     const spec = { ...(await appOf("shop-1", "serve")), variables: { SHOP: "Bakery" } };
     region.apply({ generation: 1, instances: [] });
@@ -239,7 +242,7 @@ function commands(open: Open, it: It): void {
     await untilNothingRuns();
   });
 
-  it("passes on input, outputs and exit code of a command, and ends one with its deployment", async (t) => {
+  it("forwards a command's input, output and exit code, and stops a command when its deployment stops", async (t) => {
     const { region, appOf, program, untilNothingRuns } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     await region.whenHealthy("shop-1", signal);

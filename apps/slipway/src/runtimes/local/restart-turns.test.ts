@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { systemClock } from "../../platform/system-clock.ts";
 import { RestartTurns } from "./restart-turns.ts";
 
-it("instances of a deployment restart one after the other, and do not wait for other deployments", async () => {
+it("instances of a deployment restart one at a time, and do not wait for other deployments", async () => {
   const turns = new RestartTurns(systemClock);
   const { signal } = new AbortController();
   const order: string[] = [];
@@ -23,7 +23,7 @@ it("instances of a deployment restart one after the other, and do not wait for o
   assert.ok(order.indexOf("other begins") < order.indexOf("first is healthy"));
 });
 
-it("an instance that is no longer wanted does not wait for its turn", async () => {
+it("an instance that is no longer wanted stops waiting to restart", async () => {
   const turns = new RestartTurns(systemClock);
   const stop = new AbortController();
   const end = await turns.take("shop", stop.signal);

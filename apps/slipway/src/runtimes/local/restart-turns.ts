@@ -1,15 +1,15 @@
 import type { Clock } from "../../model/interfaces/clock.ts";
 
-/** How long others wait for an instance that does not become healthy, ms. */
+/** How long other instances wait for a restarted instance to become healthy, in milliseconds. */
 const TURN_MS_MAX = 5_000;
 
 /**
- * Lets the instances of a program restart one after the other. What they have in common, a database that went away for example,
- * often ends all of them at the same time. Restarted in step, they would end in step again.
+ * Restarts a program's instances one at a time. A shared cause, such as a database outage, often crashes all of them at the
+ * same time. If they restarted in lockstep, they would crash in lockstep again.
  */
 export class RestartTurns {
   readonly #clock: Clock;
-  /** By program: resolves when the last turn that was given out is over. */
+  /** For each program, a promise that resolves when the last queued restart has finished. */
   readonly #last = new Map<string, Promise<void>>();
 
   constructor(clock: Clock) {
@@ -17,8 +17,8 @@ export class RestartTurns {
   }
 
   /**
-   * Waits for those who came before, or until the signal aborts. The turn is over when the returned function is called, or after some
-   * seconds.
+   * Waits for earlier restarts to finish, or until the signal aborts. This restart finishes when the returned function is
+   * called, or after `TURN_MS_MAX`.
    */
   async take(program: string, signal: AbortSignal): Promise<() => void> {
     const before = this.#last.get(program);

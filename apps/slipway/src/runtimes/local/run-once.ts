@@ -7,14 +7,14 @@ import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-pr
 import { startProgram, type StartOptions } from "./start-program.ts";
 
 export interface OnceOptions extends StartOptions {
-  /** Its name in the folder of the deployment. */
+  /** The command's name in the deployment's directory. */
   readonly name: string;
   readonly log: string;
 }
 
 /**
- * Runs a command in the folder of a deployment. It ends with this process, because its caller runs it again then. What an earlier
- * process began and is still ending is waited for: two migrations at a time would be worse than none.
+ * Runs a command in a deployment's directory. The command stops when this process exits, because the caller then reruns it.
+ * First waits for any run from an earlier process to exit, because two concurrent migrations would be worse than none.
  */
 export async function runOnce(
   spec: InstanceSpec,

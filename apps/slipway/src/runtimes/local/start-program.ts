@@ -12,29 +12,35 @@ export interface StartOptions {
   readonly region: string;
   readonly folders: AppFolders;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** How long an instance goes on without a Slipway, ms. */
+  /** How long an instance keeps running without Slipway, in milliseconds. */
   readonly lingerMs: number;
-  /** Time to end for an instance that is asked to, ms, unless its spec says it. */
+  /** The grace period for stopping an instance, in milliseconds, unless its spec sets one. */
   readonly graceMs: number;
-  /** Time to become healthy, and the longest wait for a container engine that has the exit code of a command, ms. */
+  /**
+   * The timeout for becoming healthy, in milliseconds. Also limits the wait for a container engine to report a command's
+   * exit code.
+   */
   readonly healthTimeoutMs: number;
-  /** Undefined: deployments with an image cannot run. */
+  /** If undefined, deployments with an image cannot run. */
   readonly containers: Containers | undefined;
 }
 
 export interface StartedProgram {
-  /** The instance's name in the deployment's folder. */
+  /** The instance's name in the deployment's directory. */
   readonly name: string;
   readonly commandLine: string;
   /** See `ContainerRun`. */
   readonly needsCode?: boolean;
   readonly port: number;
   readonly log: string;
-  /** The port that it has to listen on is added as `ownPort`. In a container, that may be another one. */
+  /**
+   * Data to store with the process. The port that it must listen on is added as `ownPort`, which may differ from `port` in a
+   * container.
+   */
   readonly note: object;
 }
 
-/** Starts a command of a deployment in its folder, with the variables that every instance gets. */
+/** Starts a command in its deployment's directory, with the variables that every instance gets. */
 export async function startProgram(
   spec: InstanceSpec,
   { name, commandLine, port, log, note, needsCode = false }: StartedProgram,
@@ -58,7 +64,10 @@ export async function startProgram(
   });
 }
 
-/** Where a program of a deployment runs, and with which variables. It uses the folder under its name from here on. */
+/**
+ * Returns a program's working directory and environment, and registers it under its name as a user of the deployment's
+ * directory.
+ */
 export async function enterFolder(
   spec: InstanceSpec,
   program: Pick<StartedProgram, "name" | "commandLine" | "port" | "needsCode"> & {
@@ -93,7 +102,7 @@ export async function enterFolder(
   const additions = {
     HOST: "127.0.0.1",
     NODE_ENV: "production",
-    PYTHONUNBUFFERED: "1", // Otherwise its output comes hours later.
+    PYTHONUNBUFFERED: "1", // Otherwise Python's output can be delayed by hours.
     ...(data === undefined ? {} : { DATA_DIR: data }),
     ...own,
     PORT: String(program.port),
@@ -102,7 +111,7 @@ export async function enterFolder(
   return { directory, environment: programEnvironment, supervisorEnvironment, ownPort: program.port };
 }
 
-/** @throws TerminalError "containers_unavailable" if there are none. */
+/** @throws TerminalError "containers_unavailable" if no container engine is configured. */
 export function containersIn({ containers }: Pick<StartOptions, "containers">): Containers {
   if (containers !== undefined) return containers;
   throw new TerminalError("An image needs containers: start Slipway with --containers docker, or podman.", {

@@ -21,37 +21,37 @@ import { startProgram, type StartOptions } from "./start-program.ts";
 
 const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;
-/** Having been healthy for this long, an instance that ends is restarted at once. */
+/** An instance that exits after being healthy for this long is restarted immediately. */
 const STABLE_MS = 10_000;
-/** Having run for this long since it was healthy, an instance counts as well, whatever was before, ms. */
+/** An instance's crash count is reset after it has run for this many milliseconds since becoming healthy. */
 const WELL_MS = 60_000;
-/** So many failures of the same kind in a row are no accident. */
+/** More consecutive failures of the same kind than this are reported as a persistent problem. */
 const ACCIDENTS_MAX = 2;
 const PORT_TAKEN = /EADDRINUSE|address already in use/i;
 const PORT_ADVICE = "It has to listen on the port that its environment variable PORT names";
-/** For exit code 0. A typical cause is a start command that runs the server in the background. */
+/** Advice for exit code 0. A typical cause is a start command that runs the server in the background. */
 const END_ADVICE = "The process must keep running in the foreground";
-/** Time to end for a program that hangs, ms. */
+/** The grace period for stopping a hung program, in milliseconds. */
 const HANGING_GRACE_MS = 2_000;
 
 export interface SupervisionOptions extends StartOptions {
   readonly clock: Clock;
   readonly turns: RestartTurns;
   readonly times: WatchTimes;
-  /** Told of everything that changes what `Instance` says. */
+  /** Called whenever the instance's `Instance` view changes. */
   readonly onChange: () => void;
 }
 
 export interface InstancePlace {
   readonly index: number;
   readonly log: string;
-  /** Resolves when no other program has its name any more. */
+  /** Resolves when no other program is using the instance's name. */
   readonly isFree: Promise<unknown>;
-  /** Resolves when what has to end before its start has ended. An instance that is taken over does not wait for that. */
+  /** Resolves when the programs that must exit first have exited. An instance that is taken over does not wait for this. */
   readonly mayStart: Promise<unknown>;
 }
 
-/** What the next Slipway has to know about a running instance. */
+/** The state of a running instance that the next Slipway process needs. */
 interface Note {
   /** See `versionOf`. */
   readonly version: string;
@@ -62,16 +62,16 @@ interface Note {
   readonly lastExit: InstanceExit | undefined;
 }
 
-/** Keeps one instance running: takes it over or starts it, checks its health, and restarts it when it ends or hangs. */
+/** Keeps one instance running. Takes it over or starts it, checks its health, and restarts it when it exits or hangs. */
 export class SupervisedInstance {
   readonly spec: InstanceSpec;
-  /** Why it is not healthy, as far as that is known. */
+  /** The best known reason that the instance is not healthy. */
   reason = "it has not been started yet";
-  /** Ends in a row without having been healthy for a while. */
+  /** The number of consecutive exits without a stable healthy period. */
   failures = 0;
-  /** Whether waiting will not help, because the reason is in the program. */
+  /** True if waiting will not help, because the program itself is at fault. */
   isHopeless = false;
-  /** A sentence about the image's HEALTHCHECK, while that fails or cannot run. */
+  /** A message about the image's HEALTHCHECK, while that check is failing or cannot run. */
   note: string | undefined = undefined;
   readonly #place: InstancePlace;
   readonly #options: SupervisionOptions;
@@ -84,11 +84,11 @@ export class SupervisedInstance {
   #startedAt: number | undefined = undefined;
   #restarts = -1;
   #lastExit: InstanceExit | undefined = undefined;
-  /** Starts in a row after which it never became healthy. */
+  /** The number of consecutive starts after which the instance never became healthy. */
   #failedStarts = 0;
-  /** Crashes since it last stayed healthy for a minute. */
+  /** The number of crashes since the instance last stayed healthy for a minute. */
   #crashes = 0;
-  /** Its present start takes longer than it may. */
+  /** True if the current start has exceeded the health timeout. */
   #isLate = false;
 
   constructor(spec: InstanceSpec, place: InstancePlace, options: SupervisionOptions) {
@@ -124,7 +124,7 @@ export class SupervisedInstance {
     return this.#crashes > ACCIDENTS_MAX ? { kind: "end", reason: last } : undefined;
   }
 
-  /** Time to become healthy, ms. The start period of an image's HEALTHCHECK extends it. */
+  /** The timeout for becoming healthy, in milliseconds. The start period of an image's HEALTHCHECK extends it. */
   get healthTimeoutMs(): number {
     return this.#options.healthTimeoutMs + (this.spec.imageConfig?.healthcheck?.startPeriodMs ?? 0);
   }
@@ -133,19 +133,19 @@ export class SupervisedInstance {
     return this.#place.mayStart;
   }
 
-  /** Its name in the folder of its deployment. */
+  /** The instance's name in its deployment's directory. */
   get name(): string {
     return nameOf(this.#options.region, this.spec, this.#place.index);
   }
 
-  /** Ends it. Resolves when it has ended. */
+  /** Stops the instance. Resolves when it has exited. */
   async stop(): Promise<void> {
     this.#become("stopping", undefined);
     this.#stopping.abort();
     await this.#finished;
   }
 
-  /** Leaves it running for the next Slipway. */
+  /** Leaves the instance running for the next Slipway process. */
   async letGo(): Promise<void> {
     this.#isKept = true;
     this.#stopping.abort();
@@ -157,7 +157,8 @@ export class SupervisedInstance {
     const { signal } = this.#stopping;
     await Promise.race([this.#place.isFree, whenAborted(signal)]);
     let endTurn = (): void => undefined;
-    // What an earlier Slipway has left running has to be ended even if nobody wants the instance any more.
+    // Always run once. A program left by the previous Slipway process must be stopped even if the instance is no longer
+    // wanted.
     do {
       const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
         this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error).replace(/\.$/, "")}`);
@@ -175,7 +176,7 @@ export class SupervisedInstance {
     } while (!signal.aborted);
   }
 
-  /** One life of the program. Resolves with how long it was healthy. */
+  /** Runs the program once. Resolves with how long it was healthy. */
   async #live(endTurn: () => void): Promise<number> {
     const { clock, times } = this.#options;
     const graceMs = this.spec.graceMs ?? this.#options.graceMs;
@@ -246,7 +247,7 @@ export class SupervisedInstance {
     this.#options.onChange();
   }
 
-  /** What an earlier Slipway has left running, if it is still what is wanted. */
+  /** Takes over the program that the previous Slipway process left running, if it matches the desired version. */
   async #takeOver(): Promise<SupervisedProcess | undefined> {
     const { folders, graceMs } = this.#options;
     const home = folders.homeOf(this.spec.deployment, this.name);
@@ -274,7 +275,7 @@ export class SupervisedInstance {
     return undefined;
   }
 
-  /** Undefined if it is no longer wanted. */
+  /** Returns undefined if the instance is no longer wanted. */
   async #start(): Promise<SupervisedProcess | undefined> {
     const { signal } = this.#stopping;
     // Only the first start waits.
@@ -304,7 +305,7 @@ export class SupervisedInstance {
 
   #noteEnd({ at, code, reason, wasAsked }: ProgramExit, hanging: string | undefined): void {
     if (hanging !== undefined) this.#noteExit(at, hanging);
-    // Somebody else has asked it to end, such as a service manager or its supervisor. That says nothing about the program.
+    // An exit requested by a service manager or the supervisor does not indicate a problem with the program.
     else if (!wasAsked) this.#noteExit(at, code === 0 ? `${reason}. ${END_ADVICE}` : reason);
   }
 
@@ -326,12 +327,12 @@ export class SupervisedInstance {
   }
 }
 
-/** An instance's name in the folder of its deployment. */
+/** Returns an instance's name in its deployment's directory. */
 export function nameOf(region: string, { worker }: InstanceSpec, index: number): string {
   return worker === undefined ? `${region}.${index}` : `${region}.${worker}.${index}`;
 }
 
-/** Differs where the program would notice a difference. */
+/** Returns a digest of the settings whose change the program would notice. */
 export function versionOf({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
   const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
   const parts = [artifact, start, folder ?? "", files ?? "", sorted, ...(image === undefined ? [] : [image])];

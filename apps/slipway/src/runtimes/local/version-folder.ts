@@ -7,22 +7,25 @@ import { type Contents, entriesOf } from "./created-files.ts";
 const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
 const APP = "app";
-/** Present from the unpacking until the version is live. Folders from earlier releases of Slipway lack it, and count as having been live. */
+/**
+ * A marker that exists from unpacking until the version goes live. Directories from earlier releases of Slipway lack it, and
+ * count as having been live.
+ */
 const NEW_MARK = "not-yet-live";
 
-/** What is known about the unpacked artifact of a deployment. */
+/** Metadata about a deployment's unpacked artifact. */
 export interface Unpacked {
-  /** The environment whose files it uses. */
+  /** The environment whose files the deployment uses. */
   readonly files: string | undefined;
-  /** Which files are the artifact's. */
+  /** The files that belong to the artifact. */
   readonly contents: Contents;
 }
 
-/** The folder of a deployment: its unpacked artifact, and a folder for each of its instances. */
+/** A deployment's directory, which contains its unpacked artifact and a subdirectory for each instance. */
 export class VersionFolder {
   readonly deployment: string;
   readonly path: string;
-  /** Where its instances run. */
+  /** The directory that the instances run in. */
   readonly app: string;
 
   constructor(parent: string, deployment: string) {
@@ -31,7 +34,7 @@ export class VersionFolder {
     this.app = join(this.path, APP);
   }
 
-  /** Undefined until the artifact is there as a whole. */
+  /** Returns undefined until the artifact is fully unpacked. */
   read(): Unpacked | undefined {
     const text = readIfThere(join(this.path, CONTENTS));
     if (text === undefined) return undefined;
@@ -51,16 +54,19 @@ export class VersionFolder {
     return writeFile(join(this.path, NEW_MARK), "", { mode: PRIVATE_MODE });
   }
 
-  /** Synchronous, so that the mark is gone before the version can be stopped. */
+  /** Synchronous, so that the marker is gone before the version can be stopped. */
   markLive(): void {
     try {
       rmSync(join(this.path, NEW_MARK), { force: true });
     } catch {
-      // The next desired state repeats the call.
+      // The call is repeated with the next desired state.
     }
   }
 
-  /** The instances that use it. An instance that has crashed with Slipway does until it is known to have ended. */
+  /**
+   * Lists the instances that use this directory. After a Slipway crash, an instance stays listed until it is known to have
+   * exited.
+   */
   async instances(): Promise<readonly string[]> {
     const entries = await entriesOf(this.path);
     return entries.filter((entry) => entry.isDirectory() && entry.name !== APP).map(({ name }) => name);
@@ -72,11 +78,11 @@ export function readIfThere(path: string): string | undefined {
     return readFileSync(path, "utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error; // For example too many open files. It must not look as if there were none.
+    throw error; // For example, too many open files. That must not be mistaken for a missing file.
   }
 }
 
-/** The file is always whole, also after a power failure. */
+/** Replaces a file atomically, so that it is complete even after a power failure. */
 export async function replaceFile(path: string, text: string): Promise<void> {
   const file = await open(`${path}.new`, "w", PRIVATE_MODE);
   try {

@@ -17,25 +17,32 @@ import { SUPERVISOR } from "./supervisor.ts";
 
 export type { ProgramExit };
 
-/** The file in a program's folder by which its supervisor is found. */
+/** The file in a program's directory that is used to locate its supervisor. */
 export const LINE_FILE = "lifeline";
 
 export interface SupervisedProgram extends Omit<ProgramRun, "exitFile"> {
-  /** How long it goes on without a Slipway, ms. Unless that is 0, its supervisor starts it again when it ends in that time. */
+  /**
+   * How long the program keeps running without Slipway, in milliseconds. Unless this is 0, the supervisor restarts it if it
+   * exits during that time.
+   */
   readonly lingerMs: number;
-  /** Environment of its supervisor. The program's own may have settings for Node that would change the supervisor too. */
+  /**
+   * The supervisor's environment. The program's own environment may contain Node settings that would affect the supervisor
+   * too.
+   */
   readonly supervisorEnvironment: Readonly<Record<string, string>>;
 }
 
 /**
- * A program that outlives this process. It has a folder, by which the next process finds it and how it ended, and which
- * its environment names, so that it is found even if its supervisor was killed.
+ * A program that outlives this process. The next Slipway process uses the program's directory to find it or to learn how it
+ * exited. The directory's path is also in the program's environment, so the program can be found even if its supervisor was
+ * killed.
  */
 export class SupervisedProcess {
-  /** Resolves when it has ended, or with undefined when this process has let go of it. */
+  /** Resolves when the program exits, or with undefined when this process detaches from it. */
   readonly exited: Promise<ProgramExit | undefined>;
   readonly #holder: Socket;
-  /** Resolves when the program has been started, or never will be. */
+  /** Resolves when the program has started, or when it is certain that it never will. */
   readonly #begun: Promise<void>;
   #running: (FromSupervisor & { readonly kind: "running" }) | undefined = undefined;
   #hasLetGo = false;
@@ -57,7 +64,7 @@ export class SupervisedProcess {
         else begin();
       });
       holder.once("close", () => {
-        // If it has exited, the folder may belong to its successor already.
+        // If the program has already exited, the directory may now belong to its successor.
         if (!hasExited) resolve(this.#hasLetGo ? undefined : (readExit(folder) ?? this.#endOrphan(folder)));
         begin();
       });
@@ -92,15 +99,18 @@ export class SupervisedProcess {
     }
   }
 
-  /** What an earlier process started with this folder. Undefined when that has ended; `readExit` may know how. */
+  /**
+   * Takes over the program that an earlier process started in this directory. Returns undefined if it has exited, in which
+   * case `readExit` may have the details.
+   */
   static async takeOver(folder: string): Promise<SupervisedProcess | undefined> {
     const holder = await holdAgain(lineIn(folder));
     if (holder === undefined) {
-      // If its supervisor was killed, the program may still run.
+      // If the supervisor was killed, the program may still be running.
       if (readExit(folder) === undefined) killLeftovers(folder);
       return undefined;
     }
-    // The process that started it ended before it could say what to run.
+    // An idle supervisor means that the process which started it exited before sending the command.
     const supervised = new SupervisedProcess(folder, holder, (idle) => idle.stop(0));
     await supervised.#begun;
     return supervised.#running === undefined ? undefined : supervised;
@@ -118,22 +128,22 @@ export class SupervisedProcess {
     return this.#running?.revivals;
   }
 
-  /** The time to end that it was started with, ms, if that is known. */
+  /** The grace period that the program was started with, in milliseconds, if known. */
   get graceMs(): number | undefined {
     return this.#running?.graceMs;
   }
 
-  /** Leader of its process group. */
+  /** The leader of the program's process group. */
   get pid(): number | undefined {
     return this.#running?.pid;
   }
 
-  /** Asks it to end, and has it killed when it has not within `graceMs`. `exited` tells when it has ended. */
+  /** Asks the program to stop, and has it killed after `graceMs`. `exited` resolves when it has exited. */
   stop(graceMs: number): void {
     this.#say({ kind: "end", graceMs });
   }
 
-  /** Leaves it to the next process that takes it over. */
+  /** Detaches from the program, leaving it for the next process to take over. */
   letGo(): void {
     this.#hasLetGo = true;
     this.#holder.destroy();
@@ -143,7 +153,7 @@ export class SupervisedProcess {
     sendJson(this.#holder, message);
   }
 
-  /** Its supervisor was killed, and can neither end it nor write its log. */
+  /** Kills a program whose supervisor was killed and can no longer stop it or write its log. */
   #endOrphan(folder: string): ProgramExit {
     signalGroup(this.#running?.pid, "SIGKILL");
     killLeftovers(folder);
@@ -152,12 +162,12 @@ export class SupervisedProcess {
   }
 }
 
-/** How the last process with this folder ended, if it did so by itself or was asked to. */
+/** Returns how the last program in this directory exited, if it exited on its own or on request. */
 export function readExit(folder: string): ProgramExit | undefined {
   try {
     return JSON.parse(readFileSync(exitFileIn(folder), "utf8")) as ProgramExit;
   } catch {
-    return undefined; // It still runs, was killed with its supervisor, or the disk was full.
+    return undefined; // The program is still running, it was killed with its supervisor, or the disk was full.
   }
 }
 

@@ -1,29 +1,29 @@
-/** What Slipway and a supervisor tell each other. The supervisor may be that of an earlier Slipway. */
+/** Messages between Slipway and a supervisor. The supervisor may have been started by an older version of Slipway. */
 
 import type { ProgramEnd, ProgramOptions } from "../../processes/program.ts";
 import type { ContainerRun } from "../containers/container-run.ts";
 
 export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
-  /** It runs in place of the command line. */
+  /** A container to run instead of the command line. */
   readonly container?: ContainerRun;
   readonly log: string;
-  /** Where its end is written. */
+  /** The file in which the program's exit is recorded. */
   readonly exitFile: string;
-  /** Time to end when nobody holds it any more, ms. */
+  /** The grace period when the supervisor is abandoned, in milliseconds. */
   readonly graceMs: number;
-  /** Anything that the next Slipway has to know about it. */
+  /** Opaque data about the program for the next Slipway process. */
   readonly note: unknown;
 }
 
 export interface ProgramExit extends ProgramEnd {
-  /** In ms since the Unix epoch. */
+  /** The exit time, in epoch milliseconds. */
   readonly at: number;
-  /** Whether it was asked to end. */
+  /** Whether the program was asked to stop. */
   readonly wasAsked: boolean;
   readonly note: unknown;
 }
 
-/** How often a supervisor has started its program again while no Slipway ran, and when and why it had ended last. */
+/** How often a supervisor restarted its program while Slipway was down, with the time and reason of the last exit. */
 export interface Revivals {
   readonly count: number;
   readonly at: number;
@@ -38,9 +38,9 @@ export type FromSupervisor =
   | { readonly kind: "idle" }
   | {
       readonly kind: "running";
-      /** A container has none. */
+      /** Undefined for a container. */
       readonly pid: number | undefined;
-      /** That of its `ProgramRun`. The supervisor of an earlier Slipway does not tell it. */
+      /** The `graceMs` of the `ProgramRun`. Supervisors of older Slipway versions omit it. */
       readonly graceMs?: number;
       readonly startedAt: number;
       readonly note: unknown;

@@ -23,14 +23,14 @@ import type {
 } from "./supervisor-messages.ts";
 
 /**
- * Slipway imports this, and so has the module in Node's cache of compiled code before the first supervisor starts. A supervisor that has to
- * remove the types itself needs more than twice the memory for all its life.
+ * Slipway imports this constant, which puts the module in Node's compile cache before the first supervisor starts. A
+ * supervisor that has to strip the types itself uses more than twice the memory for its whole lifetime.
  */
 export const SUPERVISOR = import.meta.filename;
 
-/** How long holders may take to read the last message, ms. */
+/** How long connected Slipway processes have to read the last message, in milliseconds. */
 const FAREWELL_MS = 5_000;
-/** Pause before a program is started again, ms. Each life that is shorter than the longest pause doubles it. */
+/** The delay before a restart, in milliseconds. It doubles after each run that is shorter than the maximum delay. */
 const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;
 const PRIVATE_MODE = 0o600;
@@ -39,12 +39,12 @@ const holders = new Set<Socket>();
 let lifeline: Lifeline | undefined = undefined;
 let state: FromSupervisor = { kind: "idle" };
 let program: Pick<Program, "pid" | "exited" | "end"> | undefined = undefined;
-/** Ends the pause between two lives of the program. */
+/** Aborts the delay between two runs of the program. */
 let pause: AbortController | undefined = undefined;
 let graceMs = 0;
 let isEnding = false;
 
-/** Supervisors of processes do without its memory. */
+/** Loaded on demand, to save memory in supervisors of plain processes. */
 let containers: typeof import("../containers/container-program.ts") | undefined = undefined;
 
 if (process.argv[1] === SUPERVISOR) {
@@ -54,7 +54,7 @@ if (process.argv[1] === SUPERVISOR) {
     onHolder: hold,
     onAbandoned: () => end(graceMs),
   });
-  // Service managers may ask all processes of a service to end.
+  // Service managers may signal all processes of a service.
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => end(graceMs));
 }
 
@@ -63,12 +63,12 @@ function hold(holder: Socket): void {
   holder.once("close", () => holders.delete(holder));
   onJson(holder, (message) => obey(message as ToSupervisor));
   sendJson(holder, state);
-  pause?.abort(); // The holder has heard of the end, and starts the program itself.
+  pause?.abort(); // Slipway now knows about the exit, and restarts the program itself.
 }
 
 function obey(message: ToSupervisor): void {
   if (message.kind === "end") end(message.graceMs);
-  else if (state.kind === "idle" && !isEnding) void supervise(message.run); // It handles its errors.
+  else if (state.kind === "idle" && !isEnding) void supervise(message.run); // It handles its own errors.
 }
 
 function end(withinMs: number): void {
@@ -84,7 +84,7 @@ async function supervise(run: ProgramRun): Promise<void> {
   for (let count = 1, pauseMs = 0; ; count++) {
     const begin = performance.now();
     const exit = await live(run, revivals);
-    // What does not linger is a command, which is meant to end.
+    // A program with a linger time of 0 is a command, which is expected to exit.
     if (isEnding || holders.size > 0 || lifeline?.lingerMs === 0) break;
     const wasShort = performance.now() - begin < BACKOFF_MS_MAX;
     pauseMs = wasShort ? Math.min(2 * pauseMs || BACKOFF_MS, BACKOFF_MS_MAX) : 0;
@@ -96,7 +96,7 @@ async function supervise(run: ProgramRun): Promise<void> {
   leave();
 }
 
-/** One life of the program. */
+/** Runs the program once. */
 async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<ProgramExit> {
   const { note, exitFile } = run;
   const log = new LimitedLog(run.log);
@@ -117,7 +117,7 @@ async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<Pr
   const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note };
   if (!isEnding) log.note(`${new Date(exit.at).toISOString()} ${end.reason}`);
   log.close();
-  // Before anybody is told: a Slipway that dies at this moment finds it at its next start.
+  // Write the file before sending the message, so that a Slipway that dies now finds the exit at its next start.
   quietly(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
   tell({ kind: "exited", exit });
   return exit;
@@ -127,7 +127,7 @@ function quietly(write: () => void): void {
   try {
     write();
   } catch {
-    // The disk is full, or the instance's folder is gone. Whoever holds this process is told anyway.
+    // The disk is full, or the instance's directory is gone. A connected Slipway is still notified.
   }
 }
 

@@ -17,10 +17,10 @@ import type { ProcessRegion } from "../process-region.ts";
 enableCompileCache(); // Supervisors inherit it, as they do from Slipway.
 
 export const HOST = "shop.localhost";
-/** Long enough for a busy machine; only what waits for a failure waits this long. */
+/** Long enough for a busy machine. Only tests that expect a failure wait this long. */
 const HEALTH_TIMEOUT_MS = 60_000;
 
-/** A region on a data directory of its own. `more` gives the options that depend on that directory. */
+/** Opens a region on a new data directory. `more` returns the options that depend on that directory. */
 export async function openHarness(
   t: TestContext,
   options: Partial<RegionsOptions> = {},
@@ -34,7 +34,7 @@ export async function openHarness(
     endAll(root);
   });
 
-  /** A Slipway's view of the data directory. Another one takes over what the last has left. */
+  /** Opens the data directory as a Slipway process would. Each new region takes over from the previous one. */
   function openRegion(): ProcessRegion {
     const { regions } = openRegions({
       names: ["fra"],
@@ -51,7 +51,7 @@ export async function openHarness(
     return regions[0] as ProcessRegion;
   }
 
-  /** Supervisors end some milliseconds after they have told how their instance ended. */
+  /** Polls, because supervisors exit a few milliseconds after they report their instance's exit. */
   async function untilNothingRuns(): Promise<void> {
     await until(
       () => findAllWithin(root).length === 0,
@@ -63,7 +63,7 @@ export async function openHarness(
     return join(root, `${deployment}.log`);
   }
 
-  /** A deployment that runs this program for Node as a process. */
+  /** Returns a deployment that runs this Node program as a process. */
   async function specOf(deployment: string, program: string) {
     const source = mkdtempSync(join(root, "source-"));
     writeFileSync(join(source, "server.cjs"), program);
@@ -74,7 +74,7 @@ export async function openHarness(
   return { root, region: openRegion(), openRegion, untilNothingRuns, logOf, specOf };
 }
 
-/** The body of the answer, or the message of the error. */
+/** Resolves with the response body or the error message. */
 export function get({ host, port }: Address, path: string, msMax?: number): Promise<string> {
   return new Promise((resolve) => {
     const limit = msMax === undefined ? {} : { signal: AbortSignal.timeout(msMax) };
