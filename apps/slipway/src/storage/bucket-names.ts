@@ -5,21 +5,21 @@ import { dirname, join } from "node:path";
 
 import { syncDirectory } from "./folder-blobs.ts";
 
-/** In the directory of the store. It is there once a bucket has been used. */
+/** A subdirectory of the store's directory. It exists once a bucket has been used. */
 const NAMES_FOLDER = "names";
 const NAME = /^[0-9a-f]{16}$/;
 
 export interface BucketNames {
   readonly own: string;
-  /** Those of the directories that this one is a copy of. */
+  /** The names of the data directories that this one was copied from. */
   readonly inherited: readonly string[];
   readonly isNew: boolean;
 }
 
 /**
- * The name under which a data directory keeps its objects in a bucket. Who holds an object is known only in that directory, so no other
- * may have the same name. Each name is a file that has its own inode and time of birth as its text. In a copy these no longer agree, so
- * the copy takes a new name. A backup has no names.
+ * Returns the name under which a data directory stores its objects in a bucket. Only that directory knows who holds an
+ * object, so the name must be unique to it. Each name is a file that contains its own inode number and birth time. These no
+ * longer match in a copy, so a copy takes a new name. Backups contain no names.
  */
 export async function bucketNames(directory: string): Promise<BucketNames> {
   const folder = join(directory, NAMES_FOLDER);
@@ -38,7 +38,10 @@ export async function bucketNames(directory: string): Promise<BucketNames> {
   return { own, inherited: names, isNew: true };
 }
 
-/** If so, some blobs may be in a bucket that Slipway was not started with this time: none may be named, or another. */
+/**
+ * Returns true if a bucket has been used. Some blobs may then be unreachable, if Slipway now runs with a different bucket or
+ * none.
+ */
 export function hasUsedBucket(directory: string): boolean {
   return existsSync(join(directory, NAMES_FOLDER));
 }

@@ -6,9 +6,10 @@ import { writeUpload } from "./folder-objects.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
 /**
- * Uploads that clients put into a bucket, at presigned addresses. `folder` has those whose addresses are from the time without one.
+ * Uploads that clients send to a bucket through presigned URLs. `folder` holds the uploads whose URLs were issued before the
+ * bucket was configured.
  *
- * The signature covers the size. It cannot cover the digest, for which every client would have to send a header.
+ * The signature covers the size. It cannot cover the digest, because every client would then have to send an extra header.
  */
 export class BucketObjects implements ObjectStore {
   readonly #place: BucketPlace;

@@ -2,16 +2,19 @@ import { S3Error, type S3Bucket } from "@holdfast/server";
 
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 
-/** A Slipway's part of a bucket. */
+/** The part of a bucket that belongs to one Slipway installation. */
 export interface BucketPlace {
   readonly bucket: S3Bucket;
-  /** What its keys begin with, with a slash at its end. It writes and deletes nowhere else. */
+  /** The key prefix, with a trailing slash. Slipway writes and deletes only under this prefix. */
   readonly own: string;
-  /** The same of the data directories that this one is a copy of. They are only read. */
+  /** The key prefixes of the data directories that this one was copied from. They are read-only. */
   readonly inherited: readonly string[];
 }
 
-/** Whatever the store refuses, somebody can mend while Slipway waits: a missing bucket, or credentials that have expired. */
+/**
+ * Treats every error from the store as temporary, because an operator can fix it while Slipway waits. Examples are a missing
+ * bucket and expired credentials.
+ */
 export function asUnavailable(error: unknown): never {
   const isGivenUp = error instanceof Error && error.name === "AbortError";
   if (!(error instanceof S3Error) && !isGivenUp) throw error;

@@ -42,14 +42,14 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   testObjects("objects in a bucket", () => ({ store: objectsAt(), put }));
   testTrees("trees in a bucket", treesAt);
 
-  it("takes an upload of no other size than was announced", async () => {
+  it("rejects an upload whose size differs from the announced one", async () => {
     const objects = objectsAt();
     assert.equal(await put(await addressOf(objects, "u1"), "longer"), false);
     const huge = { bytes: 5 * 1024 * MB, expiresAt: Date.now() + 60_000, api: "" };
     await assert.rejects(objects.addressFor("u2", huge), { code: "upload_too_large" });
   });
 
-  it("writes and reads 256 MiB with the memory of a few parts", async (t) => {
+  it("writes and reads 256 MiB while holding only a few parts in memory", async (t) => {
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc");
     const blobs = await blobsAt(harness.place({ endpoint: harness.server.endpoint }));
@@ -59,7 +59,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     let most = 0;
     const measure = () => {
       collect();
-      collect(); // Waits until the first has freed its buffers.
+      collect(); // Waits until the first collection has freed its buffers.
       most = Math.max(most, process.memoryUsage().arrayBuffers);
     };
     measure();
@@ -82,7 +82,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     assert.ok(most - before < 100 * MB);
   });
 
-  it("has nothing of a blob in whose upload the server is killed, and takes it afterwards", async () => {
+  it("stores nothing if the server is killed during an upload, and accepts the blob afterwards", async () => {
     const [blobs, content] = [await blobsAt(), randomBytes(17 * MB)];
     harness.onRequest = ({ url }) => url.includes("partNumber=2") && harness.server.kill();
     await assert.rejects(putBlob(blobs, "a/cut", content), unavailable(/cannot be reached/));
@@ -93,7 +93,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     assert.ok((await readBlob(blobs, "a/cut")).equals(content));
   });
 
-  it("does not take a missing bucket for a missing blob", async () => {
+  it("does not mistake a missing bucket for a missing blob", async () => {
     const blobs = await blobsAt(harness.place({}, "nowhere"));
     const missing = unavailable(/for the bucket nowhere: NoSuchBucket/);
     await assert.rejects(blobs.sizeOf("a/b"), missing);
@@ -101,7 +101,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     await assert.rejects(putBlob(blobs, "a/b", Buffer.from("x")), missing);
   });
 
-  it("gives up on a store that does not answer", async () => {
+  it("times out if the store does not respond", async () => {
     harness.onRequest = () => new Promise(() => undefined);
     await assert.rejects(
       (await blobsAt(harness.place({ responseMsMax: 20 }))).sizeOf("a/b"),
@@ -109,7 +109,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     );
   });
 
-  it("says that credentials are refused, and goes on when their file is renewed", async () => {
+  it("reports rejected credentials, and recovers when the credentials file is updated", async () => {
     const credentialsFile = new TemporaryDirectory().file("credentials");
     writeFileSync(credentialsFile, `${harness.server.credentialsText}[other]\naws_access_key_id = other\n`);
     const place = harness.place({ credentialsFile, environment: {} });
@@ -125,7 +125,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     writeFileSync(credentialsFile, harness.server.credentialsText);
     assert.equal(await blobs.sizeOf("a/b"), 1);
 
-    // This server issues no tokens, so only that they are sent can be seen.
+    // This server issues no tokens, so the test can only verify that they are sent.
     writeFileSync(credentialsFile, `${harness.server.credentialsText}aws_session_token = a+b/c=\n`);
     const tokens = new Set();
     harness.onRequest = ({ headers }) => tokens.add(headers["x-amz-security-token"]);
@@ -134,7 +134,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     assert.deepEqual([...tokens], ["a+b/c="]);
   });
 
-  it("releases a tree while the store is away, and deletes it when that is back", async () => {
+  it("releases a tree while the store is down, and deletes it once the store is back", async () => {
     const root = new TemporaryDirectory();
     const { store, count } = await treesAt(root.file("store"));
     const { digest } = await store.put(writeTree(root.file("a"), { a: "a" }), "shop-1", ALL);
@@ -147,7 +147,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     assert.equal(await count(), 0);
   });
 
-  it("keeps two data directories apart under one prefix, also if one is a copy of the other", async () => {
+  it("isolates two data directories under one prefix, even if one is a copy of the other", async () => {
     const [root, shared] = [new TemporaryDirectory(), harness.place()];
     const open = async (name) => {
       const { own, inherited } = await bucketNames(root.file(name));

@@ -22,7 +22,10 @@ import { header } from "./tar-header.ts";
 import { unpackTree } from "./tar-reader.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
-/** A tree as the first released format has it: a file, a program, a link, an empty folder, and a name that needs two headers. */
+/**
+ * A tree in the first released format. It has a file, an executable, a link, an empty directory, and a name that needs two
+ * headers.
+ */
 const FIRST_FORMAT = {
   hex: "ec9924c84b34564bb526c63835cc3d298efbea958751fcfadd6ab413065a700f",
   gzip: `H4sIAAAAAAACA+2YTQ7CIBSE39pTYNzLAAVWHqZakxprbVpM6u1N3Vlj/Ato0vdtYENYDDMMFMXnSHoNAPDWXkcA4/F+rpVDRsJS
@@ -39,7 +42,7 @@ testTrees("trees in a folder", async (directory) => ({
   count: async () => readdirSync(join(directory, "trees")).length,
 }));
 
-describe("the store of trees", () => {
+describe("the tree store", () => {
   let root = "";
   let store: DirectoryStore;
   beforeEach(async () => {
@@ -50,7 +53,7 @@ describe("the store of trees", () => {
   const tree = (name, files) => writeTree(join(root, name), files);
   const trees = (): string[] => readdirSync(join(root, "store", "trees"));
 
-  it("keeps the permissions of files and folders, and lets nobody else read what it stores", async () => {
+  it("preserves file and directory permissions, and keeps the stored data private", async () => {
     const source = tree("source", { ".env": "KEY=1", "keys/a": "a", "shared.txt": "" });
     chmodSync(join(source, ".env"), 0o600);
     chmodSync(join(source, "keys"), 0o700);
@@ -64,7 +67,7 @@ describe("the store of trees", () => {
     );
   });
 
-  it("keeps the sticky bit of a folder, and no setuid or setgid bit", async () => {
+  it("preserves a directory's sticky bit, but drops setuid and setgid bits", async () => {
     const source = tree("source", { "group/a": "", "tmp/a": "", "plain/a": "", program: "" });
     const modes = { group: 0o2775, tmp: 0o1777, plain: 0o755, program: 0o6755 };
     for (const [name, mode] of Object.entries(modes)) chmodSync(join(source, name), mode);
@@ -76,7 +79,7 @@ describe("the store of trees", () => {
     );
   });
 
-  it("keeps odd names, and refuses by its name a file whose name is no UTF-8", async (t) => {
+  it("preserves unusual names, and rejects a file name that is not valid UTF-8, naming the file", async (t) => {
     if (process.platform !== "linux") {
       t.skip("other systems do not have such names");
       return;
@@ -92,7 +95,7 @@ describe("the store of trees", () => {
     await assert.rejects(store.put(source, "shop-1", ALL), /"caf\uFFFD\.txt" in sub is not valid UTF-8/);
   });
 
-  it("keeps links inside of the tree, and refuses by their names those that lead out", async () => {
+  it("preserves links within the tree, and rejects links that point outside it, naming them", async () => {
     const source = tree("source", { "a.txt": "a", "b/c.txt": "c" });
     symlinkSync(join(source, "a.txt"), join(source, "b", "absolute"));
     const { digest } = await store.put(source, "shop-1", ALL);
@@ -146,7 +149,7 @@ describe("the store of trees", () => {
     },
   );
 
-  it("clears away what a crash left, and nothing else", async () => {
+  it("deletes leftovers from a crash, and nothing else", async () => {
     const { digest } = await store.put(tree("source", { "a.txt": "a" }), "shop-1", ALL);
     const store2 = join(root, "store");
     writeFileSync(join(store2, "incoming", "half"), "half a tree");
@@ -158,7 +161,7 @@ describe("the store of trees", () => {
     await reopened.unpack(digest, join(root, "out"));
   });
 
-  it("notices a damaged tree, and unpacks nothing of it", async () => {
+  it("detects a corrupt tree, and unpacks none of it", async () => {
     const { digest } = await store.put(tree("source", { "a.txt": "a" }), "shop-1", ALL);
     const file = join(root, "store", "trees", trees()[0] ?? "");
     const whole = readFileSync(file);
@@ -172,7 +175,7 @@ describe("the store of trees", () => {
     }
   });
 
-  it("writes nothing outside of the directory it unpacks into", async () => {
+  it("writes nothing outside the target directory", async () => {
     for (const path of ["../out.txt", "/out.txt", "a/../../out.txt"]) {
       const tar = Readable.from(header({ path, type: "0", mode: 0o644, size: 0, target: "" }));
       await assert.rejects(unpackTree(tar, root), /would leave its directory/);

@@ -15,16 +15,16 @@ import { packTree } from "./tar-writer.ts";
 const SHOWN_DIGITS = 12;
 
 /**
- * Trees as blobs, with a directory that says who holds them:
+ * Stores trees as blobs, and tracks their holders in a directory:
  *
- * - `incoming/`: being written. Left over from a crash, it is deleted at the next start.
- * - `trees/<hex>.tar`: the key of a complete one.
+ * - `incoming/`: trees that are being written. Leftovers from a crash are deleted at the next start.
+ * - `trees/<hex>.tar`: the key of a complete tree.
  * - `holders/<hex>/<holder>`: an empty file for each holder of a tree.
  */
 export class DirectoryStore implements TreeStore {
   readonly #directory: string;
   readonly #blobs: Blobs;
-  /** Taking and dropping hold of trees happens one after the other. Packing does not. */
+  /** Serializes adding and removing holders. Packing runs concurrently. */
   #turn: Promise<unknown> = Promise.resolve();
 
   private constructor(directory: string, blobs: Blobs) {
@@ -32,7 +32,7 @@ export class DirectoryStore implements TreeStore {
     this.#directory = directory;
   }
 
-  /** Opens the store and deletes what a crash left in it. The caller holds the lock on the directory around it. */
+  /** Opens the store and deletes leftovers from a crash. The caller must hold the lock on the enclosing directory. */
   static async open(directory: string, blobs?: Blobs): Promise<DirectoryStore> {
     const folder = blobs === undefined ? await FolderBlobs.open(directory) : new FolderBlobs(directory);
     const store = new DirectoryStore(directory, blobs ?? folder);
@@ -41,7 +41,7 @@ export class DirectoryStore implements TreeStore {
     return store;
   }
 
-  /** Deletes the trees that nobody holds, such as those that were released while Slipway ran without their bucket. */
+  /** Deletes the trees that have no holder, such as those released while Slipway was running without their bucket. */
   async deleteUnheld(blobs = this.#blobs): Promise<void> {
     for (const key of await blobs.list("trees/")) {
       const hex = /^trees\/([0-9a-f]{64})\.tar$/.exec(key)?.[1];
@@ -85,7 +85,7 @@ export class DirectoryStore implements TreeStore {
 
   async unpack(digest: string, directory: string): Promise<void> {
     const hex = hexOf(digest);
-    // Aside first: a directory that has its name is complete.
+    // Unpack under a temporary name, so that a directory with the final name is always complete.
     const aside = `${directory}.${randomBytes(4).toString("hex")}`;
     await mkdir(aside, { recursive: true });
     try {
@@ -125,7 +125,7 @@ export class DirectoryStore implements TreeStore {
       try {
         for (const hex of all) await this.#deleteIfUnheld(hex, this.#blobs);
       } catch (error) {
-        // The empty folder of its holders stays, so the next release deletes the tree.
+        // The tree's empty holders directory remains, so the next call to `release` deletes the tree.
         if (!(error instanceof StoreUnavailableError)) throw error;
       }
     });
@@ -149,7 +149,7 @@ export class DirectoryStore implements TreeStore {
   }
 }
 
-/** Whether `unpack` has failed for a reason that has its own way out. */
+/** Returns true if `unpack` failed with a store error, which has its own remediation. */
 export function isOfStore(error: unknown): boolean {
   return (
     error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")

@@ -11,7 +11,10 @@ import { PIECE_BYTES } from "./tar-writer.ts";
 const PRIVATE_FOLDER = 0o700;
 const PRIVATE_FILE = 0o600;
 
-/** Blobs as files of a directory, with their keys as paths. They are written in `incoming/`, synced, and renamed. */
+/**
+ * Stores blobs as files in a directory, using their keys as paths. Each blob is written to `incoming/`, synced, and then
+ * renamed.
+ */
 export class FolderBlobs implements Blobs {
   readonly #directory: string;
 
@@ -19,10 +22,10 @@ export class FolderBlobs implements Blobs {
     this.#directory = directory;
   }
 
-  /** Deletes what a crash left half-written. The caller holds the lock on the directory around it. */
+  /** Deletes partial files left by a crash. The caller must hold the lock on the enclosing directory. */
   static async open(directory: string): Promise<FolderBlobs> {
     await mkdir(directory, { recursive: true, mode: PRIVATE_FOLDER });
-    await chmod(directory, PRIVATE_FOLDER); // It may be older than this rule.
+    await chmod(directory, PRIVATE_FOLDER); // An older version may have created it with another mode.
     await rm(join(directory, "incoming"), { recursive: true, force: true });
     await mkdir(join(directory, "incoming"));
     return new FolderBlobs(directory);
@@ -49,7 +52,7 @@ export class FolderBlobs implements Blobs {
     const path = this.#pathOf(key);
     const made = await mkdir(dirname(path), { recursive: true });
     await rename(file, path);
-    // A new folder is an entry of the one around it.
+    // Also sync the parent of each newly created directory.
     const top = dirname(made ?? path);
     for (let folder = dirname(path); folder.length >= top.length; folder = dirname(folder))
       await syncDirectory(folder);
@@ -83,7 +86,7 @@ export class FolderBlobs implements Blobs {
   }
 }
 
-/** The file is opened when the first piece is asked for. */
+/** Yields a file's content in chunks. The file is opened when the first chunk is requested. */
 export async function* piecesOf(path: string, range?: BlobRange): AsyncGenerator<Uint8Array> {
   const options = { start: range?.first, end: range?.last, highWaterMark: PIECE_BYTES };
   yield* createReadStream(path, options) as AsyncIterable<Uint8Array>;
@@ -96,7 +99,7 @@ function unlessMissing(error: unknown): undefined {
 }
 
 export async function syncDirectory(directory: string): Promise<void> {
-  if (process.platform === "win32") return; // Directories cannot be opened there, and need no sync.
+  if (process.platform === "win32") return; // Windows cannot open directories, and needs no sync.
   await using handle = await open(directory, "r");
   await handle.sync();
 }

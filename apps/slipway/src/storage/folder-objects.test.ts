@@ -25,7 +25,7 @@ function open() {
 
 testObjects("objects in a folder", open);
 
-it("a folder keeps the first of two objects with one key", async () => {
+it("a folder keeps the first of two objects with the same key", async () => {
   const { store, put } = open();
   const address = await addressOf(store, "u1");
   await put(address, "hello");

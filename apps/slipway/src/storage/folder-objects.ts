@@ -12,14 +12,14 @@ import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
 const SEALED_FOR = "upload";
 const PRIVATE = 0o700;
-/** What is still being written has a name that no key has. */
+/** The suffix of files that are still being written. No key has this suffix. */
 const PART = ".part";
 const SEPARATOR = "~";
 const SUFFIX_BYTES = 4;
 
 /**
- * Objects as files of a folder, `key~sha256`. An object has its name when it is complete and on the disk. The first one stays: what comes
- * later under the same key is dropped.
+ * Stores objects as files named `key~sha256` in a directory. An object gets its final name once it is complete and durable.
+ * The first write wins: later uploads with the same key are discarded.
  */
 export class FolderObjects implements ObjectStore {
   readonly #directory: string;
@@ -37,7 +37,7 @@ export class FolderObjects implements ObjectStore {
     return Promise.resolve(`${api}/v1/uploads/${key}?pass=${encodeURIComponent(pass)}`);
   }
 
-  /** Takes what a client sends to the address that it was given. */
+  /** Accepts a client's upload to a URL from `addressFor`. */
   async accept(key: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
     this.#check(key, pass);
     const known = await this.#factsOf(key);
@@ -84,7 +84,7 @@ export class FolderObjects implements ObjectStore {
     try {
       sealed = JSON.parse(this.#secrets.open(pass, SEALED_FOR)) as typeof sealed;
     } catch {
-      // Made up: as good as none.
+      // Treat a forged pass like a missing one.
     }
     if (sealed.key !== key)
       throw new TerminalError("This is not an address for an upload.", { code: "not_found", status: 404 });
@@ -106,7 +106,7 @@ export class FolderObjects implements ObjectStore {
   }
 }
 
-/** Writes a new file, within the limits of a source and of the disk. */
+/** Writes an upload to a new file, enforcing the source size limit and the free space limit. */
 export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<ObjectFacts> {
   const hash = createHash("sha256");
   let bytes = 0;

@@ -6,7 +6,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { requireFreeSpace } from "./free-space.ts";
 
-it("a disk is not filled: what would do it is refused, with how much is free", async () => {
+it("rejects a write that would fill the disk, and reports the free space", async () => {
   await requireFreeSpace(tmpdir(), 0);
   await assert.rejects(requireFreeSpace(tmpdir(), 2 ** 60), (error) => {
     assert.match(

@@ -3,13 +3,11 @@ import { statfs } from "node:fs/promises";
 import { TerminalError } from "@holdfast/sdk";
 
 const BYTES_PER_MB = 1024 * 1024;
-/** Kept free for everything else that writes to the disk: applications, their logs, and Slipway's own records. */
+/** Space reserved for everything else that writes to the disk: applications, their logs, and Slipway's own records. */
 const KEPT_BYTES_MAX = 1024 * BYTES_PER_MB;
 const KEPT_SHARE = 0.2;
 
-/**
- * @throws TerminalError "disk_full" if writing `bytes` would leave too little of the directory's disk for everything else.
- */
+/** @throws TerminalError "disk_full" if writing `bytes` would leave too little free space on the directory's disk. */
 export async function requireFreeSpace(directory: string, bytes: number): Promise<void> {
   const { bavail, blocks, bsize } = await statfs(directory);
   const free = bavail * bsize;
@@ -23,12 +21,12 @@ export async function requireFreeSpace(directory: string, bytes: number): Promis
   );
 }
 
-/** Whether a write has failed because the disk is full, or the user's part of it. */
+/** Returns true if a write failed because the disk is full or the user's quota is exceeded. */
 export function isDiskFull(error: unknown): boolean {
   return error instanceof Error && "code" in error && (error.code === "ENOSPC" || error.code === "EDQUOT");
 }
 
-/** A repetition would not help, so it is no failure that steps are repeated for. */
+/** Returns a terminal error, because retrying the step would not help. */
 export function diskFull(message: string): TerminalError {
   return new TerminalError(message, { code: "disk_full", status: 507 });
 }

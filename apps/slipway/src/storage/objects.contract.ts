@@ -9,7 +9,7 @@ import { factsOf } from "./blobs.contract.ts";
 
 export interface ObjectsHarness {
   readonly store: ObjectStore;
-  /** Does what a client does with its address, and resolves with whether it was taken. */
+  /** Uploads to the URL as a client would. Resolves with whether the upload was accepted. */
   readonly put: (address: string, content: string) => Promise<boolean>;
 }
 
@@ -17,17 +17,17 @@ export function addressOf(store: ObjectStore, key: string, inMs = 60_000): Promi
   return store.addressFor(key, { bytes: 5, expiresAt: Date.now() + inMs, api: "http://127.0.0.1:7070" });
 }
 
-/** Checks that the facts are those of the file. */
+/** Fetches an object, and checks that the reported size and digest match the file. */
 export async function fetched(store: ObjectStore, key: string): Promise<string> {
   const file = new TemporaryDirectory().file("copy");
   assert.deepEqual(await store.fetch(key, file), factsOf(readFileSync(file)));
   return readFileSync(file, "utf8");
 }
 
-/** What every place for uploads does. `open` gives an empty one. */
+/** Contract tests for every upload store. `open` returns an empty store. */
 export function testObjects(name: string, open: () => ObjectsHarness): void {
   describe(name, () => {
-    it("has an object when it is complete, with its size and digest", async () => {
+    it("reports an object once it is complete, with its size and digest", async () => {
       const { store, put } = open();
       assert.equal(await store.has("u1"), false);
       assert.equal(await put(await addressOf(store, "u1"), "hello"), true);
@@ -35,14 +35,14 @@ export function testObjects(name: string, open: () => ObjectsHarness): void {
       assert.equal(await fetched(store, "u1"), "hello");
     });
 
-    it("has one of two objects with one key, whole", async () => {
+    it("keeps one of two objects with the same key intact", async () => {
       const { store, put } = open();
       const address = await addressOf(store, "u1");
       assert.deepEqual([await put(address, "hello"), await put(address, "other")], [true, true]);
       assert.match(await fetched(store, "u1"), /^(hello|other)$/);
     });
 
-    it("takes nothing at an address that is over, made up, or for another object", async () => {
+    it("rejects an upload URL that is expired, forged, or issued for another object", async () => {
       const { store, put } = open();
       const over = await addressOf(store, "u1", -1);
       const other = (await addressOf(store, "u2")).replace("/u2", "/u1");
@@ -51,7 +51,7 @@ export function testObjects(name: string, open: () => ObjectsHarness): void {
       assert.equal(await store.has("u1"), false);
     });
 
-    it("deletes an object, also one that is not there", async () => {
+    it("deletes an object, and ignores a missing one", async () => {
       const { store, put } = open();
       await put(await addressOf(store, "u1"), "hello");
       await store.delete("u1");

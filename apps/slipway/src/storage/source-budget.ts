@@ -3,17 +3,17 @@ import { TerminalError } from "@holdfast/sdk";
 import { requireFreeSpace } from "./free-space.ts";
 import { PIECE_BYTES, tooLarge, TREE_BYTES_MAX } from "./tar-writer.ts";
 
-/** Files, folders and links. */
+/** The maximum number of files, directories and links in a source. */
 export const SOURCE_ENTRIES_MAX = 500_000;
 /** Disk space that an entry takes in addition to its content: one block of a typical file system. */
 const ENTRY_DISK_BYTES = 4096;
 
-/** Enforces the limits on a deployer's source before its files are written to `directory`. */
+/** Enforces the limits on a user's source before its files are written to `directory`. */
 export class SourceBudget {
   readonly #directory: string;
   #entries = 0;
   #bytes = 0;
-  /** Estimated disk space of what was counted since the last check of the disk. */
+  /** The estimated disk usage of the entries counted since the last free space check. */
   #uncheckedBytes = 0;
 
   constructor(directory: string) {
@@ -39,7 +39,7 @@ export class SourceBudget {
   }
 
   /**
-   * Call between counting and writing. Checks the disk once per megabyte, so it notices concurrent writers.
+   * Call between counting and writing. Checks free space once per megabyte, so it notices concurrent writers.
    *
    * @throws TerminalError "disk_full".
    */

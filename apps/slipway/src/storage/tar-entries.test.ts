@@ -92,7 +92,7 @@ describe("the entries of a tar archive", () => {
     assert.equal(await closed.promise, true);
   });
 
-  it("have their long names in each format of GNU tar", { skip: process.platform !== "linux" }, async () => {
+  it("keep their long names in every GNU tar format", { skip: process.platform !== "linux" }, async () => {
     const path = `${"d".repeat(90)}/${"é".repeat(20)}`;
     const folder = writeTree(new TemporaryDirectory().path, { [path]: "text" });
     symlinkSync(path, `${folder}/link`);

@@ -6,7 +6,7 @@ import { reasonOf } from "../model/error-reason.ts";
 import { BLOCK_BYTES, padded, TarError } from "./tar-header.ts";
 
 export interface TarEntry {
-  /** Not checked: it can be absolute or contain "..". */
+  /** Not validated: the path can be absolute or contain "..". */
   readonly path: string;
   /** Null for a type that `tar-stream` does not know. */
   readonly type: Header["type"] | null;
@@ -66,12 +66,12 @@ export async function* tarEntries(
       mode: header.mode,
       size,
       target: header.linkname || "",
-      // Without `return`, because closing an entry's stream destroys the parser.
+      // Omit `return`, because closing an entry's stream destroys the parser.
       content: { [Symbol.asyncIterator]: () => ({ next: () => chunks.next() }) },
     };
     for await (const _ of chunks);
   }
-  // `tar-stream` accepts an archive that is cut before any header.
+  // `tar-stream` accepts an archive that is truncated just before a header.
   if (!isEndOptional && !isAtEnd()) throw truncated();
 }
 
@@ -91,7 +91,7 @@ type Piece = { readonly offset: number; readonly bytes: Uint8Array };
 
 interface Input {
   bytes: number;
-  /** The piece that the parser is reading, and the one that waits for it. */
+  /** The piece that the parser is reading, and the next one. */
   recent: readonly Piece[];
   /** The offset of the block after the latest entry, and the number of zero bytes that were seen in that block. */
   nextHeader: number;

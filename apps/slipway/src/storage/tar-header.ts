@@ -7,25 +7,25 @@
 
 export const BLOCK_BYTES = 512;
 export const NAME_BYTES_MAX = 100;
-/** What eleven octal digits hold. */
+/** The largest value that fits in eleven octal digits. */
 const NUMBER_MAX = 8 ** 11 - 1;
 const MODE_PAX = 0o644;
 
-/** Names are bytes where they need not be UTF-8. */
+/** A name can be a Buffer, for names that are not valid UTF-8. */
 export interface Header<Name = string | Buffer> {
   readonly path: Name;
-  /** "0": a file, "2": a link, "5": a folder. */
+  /** "0" for a file, "2" for a symlink, "5" for a directory. */
   readonly type: string;
   readonly mode: number;
   readonly size: number;
   readonly target: Name;
-  /** When it was changed, in seconds since the epoch. */
+  /** The modification time, in epoch seconds. */
   readonly time?: number;
 }
 
 export class TarError extends Error {
   override readonly name = "TarError";
-  /** It ends too early. Otherwise it holds something that is no tar. */
+  /** True if the archive is truncated. False if it contains invalid data. */
   readonly isCut: boolean;
 
   constructor(message: string, isCut = false) {
@@ -63,7 +63,7 @@ function headerBlock({ path, type, mode, size, target, time = 0 }: Header): Uint
   octal(116, 7, 0); // group
   octal(124, 11, size);
   octal(136, 11, time);
-  text(148, 8, " ".repeat(8)); // The checksum counts itself as spaces.
+  text(148, 8, " ".repeat(8)); // The checksum is computed with its own field set to spaces.
   text(156, 1, type);
   text(157, NAME_BYTES_MAX, target);
   text(257, 8, "ustar\u000000");
@@ -72,7 +72,7 @@ function headerBlock({ path, type, mode, size, target, time = 0 }: Header): Uint
   return block;
 }
 
-/** "27 path=some/long/name\n", where 27 is the length of all of it. */
+/** Formats a record such as "27 path=some/long/name\n", where the number is the length of the whole record. */
 function paxRecord(key: string, value: Buffer): Buffer {
   const rest = ` ${key}=\n`.length + value.length;
   let length = rest + String(rest).length;
@@ -80,7 +80,7 @@ function paxRecord(key: string, value: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${length} ${key}=`), value, Buffer.from("\n")]);
 }
 
-/** Contents fill whole blocks. */
+/** Rounds a size up to whole blocks. */
 export function padded(bytes: number): number {
   return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
 }

@@ -1,4 +1,4 @@
-/** Unpacks what `tar-writer.ts` packed, and nothing that would land outside of the directory it is unpacked into. */
+/** Unpacks archives written by `tar-writer.ts`. Rejects entries that would end up outside the target directory. */
 
 import { chmodSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
@@ -16,16 +16,16 @@ import {
   PIECE_BYTES,
 } from "./tar-writer.ts";
 
-/** PATH_MAX of Linux. */
+/** PATH_MAX on Linux. */
 const PATH_BYTES_MAX = 4096;
-/** The longest run of synchronous writes before the event loop gets a turn, ms. */
+/** The longest period of synchronous writes before yielding to the event loop, in milliseconds. */
 const SLICE_MS = 10;
 
 /**
- * Writes the packed tree into `directory`, which exists and is empty. Small files are written synchronously, see `tar-writer.ts`.
- * An archive from a deployer needs a `budget`.
+ * Writes a packed tree into `directory`, which must exist and be empty. Small files are written synchronously (see
+ * `tar-writer.ts`). A user-supplied archive requires a `budget`.
  *
- * Links are created last, and only in folders that existed before the first link. Therefore no write follows a link.
+ * Links are created last, and only in directories that existed before the first link, so no write follows a link.
  */
 export async function unpackTree(
   tar: AsyncIterable<Uint8Array>,
@@ -86,7 +86,7 @@ function depthOf(path: string): number {
   return path.split(sep).filter((part) => part !== "").length;
 }
 
-/** What folders get without asking for it, and almost all have. */
+/** The default mode of a new directory. Almost all directories have it. */
 const usualFolderMode = 0o777 & ~process.umask();
 
 async function writeContent(
@@ -104,14 +104,14 @@ async function writeContent(
       await file.writeFile(chunk);
     }
   }
-  // The process's umask has taken away what it does not allow to others.
+  // Restore the permission bits that the umask removed.
   if ((mode & process.umask()) !== 0) chmodSync(path, mode);
 }
 
 function inside(path: string): string {
   const normal = posix.normalize(path);
   const isOut = normal.startsWith("../") || normal === ".." || posix.isAbsolute(normal);
-  // Elsewhere a backslash is a character like any other.
+  // On other platforms, a backslash is an ordinary character.
   if (isOut || (process.platform === "win32" && normal.includes("\\"))) {
     throw new Error(`An archive holds "${path}", which would leave its directory.`);
   }

@@ -1,6 +1,6 @@
 /**
- * Directory trees as tar files (ustar, with pax headers for long names). The same files make the same bytes: entries are
- * sorted, and times and owners are left out.
+ * Packs directory trees as tar files (ustar, with pax headers for long names). The output is reproducible: entries are
+ * sorted, and timestamps and owners are omitted.
  */
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
@@ -16,14 +16,17 @@ export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** Larger files are read and written in pieces of this size. */
 export const PIECE_BYTES = 1024 * 1024;
 const MODE_LINK = 0o755;
-/** Files lose setuid and setgid: unpacked on Slipway's machine, they would run with the rights of Slipway's user. */
+/**
+ * Excludes setuid and setgid. Once unpacked on Slipway's machine, such files would run with the privileges of Slipway's
+ * user.
+ */
 export const PERMISSIONS = 0o777;
-/** Includes the sticky bit. Setgid is omitted: folders inherit it from their parent, and buildah's COPY drops it. */
+/** Includes the sticky bit. Setgid is omitted, because directories inherit it from their parent and buildah's COPY drops it. */
 export const FOLDER_PERMISSIONS = 0o1777;
-/** Whoever owns a folder has to be able to unpack into it and to delete it. */
+/** A directory's owner must be able to unpack into it and delete it. */
 export const OWNER_USES_FOLDER = 0o700;
 export const OWNER_READS = 0o400;
-/** What a name that is not UTF-8 has after decoding. */
+/** The replacement character, which appears when a name that is not valid UTF-8 is decoded. */
 const UNDECODED = "\uFFFD";
 
 export interface PackOptions extends PutOptions {
@@ -33,12 +36,12 @@ export interface PackOptions extends PutOptions {
 }
 
 interface TarEntry {
-  /** With forward slashes, relative to the root. */
+  /** The path relative to the root, with forward slashes. */
   readonly path: string;
   readonly kind: "file" | "directory" | "link";
 }
 
-/** The tree of `root` in pieces. */
+/** Yields the tar archive of `root` in chunks. */
 export async function* packTree(root: string, options: PackOptions): AsyncGenerator<Uint8Array> {
   for await (const entry of walk(root, "", options.leaveOut)) {
     const { path } = entry;
@@ -57,8 +60,8 @@ export async function* packTree(root: string, options: PackOptions): AsyncGenera
 }
 
 /**
- * Small files are read synchronously: for the tens of thousands in a node_modules that is several times faster, and the caller
- * writes a piece, and so lets others run, every few milliseconds.
+ * Small files are read synchronously, which is several times faster for the tens of thousands of files in node_modules. The
+ * caller yields to the event loop every few milliseconds, when it writes a chunk.
  */
 async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array> {
   const file = openSync(join(root, path), "r");
@@ -80,7 +83,7 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
   yield padding(size);
 }
 
-/** Exactly `size` bytes: a file that grows meanwhile must not come out longer than its header says. */
+/** Yields exactly `size` bytes, so that a file that grows concurrently still matches its header. */
 async function* largeContent(root: string, path: string, size: number): AsyncGenerator<Uint8Array> {
   await using file = await open(join(root, path), "r");
   for (let position = 0; position < size;) {
@@ -109,7 +112,10 @@ async function* walk(root: string, folder: string, leaveOut: LeaveOut): AsyncGen
   }
 }
 
-/** A name can contain the replacement character itself. Then there is a file of this name. */
+/**
+ * Rejects a name that is not valid UTF-8. A name that really contains the replacement character is accepted, and is
+ * recognized because that path exists.
+ */
 async function refuseUndecoded(root: string, folder: string, path: string): Promise<void> {
   const isThere = await lstat(join(root, path)).then(
     () => true,
@@ -120,7 +126,10 @@ async function refuseUndecoded(root: string, folder: string, path: string): Prom
   throw invalid(`The file name "${posix.basename(path)}"${where} is not valid UTF-8. Rename the file.`);
 }
 
-/** Where a link leads, relative to its folder if that is inside of the tree: so it also holds where the tree is unpacked. */
+/**
+ * Returns a link's target. A target inside the tree is made relative, so that the link still works wherever the tree is
+ * unpacked.
+ */
 async function linkTarget(root: string, path: string, linksOut: "refuse" | "keep"): Promise<string> {
   const target = await readlink(join(root, path));
   const folder = resolve(root, posix.dirname(path));

@@ -20,7 +20,7 @@ import type { TreeStore } from "../model/interfaces/tree-store.ts";
 
 export const ALL = (): boolean => false;
 
-/** Gives an empty store, which may use `directory`. `count` says how many trees take up room in it. */
+/** Opens an empty store, which may use `directory`. `count` returns the number of trees that occupy space in it. */
 type Open = (
   directory: string,
 ) => Promise<{ readonly store: TreeStore; readonly count: () => Promise<number> }>;
@@ -40,7 +40,7 @@ async function harnessOf(open: Open) {
   return { ...(await open(join(root, "store"))), root, tree };
 }
 
-/** What every store of trees does. */
+/** Contract tests for every tree store. */
 export function testTrees(name: string, open: Open): void {
   describe(name, () => {
     testContents(open);
@@ -49,7 +49,7 @@ export function testTrees(name: string, open: Open): void {
 }
 
 function testContents(open: Open): void {
-  it("gives back what it was given: contents, links, permissions, empty folders and long names", async () => {
+  it("round-trips contents, links, permissions, empty folders and long names", async () => {
     const { store, root, tree } = await harnessOf(open);
     const long = `${"deep/".repeat(40)}${"ä".repeat(80)}.txt`;
     const source = tree("source", { "a.txt": "a", "b/c.txt": "c".repeat(1_000), [long]: "long", empty: "" });
@@ -70,7 +70,7 @@ function testContents(open: Open): void {
     assert.equal((await store.put(join(root, "out"), "shop-2", ALL)).digest, digest);
   });
 
-  it("names the same files the same, whenever they were written", async () => {
+  it("gives identical files the same digest, regardless of their modification times", async () => {
     const { store, tree } = await harnessOf(open);
     const first = tree("first", { "a.txt": "a" });
     const second = tree("second", { "a.txt": "a" });
@@ -81,7 +81,7 @@ function testContents(open: Open): void {
     assert.notEqual((await store.put(tree("third", { "a.txt": "b" }), "shop-3", ALL)).digest, digest);
   });
 
-  it("leaves out the files that the caller excludes", async () => {
+  it("omits the files that the caller excludes", async () => {
     const { store, root, tree } = await harnessOf(open);
     const source = tree("source", {
       "a.txt": "a",
@@ -108,7 +108,7 @@ function testKeeping(open: Open): void {
     await store.release("shop-2");
   });
 
-  it("holds a stored tree for another holder, and says when it is gone", async () => {
+  it("adds a holder to a stored tree, and reports when the tree is gone", async () => {
     const { store, root, tree, count } = await harnessOf(open);
     const { digest } = await store.put(tree("source", { "a.txt": "a" }), "shop-1", ALL);
     assert.equal(await store.hold(digest, "shop-2"), true);
@@ -120,7 +120,7 @@ function testKeeping(open: Open): void {
     await assert.rejects(store.unpack(digest, join(root, "out")), { code: "not_stored" });
   });
 
-  it("keeps large files whole, and refuses by its name one that is too large", async () => {
+  it("round-trips large files, and rejects an oversized one, naming the file", async () => {
     const { store, root, tree } = await harnessOf(open);
     const source = tree("source", {});
     const large = Buffer.alloc(5 * 1024 * 1024 + 7, "0123456789");
@@ -130,7 +130,7 @@ function testKeeping(open: Open): void {
     assert.ok(readFileSync(join(root, "out", "large.bin")).equals(large));
 
     writeFileSync(join(source, "disk.img"), "");
-    truncateSync(join(source, "disk.img"), 3 * 1024 ** 3); // Sparse: it takes no room.
+    truncateSync(join(source, "disk.img"), 3 * 1024 ** 3); // A sparse file uses no disk space.
     await assert.rejects(store.put(source, "shop-1", ALL), /disk\.img alone has 3,072 MB/);
   });
 }

@@ -1,4 +1,4 @@
-/** A bucket of a real server, behind a front that a test can make fail. */
+/** A bucket on a real S3 server, behind a proxy in which tests can inject failures. */
 
 import { createServer, request as forward, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -12,15 +12,15 @@ import type { BucketPlace } from "../storage/bucket-place.ts";
 
 export class BucketHarness {
   server!: S3Server;
-  /** That of the front. */
+  /** The proxy's URL. */
   endpoint = "";
-  /** The front answers 503. */
+  /** If true, the proxy responds with 503. */
   isBusy = false;
-  /** A request goes on when this has ended. */
+  /** Called for each request. The request is forwarded after the result settles. */
   onRequest: (request: IncomingMessage) => unknown = () => undefined;
   #places = 0;
 
-  /** For the tests of the present suite. */
+  /** Registers setup and teardown hooks in the current suite. */
   constructor() {
     const pass = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       await this.onRequest(request);
@@ -50,7 +50,7 @@ export class BucketHarness {
     });
   }
 
-  /** An empty one, whose client hardly pauses between its attempts. */
+  /** Returns an empty part of the bucket, with a client that retries almost immediately. */
   place(options: Partial<Parameters<typeof openBucket>[1]> = {}, name = "slipway"): BucketPlace {
     const { endpoint, server } = this;
     const all = { endpoint, environment: server.keys, firstRetryMs: 1, attemptsMax: 2, ...options };

@@ -15,20 +15,20 @@ export { REGISTRY_LOGIN, registryMissing } from "../../test-servers/registry-ser
 const AUTH = btoa(`${REGISTRY_LOGIN.username}:${REGISTRY_LOGIN.password}`);
 const TOKEN_S = 600;
 
-/** The registry of the Distribution project, on loopback. */
+/** The Distribution project's registry, running on loopback. */
 export interface DockerRegistry extends AsyncDisposable {
-  /** With its port. */
+  /** The host and port. */
   readonly host: string;
   /** For `--registry-auth`: a config.json with `REGISTRY_LOGIN`. */
   readonly authFile: string;
   kill(): Promise<void>;
-  /** Again after `kill`, with what it had. */
+  /** Restarts the registry after `kill`, with its data intact. */
   start(): Promise<void>;
-  /** While it is full, it can begin no upload. */
+  /** Simulates a full disk. No upload can start while the repository is full. */
   setFull(repository: string, isFull: boolean): void;
 }
 
-/** "bearer" needs openssl. */
+/** Starts a registry. The "bearer" mode requires openssl. */
 export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"): Promise<DockerRegistry> {
   const folder = new TemporaryDirectory().path;
   const issuer = auth === "bearer" ? await startIssuer(folder) : undefined;
@@ -40,7 +40,7 @@ export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"):
     const path = join(folder, "docker/registry/v2/repositories", repository);
     mkdirSync(path, { recursive: true });
     rmSync(join(path, "_uploads"), { recursive: true, force: true });
-    // Its writes fail where a file is in the way, as they do on a full disk.
+    // A file in place of the directory makes the registry's writes fail, as a full disk would.
     if (isFull) writeFileSync(join(path, "_uploads"), "");
   };
   const dispose = (): Promise<void> => {
@@ -50,7 +50,7 @@ export async function startRegistry(auth: "none" | "basic" | "bearer" = "none"):
   return { host, authFile, kill, start, setFull, [Symbol.asyncDispose]: dispose };
 }
 
-/** Gives tokens to whoever has the login, for the scopes that they ask for. */
+/** Starts a token server that grants any requested scope to clients with the correct login. */
 async function startIssuer(folder: string) {
   const [keyFile, rootcertbundle] = [join(folder, "key.pem"), join(folder, "issuer.pem")];
   const made = ["-keyout", keyFile, "-out", rootcertbundle];

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 
 import { findAllWithin, killMarked, OWNER_VARIABLE } from "../processes/leftovers.ts";
 
-/** Ends everything that still runs on a data directory, and removes the sockets that killed processes leave. Linux only. */
+/** Kills all processes that belong to a data directory, and removes the sockets that they leave behind. Linux only. */
 export function endAll(directory: string): void {
   const pids = findAllWithin(directory);
   const sockets = pids.flatMap((pid) =>
@@ -20,6 +20,6 @@ function wordsOf(pid: number, name: string): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/${name}`, "utf8").split("\0");
   } catch {
-    return []; // It has ended meanwhile.
+    return []; // The process has already exited.
   }
 }

@@ -1,4 +1,4 @@
-/** A machine that remembers what the durable part asked for, around a real database in memory. */
+/** A fake `Machine` that records the calls from Slipway's durable code. It uses a real in-memory database. */
 
 import { PassThrough, Readable } from "node:stream";
 
@@ -28,26 +28,26 @@ import type { Machine } from "../workflows/machine.ts";
 const PORT_BASE = 3000;
 const ADDRESS: Address = { host: "127.0.0.1", port: PORT_BASE };
 
-/** A region whose instances are healthy as soon as they are wanted, unless the test says otherwise. */
+/** A region whose instances become healthy immediately, unless the test configures otherwise. */
 export class FakeRegion implements Region {
   readonly name: string;
-  /** Deployments that never become healthy here, and why. */
+  /** Deployments that never become healthy here, with the reason. */
   readonly broken = new Map<string, string>();
   /** Deployments that have not become healthy yet. */
   readonly slow = new Set<string>();
-  /** Deployments that are healthy at the moment, and will not be for long. */
+  /** Deployments that are currently healthy but keep crashing. */
   readonly ending = new Set<string>();
   /** Deployments that run with fewer instances than the live one. */
   readonly small = new Set<string>();
   /** Deployments that have written files. */
   readonly keeping = new Set<string>();
-  /** What deployments have written into their folders. */
+  /** The files that each deployment has written to its directory. */
   readonly written = new Map<string, readonly string[]>();
-  /** Deployments with a folder, and what ran when that was made. */
+  /** Prepared deployments, each with the deployments that were running at that time. */
   readonly prepared = new Map<string, readonly string[]>();
-  /** Commands that ran once, with their deployment. */
+  /** The release commands that have run, each with its deployment. */
   readonly releases: string[] = [];
-  /** What ran at the same time, whenever that changed. */
+  /** The set of running deployments after each change. */
   readonly history: (readonly string[])[] = [];
   /** Release commands that fail. */
   readonly failingReleases = new Set<string>();
@@ -57,13 +57,13 @@ export class FakeRegion implements Region {
   readonly releasing = new Set<string>();
   /** The highest number of release commands that ran concurrently. */
   concurrentReleasesMax = 0;
-  /** Commands that run until the test ends them. */
+  /** Commands that run until the test stops them. */
   readonly commands = new Set<{
     readonly deployment: string;
     readonly exited: Promise<number>;
     end(): void;
   }>();
-  /** The end of what is no longer wanted. */
+  /** The promise that `whenStopped` returns. */
   stopped: Promise<void> = Promise.resolve();
   #desired: DesiredInstances = { generation: -1, instances: [] };
   readonly #waiting = new Set<() => void>();
@@ -80,14 +80,14 @@ export class FakeRegion implements Region {
     return this.#desired.instances.filter(({ worker }) => worker === undefined);
   }
 
-  /** Each as its deployment and its name. */
+  /** The running workers, each as "deployment name". */
   get workers(): readonly string[] {
     return this.#desired.instances.flatMap(({ deployment, worker, count = 1 }) =>
       worker === undefined ? [] : Array.from({ length: count }, () => `${deployment} ${worker}`),
     );
   }
 
-  /** How many wait for the health of a deployment. */
+  /** The number of callers that are waiting for a deployment to become healthy. */
   get waiting(): number {
     return this.#waiting.size;
   }
@@ -104,7 +104,7 @@ export class FakeRegion implements Region {
     return this.small.has(deployment);
   }
 
-  /** After changing `slow`, `broken` or `hangingReleases`. */
+  /** Call after changing `slow`, `broken` or `hangingReleases`. */
   changed(): void {
     for (const look of this.#waiting) look();
   }
@@ -259,14 +259,14 @@ export class FakeStore implements TreeStore {
 
 export class FakeEdge implements Edge {
   readonly routes = new Map<string, EdgeRoute>();
-  /** Every change of a route, in order. */
+  /** Every route change, in order. */
   readonly changes: string[] = [];
   readonly visits = new Map<string, number>();
-  /** The front pages of these answer 500. */
+  /** Deployments whose root path responds with 500. */
   readonly brokenDeployments = new Set<string>();
-  /** A path for which even these respond with 200. */
+  /** A path for which even broken deployments respond with 200. */
   workingPath: string | undefined = undefined;
-  /** The ends of requests that are under way, by deployment. */
+  /** Promises for the completion of in-flight requests, by deployment. */
   readonly requests = new Map<string, Promise<void>>();
 
   route(host: string, route: EdgeRoute): void {
@@ -302,7 +302,7 @@ export class FakeEdge implements Edge {
   }
 
   onWanted(): void {
-    // Nobody visits this edge.
+    // This edge proxy receives no traffic.
   }
 
   lastVisit(host: string): number | undefined {
@@ -310,7 +310,7 @@ export class FakeEdge implements Edge {
   }
 }
 
-/** Names of the executed steps, in the order in which they began. */
+/** Records the names of executed steps, in the order in which they started. */
 export class FakeRecorder implements StepRecorder {
   readonly steps: string[] = [];
 
@@ -320,7 +320,7 @@ export class FakeRecorder implements StepRecorder {
   }
 }
 
-/** States are what the test says. What has been tried again is being ordered. */
+/** Certificates whose states the test sets. A retry resets a certificate to being ordered. */
 export class FakeCertificates implements Certificates {
   readonly states = new Map<string, CertificateState>();
 
@@ -333,7 +333,7 @@ export class FakeCertificates implements Certificates {
   }
 
   onChange(): void {
-    // Nothing here changes by itself.
+    // States change only when the test changes them.
   }
 }
 
@@ -344,13 +344,13 @@ export interface FakeMachine extends Machine {
   readonly edge: FakeEdge;
   readonly regions: readonly [FakeRegion, FakeRegion];
   readonly recorder: FakeRecorder;
-  /** Deployments and environments whose folders were deleted. */
+  /** Deployments and environments whose directories were deleted. */
   readonly removed: readonly string[];
-  /** Sources that have arrived without anybody being told. */
+  /** Sources that have arrived without a notification. */
   readonly found: Map<string, Tree>;
 }
 
-/** `now` is the time of the engine, and `after` sets a timer on its clock. */
+/** `now` returns the engine's time, and `after` sets a timer on the engine's clock. */
 export async function fakeMachine(
   now: () => number,
   dialect: Dialect = sqliteDialect(":memory:"),

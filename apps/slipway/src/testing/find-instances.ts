@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { findAllWithin } from "../processes/leftovers.ts";
 
-/** Process ids of the supervisors and of the programs that they run, on a data directory. Linux only. */
+/** Returns the pids of a data directory's supervisors and of the programs that they run. Linux only. */
 export function findInstances(directory: string): {
   readonly supervisors: readonly number[];
   readonly programs: readonly number[];

@@ -1,4 +1,5 @@
-// node held-program.ts SOCKET LINGER_MS FILE NOTE: sends its process id to everybody who holds it. When it is abandoned, it writes NOTE.
+// node held-program.ts SOCKET LINGER_MS FILE NOTE
+// Sends its pid to each process that connects to it, and writes the file NOTE when it is abandoned.
 
 import { writeFileSync } from "node:fs";
 

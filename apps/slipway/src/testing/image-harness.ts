@@ -6,7 +6,7 @@ import { LocalImages, type LocalImagesOptions } from "../images/local-images.ts"
 import { DirectoryStore } from "../storage/directory-store.ts";
 import { FolderBlobs } from "../storage/folder-blobs.ts";
 
-/** Real images on a store of their own, without logins. */
+/** Opens a real `LocalImages` on a new store, without registry credentials. */
 export async function openImages(given: Pick<LocalImagesOptions, "database"> & Partial<LocalImagesOptions>) {
   const root = new TemporaryDirectory().path;
   const blobs = await FolderBlobs.open(join(root, "store"));

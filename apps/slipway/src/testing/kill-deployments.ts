@@ -10,7 +10,7 @@ import { askOldRoute, fetchPage, TestData, untilNothingRuns, type StepRow } from
 const HOST = "sample-app.localhost";
 const SAMPLE = fileURLToPath(new URL("../../sample-app", import.meta.url));
 
-/** Each step with the steps that must have ended before it begins. */
+/** Maps each step to the steps that must complete before it starts. */
 const STEPS: Readonly<Record<string, readonly string[]>> = {
   upload: [],
   build: ["upload"],
@@ -21,19 +21,19 @@ const STEPS: Readonly<Record<string, readonly string[]>> = {
   switch: ["visit"],
 };
 
-/** Kills come after some steps, and a little later, or at some time after a start. */
+/** Each kill happens either shortly after a random number of step events, or at a random time after a start. */
 export interface KillScenario {
   readonly eventsMax: number;
   readonly lateMsMax: number;
-  /** Another deployment is live already. */
+  /** True if another deployment is already live. */
   readonly isSecond: boolean;
-  /** In as many deployments as it takes. */
+  /** The minimum number of kills, across as many deployments as needed. */
   readonly killsMin: number;
-  /** In one deployment. */
+  /** The maximum number of kills per deployment. */
   readonly killsMax: number;
 }
 
-/** Kills Slipway during deployments, and checks that each ends live and that no finished step ran twice. */
+/** Kills Slipway during deployments. Checks that each deployment goes live and that no completed step runs twice. */
 export async function killDeployments(t: TestContext, scenario: KillScenario): Promise<void> {
   const { eventsMax, lateMsMax, isSecond, killsMin, killsMax } = scenario;
   const seed = process.env["SLIPWAY_KILL_SEED"] ?? randomUUID();
@@ -59,7 +59,7 @@ export function buildsBegun(data: TestData): number {
   return steps.filter(({ name }) => name === "build").length;
 }
 
-/** Has one deployment live and another one written down. Returns the first. */
+/** Makes one deployment live and records a second one. Returns the first. */
 async function deployFirst(data: TestData): Promise<readonly string[]> {
   assert.equal(await data.start("--once").exited, 0);
   const earlier = data.deployments();
@@ -70,16 +70,16 @@ async function deployFirst(data: TestData): Promise<readonly string[]> {
 }
 
 interface KillPlan {
-  /** After so many more events of steps, */
+  /** The number of further step events to wait for. */
   readonly events: number;
-  /** and so much later; */
+  /** An additional delay before the kill. */
   readonly lateMs: number;
-  /** or at this time after the start, whatever has happened by then. */
+  /** The time to wait after the start, used instead of `events` if `byTime` is set. */
   readonly startMs: number;
   readonly byTime: boolean;
 }
 
-/** Starts Slipway and kills it, again and again, until a deployment has got through in between. */
+/** Repeatedly starts and kills Slipway until a deployment completes between two kills. */
 async function killUntilLive(
   data: TestData,
   {
@@ -104,7 +104,7 @@ async function killUntilLive(
   return killsMax;
 }
 
-/** The last step of the deployment has been done. */
+/** Returns true if the deployment's last step has completed. */
 function isAllDone(data: TestData, earlier: readonly string[]): boolean {
   const current = data.deployments().find((deployment) => !earlier.includes(deployment));
   const steps = current === undefined ? [] : data.steps(current);
@@ -137,7 +137,7 @@ async function assertLive(
   await untilNothingRuns(data);
 }
 
-/** What the recorded executions prove. */
+/** Checks the recorded executions: each step completed exactly once, and in order. */
 function assertEveryStepOnce(steps: readonly StepRow[], kills: number): void {
   const text = steps.map(({ name, attempt, status }) => `${name} ${attempt} ${status}`).join("\n");
   assert.deepEqual(
