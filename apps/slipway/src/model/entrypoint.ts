@@ -15,7 +15,7 @@ const RUNNER =
 /** "$@" in the position of a command, directly or after a program that runs its arguments. */
 const RUNS_ARGUMENTS =
   /(?:^|[;&|]|\b(?:then|else|do) |^ ?[^\s(]+\)) ?(?:(?:exec|eval|command|env|[\w/]*(?:tini|dumb-init)(?: -\w+)*|(?:gosu|su-exec) [^\s;&|]+|bundle exec|(?:poetry|pipenv|uv) run|--) ){0,4}"?\$(?:[@*]|\{[@*]\})/m;
-/** The script always puts its own program before the arguments. */
+/** Matches a script that always prepends its own program to the arguments. */
 const PREPENDS_PROGRAM = /^set -- [^"$]/m;
 const SWITCHES_USER = /\b(gosu|su-exec) /;
 const CHECKS_USER = /\bid -u|\$\{?E?UID\b|\bwhoami\b/;
@@ -36,7 +36,7 @@ export interface EntrypointFacts {
 }
 
 export interface EntrypointUse {
-  /** The words that precede every command. */
+  /** The arguments that precede every command. */
   readonly wrapper: readonly string[];
   /** False if commands replace an ENTRYPOINT that may be a wrapper. */
   readonly isCertain: boolean;
@@ -49,7 +49,7 @@ export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointFa
   if (rest.length === 0 || RUNNER.test([baseName(rest[0]), ...rest.slice(1)].join(" ")))
     return { wrapper: entrypoint, isCertain: true };
   const inline = inlineScriptOf(rest);
-  // Without a word for $0 after the inline script, "$@" would lack the command's program.
+  // Without an argument for $0 after the inline script, "$@" would omit the command's program.
   const text = inline === undefined ? script : rest.at(-1) === inline ? "" : inline;
   const isWrapper =
     text === undefined
@@ -58,7 +58,7 @@ export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointFa
   return isWrapper ? { wrapper: entrypoint, isCertain: true } : { wrapper: init, isCertain: false };
 }
 
-/** The places where a container looks for the file that a command runs, in order. */
+/** Returns the paths that a container searches, in order, for the file that a command runs. */
 export function programPathsOf(words: readonly string[], lookup: ProgramLookup): readonly string[] {
   const program = programOf(words);
   if (program === undefined) return [];
@@ -66,7 +66,7 @@ export function programPathsOf(words: readonly string[], lookup: ProgramLookup):
   return pathsOf(program, lookup, program !== words[initLength(words)]);
 }
 
-/** Whether the words of a command already start with the program of the ENTRYPOINT. */
+/** Returns whether a command already starts with the ENTRYPOINT's program. */
 export function startsWithEntrypoint(
   words: readonly string[],
   entrypoint: readonly string[],
@@ -115,7 +115,7 @@ function isCommandOption(word: string): boolean {
   return /^-[a-z]*c[a-z]*$/.test(word);
 }
 
-/** The number of leading words that belong to an init process and its options. */
+/** Returns the number of leading arguments that belong to an init process and its options. */
 function initLength(words: readonly string[]): number {
   if (!INIT.test(baseName(words[0]))) return 0;
   const separator = words.indexOf("--");

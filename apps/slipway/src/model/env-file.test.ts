@@ -8,7 +8,7 @@ const KEY = "-----BEGIN PRIVATE KEY-----\nhush+/\nhush==\n-----END PRIVATE KEY--
 const ACCOUNT = JSON.stringify({ key: `${KEY}\n`, note: "it's #1 }" }, undefined, 2);
 const COMPACT = JSON.stringify(JSON.parse(ACCOUNT));
 
-/** As written behind "A=", and the value. */
+/** Pairs of the text after "A=" and the expected value. */
 const VALUES = [
   ["", ""],
   [" # nothing", ""],
@@ -54,7 +54,7 @@ const ENCODINGS = [
 ];
 
 describe("a .env file", () => {
-  it("gives each value whole, in every encoding and with every line end", () => {
+  it("yields each value intact, with any encoding and line ending", () => {
     for (const [written, value] of VALUES)
       for (const end of ["\n", "\r\n", "\r", "\r\r\n"])
         for (const encode of ENCODINGS) {
@@ -63,17 +63,17 @@ describe("a .env file", () => {
         }
   });
 
-  it("is read line by line where two editors have written it", () => {
+  it("is decoded line by line if it mixes encodings", () => {
     const bytes = Buffer.concat([Buffer.from("\uFEFFA=ä\n"), Buffer.from("B=ö", "latin1")]);
     assert.deepEqual(decodeText(bytes), { text: "A=ä\nB=ö", guessedLine: 2 });
   });
 
-  it("is read whole where PowerShell has added lines", () => {
+  it("is read in full if PowerShell has appended lines", () => {
     const parts = [Buffer.from("A=ä"), wide("B=上 €\r\nC=3\r\n"), Buffer.from("D=4\n"), wide("\uFEFFE=5\n")];
     assert.deepEqual(decodeText(Buffer.concat(parts)), { text: "A=ä\nB=上 €\r\nC=3\r\nD=4\nE=5\n" });
   });
 
-  it("is refused with the line and the cause, and nothing of its text", () => {
+  it("is rejected with the line number and cause, without quoting its text", () => {
     for (const [written, cause] of [
       ['A="hush', /never closed/],
       ['A="hush\nB="hush"', /closing quote in line 3/],

@@ -1,4 +1,4 @@
-/** The reader of `.env` files. A value arrives whole, or the file is refused. */
+/** Parses `.env` files. Rejects a file rather than truncating or corrupting a value. */
 
 import { lineAt, plainLines, zeroBytesFault } from "./user-text.ts";
 
@@ -6,12 +6,12 @@ import { lineAt, plainLines, zeroBytesFault } from "./user-text.ts";
 export const OWN_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
 export const NAME_RULE = "A name begins with a letter or _, and goes on with letters, digits and _.";
 
-/** Its message has the line and the cause. It quotes nothing, because any piece of the file may be a piece of a secret. */
+/** Reports the line number and the cause. The message never quotes the file, because any part of it may be a secret. */
 export class EnvFileError extends Error {
   override readonly name = "EnvFileError";
 }
 
-/** A value, and the offset behind it. */
+/** A parsed value and the offset just after it. */
 interface Piece {
   readonly value: string;
   readonly end: number;
@@ -22,12 +22,12 @@ const ASSIGNMENT = /(?:export[^\S\n]+)?([A-Za-z_]\w*)[^\S\n]*=[^\S\n]*/y;
 const END_OF_LINE = /[^\S\n]*(?:#[^\n]*)?(?:\n|$)/y;
 const REST_OF_LINE = /[^\n]*/y;
 const PEM_BLOCKS = /(?:\s*-----BEGIN [^\n]*\n(?:(?![^\n]*-----)[^\n]*\n)*\s*-----END [^\n-]*-----)+/y;
-/** "C:\new" and "\\server\new", whose backslashes are no escapes. */
+/** Matches Windows paths such as "C:\new" and "\\server\new", whose backslashes are not escapes. */
 const WINDOWS_PATH = /"((?:[A-Za-z]:|\.{1,2}|\\\\[\w.-]+)\\(?![\\"])[^"\n]*)"/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", '"': '"', "\\": "\\" };
 
 /**
- * The variables of a file, in its order. Of two with the same name, the later one counts.
+ * Returns the variables of a file, in file order. If a name appears twice, the later value wins.
  *
  * @throws EnvFileError
  */
@@ -77,13 +77,13 @@ function readValue(text: string, at: number): Piece {
     if (value === undefined) throw fault(text, at, "begins a key that has no line with -----END.");
     return { value, end: at + value.length };
   }
-  // As in a shell, a # begins a comment only behind a blank: passwords, colours and addresses have it, too.
+  // As in a shell, # starts a comment only after whitespace. Passwords, colors and URLs may contain it.
   const value = (text.charAt(at - 1) + line).replace(/\s#.*/s, "").slice(1).trim();
   return { value, end: at + line.length };
 }
 
 function readQuoted(text: string, at: number, quote: string): Piece {
-  // Tools write JSON between quotes without regard to those in it.
+  // Some tools wrap JSON in quotes without escaping the quotes inside it.
   const json = jsonAt(text, at + 1);
   if (json !== undefined && text[json.end] === quote && endsLine(text, json.end + 1))
     return { value: json.value, end: json.end + 1 };
@@ -104,7 +104,7 @@ function readQuoted(text: string, at: number, quote: string): Piece {
   return { value: quote === '"' ? unescaped(inside) : inside, end: close + 1 };
 }
 
-/** In the strings of JSON, "\n" has to stay two characters. */
+/** Resolves escape sequences. Inside JSON strings, "\n" must remain two characters. */
 function unescaped(inside: string): string {
   const json = inside.replaceAll(/\\(["\\])/g, "$1");
   if (jsonAt(json, 0)?.end === json.length) return json;
@@ -118,7 +118,7 @@ function closingQuote(text: string, at: number): number {
   return -1;
 }
 
-/** The JSON object or list that begins here, as it is written. */
+/** Returns the JSON object or array that starts at `at`, verbatim. */
 function jsonAt(text: string, at: number): Piece | undefined {
   if (text[at] !== "{" && text[at] !== "[") return undefined;
   let depth = 0;

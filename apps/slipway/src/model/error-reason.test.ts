@@ -14,7 +14,7 @@ it("appends the causes that the message does not mention", () => {
   assert.equal(reasonOf("plain"), "plain");
 });
 
-it("ends at a cycle, and omits causes that are not errors or strings", () => {
+it("stops at a cycle, and omits causes that are not errors or strings", () => {
   const cyclic = new Error("again");
   cyclic.cause = cyclic;
   assert.equal(reasonOf(cyclic), "again");

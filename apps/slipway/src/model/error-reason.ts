@@ -1,7 +1,7 @@
 /** Formats errors for users. A failed `fetch` or connection has its real reason only in `cause` or `errors`. */
 
 const CAUSES_MAX = 8;
-/** Characters of each cause. */
+/** The maximum number of characters per cause. */
 const CAUSE_LENGTH_MAX = 300;
 
 /** Returns the message of an error, followed by the causes that the message does not mention. */

@@ -1,11 +1,11 @@
-/** Every way in which a deployment can fail. The codes are part of the API: they are never renamed. */
+/** Describes a way in which a deployment can fail. The failure codes are part of the API and are never renamed. */
 
 export interface FailureKind {
-  /** One sentence for the person who deployed. */
+  /** A one-sentence explanation for the user. */
   readonly meaning: string;
-  /** What to do about it. */
+  /** The suggested fix. */
   readonly hint: string;
-  /** Whether the same deployment can go well at another time. */
+  /** Whether retrying the same deployment later may succeed. */
   readonly isRetryable: boolean;
 }
 

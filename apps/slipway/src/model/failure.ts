@@ -2,7 +2,7 @@ import { properties } from "./properties.ts";
 
 export interface Failure {
   readonly message: string;
-  /** Last lines of the log with the details. */
+  /** The last log lines, which contain the details. */
   readonly lines: readonly string[];
 }
 

@@ -13,7 +13,7 @@ const LIVE: GateFacts = {
   isProjectDeleted: false,
 };
 
-it("what can be done with a deployment follows from where it stands", () => {
+it("a deployment's state determines its available actions", () => {
   const first = { ...LIVE, wasLive: false, isLive: false };
   const replaced = { ...LIVE, isLive: false };
   const cases: readonly (readonly [GateFacts, readonly string[]])[] = [
@@ -24,7 +24,7 @@ it("what can be done with a deployment follows from where it stands", () => {
     [{ ...LIVE, isHeld: true }, ["promote", "rollback", "stop", "redeploy"]],
     [{ ...LIVE, hasEarlier: false, status: "stopped" }, ["wake", "redeploy"]],
     [{ ...replaced, status: "stopped" }, ["promote", "redeploy"]],
-    // Somebody starts it at this moment: a second click on the same button is no error.
+    // The deployment is being restarted. A second click on the same button is not an error.
     [{ ...replaced, status: "deploying" }, ["cancel", "promote", "redeploy"]],
     [{ ...replaced, status: "stopped", isRequested: true }, ["cancel", "promote", "redeploy"]],
   ];

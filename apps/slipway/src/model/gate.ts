@@ -1,4 +1,7 @@
-/** What may be done with a deployment, and why not. The API, the commands and the pages all ask here. */
+/**
+ * Decides which actions a deployment allows, and explains the others. The API, the CLI and the dashboard all use this
+ * module.
+ */
 
 import { UNDER_WAY, type DeploymentStatus } from "./deployment-status.ts";
 
@@ -6,19 +9,19 @@ export type DeploymentAction = "cancel" | "promote" | "rollback" | "stop" | "wak
 
 export interface GateFacts {
   readonly status: DeploymentStatus;
-  /** It was live at some time, or is. */
+  /** True if the deployment is or has been live. */
   readonly wasLive: boolean;
   readonly isLive: boolean;
-  /** Its environment was rolled back, and keeps to what is live. */
+  /** True if its environment was rolled back, which holds back newer deployments. */
   readonly isHeld: boolean;
-  /** There is an earlier one that can be live again. */
+  /** True if an earlier deployment can go live again. */
   readonly hasEarlier: boolean;
   readonly isProjectDeleted: boolean;
-  /** A rollback, promotion or restart to it is in flight. */
+  /** True if a rollback, promotion or restart to this deployment is in flight. */
   readonly isRequested?: boolean;
 }
 
-/** Why the action is impossible. Undefined if it is possible. */
+/** Returns the reason why the action is not possible, or undefined if it is possible. */
 export function obstacle(action: DeploymentAction, facts: GateFacts): string | undefined {
   const { status, isLive } = facts;
   if (facts.isProjectDeleted) return "its project is to be deleted: restore the project first";
@@ -36,7 +39,7 @@ export function obstacle(action: DeploymentAction, facts: GateFacts): string | u
       return status === "ready" ? undefined : `it is ${status}: it does not run`;
     case "wake":
       if (status === "ready") return "it runs already";
-      // Beside the live version it would write into the same files.
+      // Running alongside the live version, it would write to the same files.
       if (!isLive) return "it is not live: promote it, which starts it";
       return canStart(facts) ? undefined : notStartable(status);
     case "redeploy":
@@ -57,7 +60,7 @@ export function possibleActions(facts: GateFacts): readonly DeploymentAction[] {
   return DEPLOYMENT_ACTIONS.filter((action) => obstacle(action, facts) === undefined);
 }
 
-/** Also while somebody starts it again: who asks for the same then gets the same. */
+/** Also true while the deployment is being restarted, so that a duplicate request gets the same result. */
 function canStart({ status, wasLive, isRequested = false }: GateFacts): boolean {
   return (
     status === "ready" || status === "stopped" || ((wasLive || isRequested) && UNDER_WAY.includes(status))

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { hostLabel, LABEL_CHARACTERS_MAX } from "./host-label.ts";
 
-it("every name has a label that a host name may have, and long ones differ where they were cut", () => {
+it("every name maps to a valid DNS label, and truncated names stay distinct", () => {
   assert.equal(hostLabel("Ünï cödé"), "uni-code");
   assert.equal(hostLabel("@acme/Shop_API"), "acme-shop-api");
   assert.match(hostLabel("日本"), /^app-[0-9a-f]{6}$/);

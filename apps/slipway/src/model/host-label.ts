@@ -1,14 +1,14 @@
 import { createHash } from "node:crypto";
 
-/** Longest part of a host name between two dots. */
+/** The maximum length of a DNS label. */
 export const LABEL_CHARACTERS_MAX = 63;
 const HASH_CHARACTERS = 6;
 
-/** A name as a part of a host name. Names that differ only in what had to be cut off get different labels. */
+/** Converts a name to a DNS label. Names that differ only in the truncated part get different labels. */
 export function hostLabel(name: string, charactersMax = LABEL_CHARACTERS_MAX): string {
   const label = name
     .normalize("NFKD")
-    .replaceAll(/\p{M}/gu, "") // "ü" is a "u" with a mark now.
+    .replaceAll(/\p{M}/gu, "") // NFKD has split "ü" into "u" and a combining mark.
     .toLowerCase()
     .replaceAll(/[^a-z0-9]+/g, "-")
     .replaceAll(/^-+|-+$/g, "");

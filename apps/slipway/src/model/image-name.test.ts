@@ -5,7 +5,7 @@ import { imageText, isRegistryPath, readImageName, storedImageName } from "./ima
 
 const DIGEST = `sha256:${"ab".repeat(32)}`;
 
-it("spells names out as Docker does", () => {
+it("expands short names as Docker does", () => {
   for (const [given, spelled] of [
     ["nginx", "docker.io/library/nginx:latest"],
     ["nginx:1.27", "docker.io/library/nginx:1.27"],
@@ -24,7 +24,7 @@ it("spells names out as Docker does", () => {
   }
 });
 
-it("keeps names of the own registry apart from short names", () => {
+it("distinguishes names in Slipway's own registry from short names", () => {
   assert.deepEqual(storedImageName(`shop@${DIGEST}`), {
     registry: undefined,
     repository: "shop",
@@ -33,7 +33,7 @@ it("keeps names of the own registry apart from short names", () => {
   assert.equal(storedImageName("shop:next").reference, "next");
 });
 
-it("refuses what is no name, without quoting it", () => {
+it("rejects an invalid name without quoting it", () => {
   for (const given of [
     "",
     "Api",

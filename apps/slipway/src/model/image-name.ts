@@ -1,4 +1,4 @@
-/** Names of images, as people write them and as Slipway keeps them. */
+/** Parses and formats image names, both as users write them and as Slipway stores them. */
 
 import { TerminalError } from "@holdfast/sdk";
 
@@ -14,7 +14,7 @@ const NAME_CHARACTERS_MAX = 255;
 const SHOWN_DIGEST = "sha256:".length + 12;
 
 export interface ImageName {
-  /** Host and port. Undefined: Slipway's own registry. */
+  /** The host and port. Undefined for Slipway's own registry. */
   readonly registry: string | undefined;
   readonly repository: string;
   /** A digest or a tag. */
@@ -22,9 +22,9 @@ export interface ImageName {
 }
 
 /**
- * Reads a name as Docker does: "nginx" is "docker.io/library/nginx:latest". Beside a digest, a tag says nothing.
+ * Parses a name as Docker does: "nginx" means "docker.io/library/nginx:latest". A tag is ignored if there is a digest.
  *
- * @throws TerminalError "image_invalid". It does not quote the text, which may be an address with a password.
+ * @throws TerminalError "image_invalid". The message does not quote the text, which may be a URL with a password.
  */
 export function readImageName(text: string): ImageName & { readonly registry: string } {
   if (text.includes("://")) throw invalid('it has no scheme, such as "https://", in front');
@@ -51,7 +51,7 @@ export function readImageName(text: string): ImageName & { readonly registry: st
   };
 }
 
-/** Reads what `imageText` has written. Only names in Slipway's own registry have no slash. */
+/** Parses the output of `imageText`. Only names in Slipway's own registry have no slash. */
 export function storedImageName(text: string): ImageName {
   if (text.includes("/")) return readImageName(text);
   const end = text.search(/[@:]/);
@@ -63,24 +63,24 @@ export function imageText({ registry, repository, reference }: ImageName): strin
   return `${host}${repository}${DIGEST.test(reference) ? "@" : ":"}${reference}`;
 }
 
-/** With the beginning of its digest. */
+/** Abbreviates the digest in an image name. */
 export function shortImage(image: string): string {
   const at = image.indexOf("@");
   return at === -1 ? image : image.slice(0, at + 1 + SHOWN_DIGEST);
 }
 
-/** One name for each registry: Docker Hub has three. */
+/** Returns a registry's canonical name. Docker Hub has three names. */
 export function registryOf(host: string): string {
   const name = host.toLowerCase();
   return HUB_NAMES.has(name) ? DOCKER_HUB : name;
 }
 
-/** A registry of this machine, which may do without TLS. */
+/** Returns whether the registry is on this machine, in which case TLS is optional. */
 export function isLoopback(registry: string): boolean {
   return /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$/.test(registry);
 }
 
-/** Whether repositories can be below it: "registry.example/team". */
+/** Returns whether the text is a valid prefix for repositories, such as "registry.example/team". */
 export function isRegistryPath(text: string): boolean {
   const [host = "", ...path] = text.split("/");
   return isHost(host) && (/[.:]/.test(host) || host === "localhost") && path.every((part) => PART.test(part));

@@ -32,7 +32,7 @@ export function guessAmong(port: number | undefined, candidates: readonly number
   return port === undefined || others.length === 0 ? undefined : { port, others };
 }
 
-/** Lacks its final period. */
+/** Returns the warning for a guessed port, without a final period. */
 export function portGuessText({ port, others }: PortGuess): string {
   const named = `${others.length === 1 ? "port" : "ports"} ${new Intl.ListFormat("en").format(others.map(String))}`;
   return `Slipway guessed that port ${port} serves HTTP, but the image or the patch also names ${named}. Set "port" in slipway.json to the application's HTTP port`;

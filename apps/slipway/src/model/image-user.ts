@@ -1,6 +1,6 @@
 /** Resolves an image's USER as Docker does, except that the result is never root. */
 
-/** Replaces root, a missing USER, and an unknown name. Distroless images call this user "nonroot". */
+/** The ID used instead of root, a missing USER or an unknown name. Distroless images call this user "nonroot". */
 export const SUBSTITUTE_ID = 65_532;
 const ID_MAX = 2 ** 31 - 1;
 
@@ -61,7 +61,10 @@ export function missingUserWarning(forcedUid?: number): string {
   return `The image has no USER, so it runs as user ${forcedUid ?? SUBSTITUTE_ID} instead of root. If it fails with "Permission denied", ${remedy}.`;
 }
 
-/** For an image whose account files cannot be read. Undefined for a numeric user, which the kubelet verifies. */
+/**
+ * Returns the substitute account for an image whose account files cannot be read. Undefined for a numeric user, which the
+ * kubelet verifies.
+ */
 export function unverifiedAccount(text: string): ImageAccount | undefined {
   const [name = ""] = text.split(":");
   if (!hasAccountName(name)) return undefined;

@@ -4,7 +4,7 @@ import { portGuessText } from "./image-ports.ts";
 import { hasAccountName, missingUserWarning, resolveUser } from "./image-user.ts";
 import type { Plan } from "./plan.ts";
 
-/** The fields of an image that have another effect in a cluster than under Docker. */
+/** Returns warnings about image fields that behave differently in a cluster than under Docker. */
 export function clusterImageWarnings({
   imageConfig = {},
   portGuess,
@@ -13,7 +13,7 @@ export function clusterImageWarnings({
 }: Plan): readonly string[] {
   const { user = "", account, healthcheck, volumes } = imageConfig;
   const [name = "", group = ""] = user.split(":");
-  // Only a plan of an earlier release has a user name without an account.
+  // Only plans from earlier releases have a user name without an account.
   const known = account ?? (hasAccountName(name) ? undefined : resolveUser(name, { passwd: "", group: "" }));
   const warnings = [
     ...(known?.warnings ?? [
@@ -47,7 +47,7 @@ function choosesUser(process: string, patch: readonly PatchDocument[] = []): boo
   );
 }
 
-/** Replaces the warnings of a check that has failed. */
+/** Returns the warning to show when the check for warnings has itself failed. */
 export function checkFailed(error: unknown): readonly string[] {
   return [`Slipway could not check for warnings: ${reasonOf(error)}`];
 }

@@ -1,6 +1,6 @@
 import type { InstanceTrouble } from "./interfaces/region.ts";
 
-/** Completes "it …". */
+/** Describes an instance's problem. The result completes the sentence "it …". */
 export function troubleWords({ kind, worker }: InstanceTrouble): string {
   const words = kind === "start" ? "does not start" : "ends again and again";
   return worker === undefined ? words : `has a worker, "${worker}", that ${words}`;

@@ -6,7 +6,7 @@ const DEPTH_MAX = 100;
 const VALUES_MAX = 50_000;
 const CLOSERS: Readonly<Record<string, string>> = { "[": "]", "{": "}" };
 
-/** What people write where JSON wants something else, by how the faulty piece begins. */
+/** Common JSON mistakes, matched by the start of the offending text. */
 const CAUSES = [
   [/^[“”„‘’']/, 'Only straight double quotes (") count'],
   [/^[^\S \t\r\n]|^\u200B/, "An invisible character stands there, such as a no-break space"],
@@ -37,7 +37,10 @@ export function jsonLimitFault(text: string): string | undefined {
   return undefined;
 }
 
-/** Says where and why a text is not JSON, and quotes none of it, because it may have secrets. Undefined if it is JSON. */
+/**
+ * Returns where and why a text is invalid JSON, or undefined if it is valid. Never quotes the text, which may contain
+ * secrets.
+ */
 export function jsonFault(text: string, options: ParseOptions): string | undefined {
   const exceeded = jsonLimitFault(text);
   if (exceeded !== undefined) return exceeded;

@@ -1,34 +1,40 @@
 export interface BlobFacts {
   readonly bytes: number;
-  /** In hexadecimal digits. */
+  /** The SHA-256 hash in hexadecimal. */
   readonly sha256: string;
 }
 
-/** Bytes `first` to `last`, both included, as in HTTP. `first` is within the blob. Without `last`, or with one behind the end: to the end. */
+/**
+ * An inclusive byte range, as in HTTP. `first` must be within the blob. If `last` is omitted or past the end, the range
+ * extends to the end.
+ */
 export interface BlobRange {
   readonly first: number;
   readonly last?: number;
 }
 
 /**
- * Large contents by their keys, such as "trees/<hex>.tar". Each user has a first part of its own. Parts have letters, digits, ".", "_"
- * and "-", and no key is the folder of another. A key always stands for the same content.
+ * Stores large objects by key, such as "trees/<hex>.tar". Each consumer uses its own first path segment. Segments contain
+ * letters, digits, ".", "_" and "-", and no key is a parent directory of another. A key always refers to the same content.
  *
- * A blob is complete or missing, also after a crash. No method needs memory for a whole one. Every method, and the reading of a
- * content, may throw `StoreUnavailableError`.
+ * A blob is either complete or missing, even after a crash. No method buffers a whole blob in memory. Every method may throw
+ * `StoreUnavailableError`, and so may reading the content.
  */
 export interface Blobs {
-  /** @throws BlobMismatchError if the content is not what `facts` say. What the key had before is untouched then. */
+  /** @throws BlobMismatchError if the content does not match `facts`. Any existing blob under the key is then unchanged. */
   put(key: string, content: AsyncIterable<Uint8Array>, facts: BlobFacts): Promise<void>;
-  /** Stores a file of the data directory that the caller has written, checked and synced, if possible without a copy. Then it is gone. */
+  /**
+   * Moves a file from the data directory into the store, without copying if possible. The caller must have written, verified
+   * and synced the file.
+   */
   moveIn(key: string, file: string): Promise<void>;
-  /** Undefined if there is none. The caller reads the content to its end, or leaves its loop. */
+  /** Returns the content, or undefined if the blob does not exist. The caller must read it to the end or exit the loop. */
   get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined>;
-  /** In bytes. Undefined if there is none. */
+  /** Returns the size in bytes, or undefined if the blob does not exist. */
   sizeOf(key: string): Promise<number | undefined>;
-  /** All keys that begin with `folder`, which ends with a slash. Sorted. */
+  /** Returns all keys that start with `folder`, sorted. `folder` ends with a slash. */
   list(folder: string): Promise<readonly string[]>;
-  /** Doing it again changes nothing. */
+  /** Deletes a blob. Idempotent. */
   delete(key: string): Promise<void>;
 }
 
@@ -36,7 +42,10 @@ export class BlobMismatchError extends Error {
   override readonly name = "BlobMismatchError";
 }
 
-/** The store does not answer, or refuses Slipway. The same may succeed later. The message is for people, and has no secret. */
+/**
+ * Thrown when the store does not respond or denies access. A retry may succeed. The message is user-facing and contains no
+ * secrets.
+ */
 export class StoreUnavailableError extends Error {
   override readonly name = "StoreUnavailableError";
 }

@@ -7,29 +7,35 @@ import type { Tree } from "./tree-store.ts";
 
 export interface BuildRequest {
   readonly deployment: string;
-  /** Id of its project. A long build holds up only builds of the same one. */
+  /** The project ID. A long build blocks only builds of the same project. */
   readonly project?: string;
-  /** Name of its project, and so of an image that is built. */
+  /** The project name, which is also the name of a built image. */
   readonly projectName?: string;
-  /** The projects whose images the Dockerfile may name. */
+  /** The projects whose images the Dockerfile may reference. */
   readonly scope?: Scope;
   /** Digest of the source tree. */
   readonly source: string;
-  /** Constant over all executions of this build. */
+  /** A key that is the same for all executions of this build. */
   readonly key: string;
-  /** Folder in the tree that holds the application: "apps/web" in a monorepo. Default: the root. */
+  /** The application's directory within the tree, such as "apps/web" in a monorepo. Default: the root. */
   readonly folder?: string;
-  /** The environment's variables, for the build. */
+  /** The environment's variables, passed to the build. */
   readonly variables?: Readonly<Record<string, string>>;
-  /** Names of those variables that only say where other projects are. A source that mentions none of them does not depend on them. */
+  /**
+   * The names of the variables that only hold other projects' URLs. A source that mentions none of them does not depend on
+   * them.
+   */
   readonly links?: readonly string[];
-  /** Names of those variables that are no secrets. Only they may be written into an image's history. */
+  /** The names of the variables that are not secrets. Only these may appear in an image's history. */
   readonly plain?: readonly string[];
-  /** Builds in any case: pages may be made of what has changed elsewhere. Default: an earlier build of the same input is used. */
+  /**
+   * Forces a new build, because pages may be generated from external data that has changed. By default, an earlier build of
+   * the same input is reused.
+   */
   readonly isFresh?: boolean;
-  /** Production goes before previews when builds wait for their turn. What runs is never ended for it. */
+  /** Queued production builds start before preview builds. Priority never stops a running build. */
   readonly priority?: "production" | "preview";
-  /** Called when the build's turn has come, before it begins. When it throws, the build does not begin. */
+  /** Called when the build gets a slot, before it starts. If this throws, the build does not start. */
   readonly onBegin?: () => void | Promise<void>;
   /** Lets the build take over the slot of an earlier build of its environment. */
   readonly succession?: Succession;
@@ -43,20 +49,20 @@ export interface Succession {
   readonly supersede: (earlier: string) => Promise<boolean>;
 }
 
-/** What an image declares about how it runs. Plans of earlier versions of Slipway have only `port` and `user`. */
+/** The run-time configuration that an image declares. Plans from earlier Slipway versions have only `port` and `user`. */
 export interface ImageConfig {
-  /** The preferred one of the ports that it exposes. */
+  /** The preferred exposed port. */
   readonly port?: number;
   /** The remaining exposed ports, in order of preference. */
   readonly otherPorts?: readonly number[];
   readonly user?: string;
-  /** For a cluster. Set unless the kubelet can verify and apply `user` itself. */
+  /** The resolved account, for clusters. Set unless the kubelet can verify and apply `user` itself. */
   readonly account?: ImageAccount;
-  /** The words of ENTRYPOINT that precede every command. Default: commands replace ENTRYPOINT. */
+  /** The ENTRYPOINT arguments that precede every command. By default, commands replace ENTRYPOINT. */
   readonly wrapper?: readonly string[];
   /** Set with `wrapper`, to recognize a command that names it. */
   readonly lookup?: ProgramLookup;
-  /** A signal number of Linux. Default: SIGTERM. */
+  /** A Linux signal number. Default: SIGTERM. */
   readonly stopSignal?: number;
   readonly healthcheck?: ImageHealthcheck;
   readonly volumes?: readonly string[];
@@ -77,42 +83,48 @@ export interface ImageHealthcheck {
 
 export interface Built {
   readonly artifact: Tree;
-  /** With its digest, as `Images` names it. It runs in containers then, and the artifact has nothing that runs. */
+  /**
+   * The image name with its digest, in the format of `Images`. If set, the deployment runs in containers and the artifact
+   * contains nothing runnable.
+   */
   readonly image?: string;
   readonly imageConfig?: ImageConfig;
-  /** The command line that starts it, to be run in `folder` of the unpacked artifact with PORT set. Empty: the image's own command. */
+  /**
+   * The start command. It runs in `folder` of the unpacked artifact, with PORT set. If empty, the image's own command is
+   * used.
+   */
   readonly start: string;
-  /** Folder of the artifact that holds the application. Default: the root. */
+  /** The application's directory within the artifact. Default: the root. */
   readonly folder?: string;
-  /** Command line that runs once before a new version starts, in the same folder. */
+  /** The command that runs once, in the same directory, before a new version starts. */
   readonly release?: string;
   readonly workers?: readonly Worker[];
-  /** With an image: the settings that did not come from the image, in the form of a slipway.json. A later push inherits them. */
+  /** For an image, the settings that did not come from the image, in slipway.json format. A later push inherits them. */
   readonly externalSettings?: Readonly<Record<string, unknown>>;
-  /** From slipway.json, with all defaults filled in. */
+  /** The settings from slipway.json, with all defaults applied. */
   readonly settings: AppSettings;
-  /** What may keep it from working, in whole sentences. The log had them before the build. */
+  /** Complete sentences about possible problems. They were also written to the log before the build. */
   readonly warnings?: readonly string[];
   /** Whether an earlier build of the same source was used. */
   readonly isCached: boolean;
 }
 
 export interface QueuePlace {
-  /** Among the builds that wait, from 1. */
+  /** The 1-based position among the waiting builds. */
   readonly place: number;
-  /** Deployments whose running builds it waits for. */
+  /** The deployments whose running builds block this one. */
   readonly behind: readonly string[];
 }
 
 /** Builds an artifact from uploaded source. */
 export interface Builder {
   /**
-   * May be repeated: an interrupted build leaves nothing that a later one could trip over.
+   * Builds the source. Safe to retry: an interrupted build leaves nothing that affects a later one.
    *
-   * @throws TerminalError for every failure that another try cannot mend, such as "build_command_failed" when the application's
-   *   own build fails. Other errors are worth another try.
+   * @throws TerminalError for every failure that a retry cannot fix, such as "build_command_failed" when the application's
+   * own build fails. Other errors are retryable.
    */
   build(request: BuildRequest, signal: AbortSignal): Promise<Built>;
-  /** Undefined when the deployment's build does not wait. */
+  /** Returns the build's position in the queue, or undefined if it is not waiting. */
   placeOf(deployment: string): QueuePlace | undefined;
 }

@@ -1,21 +1,21 @@
-/** What visitors get who come to a host name with https. Without a certificate and without a problem, one is being ordered. */
+/** The state of a host name's TLS certificate. If there is neither a certificate nor a problem, one is being ordered. */
 export interface CertificateState {
-  /** Who has signed the certificate. */
+  /** The certificate's issuer. */
   readonly issuer?: string;
-  /** Ms since the epoch. */
+  /** The expiry time, in epoch milliseconds. */
   readonly validUntil?: number;
-  /** Why there is none, or why there will soon be none. */
+  /** The reason why there is no certificate, or why there soon will be none. */
   readonly problem?: string;
-  /** What somebody can do about it. */
+  /** The suggested fix for `problem`. */
   readonly hint?: string;
-  /** When it is ordered again, ms since the epoch. */
+  /** The time of the next order attempt, in epoch milliseconds. */
   readonly retryAt?: number;
 }
 
-/** The certificates of host names. */
+/** Manages the certificates of host names. */
 export interface Certificates {
   stateOf(host: string): CertificateState;
-  /** What could not be ordered is tried again at once. */
+  /** Immediately retries a failed order. */
   retry(host: string): void;
   /** Calls the listener with host names whose state has changed. */
   onChange(listener: (hosts: readonly string[]) => void): void;

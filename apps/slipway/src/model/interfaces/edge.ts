@@ -1,70 +1,75 @@
-/** Where a host name leads. */
+/** The route of a host name. */
 export interface EdgeRoute {
-  /** Undefined when it leads nowhere. */
+  /** The target deployment. Undefined if the host name has no target. */
   readonly deployment: string | undefined;
-  /** Grows with each change of the host name. A lower one than before is ignored. */
+  /** Increases with each change to the route. A route with a lower version than the current one is ignored. */
   readonly version: number;
-  /** `held`: requests wait until it is open again, at most 30 s. `offline`: a page that says so. Default: open. */
+  /** `held`: requests wait up to 30 s for the route to open. `offline`: requests get an offline page. Default: `open`. */
   readonly state?: "open" | "held" | "offline";
-  /** Port of this machine that leads there as well, for other applications. */
+  /** A local port with the same route, for use by other applications. */
   readonly port?: number;
-  /** For the page of an offline host name, for example "The project is deleted on 3 May." */
+  /** The text for the offline page, such as "The project is deleted on 3 May." */
   readonly reason?: string;
 }
 
-/** What the edge answered for a host name. */
+/** The edge proxy's response for a host name. */
 export interface EdgeAnswer {
   readonly status: number;
   readonly deployment: string;
 }
 
-/** Upper limits of the classes in which answers are counted by their time, ms. What took longer is in the last class. */
+/** The upper bounds of the latency histogram buckets, in milliseconds. Slower responses go into one final bucket. */
 export const LATENCY_MS: readonly number[] = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000];
 
-/** What visitors of a host name got, since the edge's process was started. */
+/** Traffic statistics for a host name since the edge process started. */
 export interface HostTraffic {
   readonly host: string;
   readonly requests: number;
-  /** Answers with a status from 500 on, the edge's own pages among them. */
+  /** The number of responses with status 500 or above, including the edge proxy's own error pages. */
   readonly errors: number;
-  /** Number of answers by the time until they began, in the classes of `LATENCY_MS` and one for the rest. */
+  /** Response counts by time to first byte: one per `LATENCY_MS` bucket, plus one for slower responses. */
   readonly latency: readonly number[];
-  /** Ms since the epoch. */
+  /** The time of the last request, in epoch milliseconds. */
   readonly lastVisit: number;
 }
 
 export interface DrainOptions {
   /**
-   * Visitors are still led to the deployment, and it serves them for as long as a long request is under way. Then the edge makes new
-   * requests wait for the short ones, at most a second. Once it is drained they wait some seconds more: the time to hold its host names.
+   * True if the deployment still receives traffic. It keeps serving new requests while a long request is in flight. The edge
+   * proxy then holds new requests for up to a second, until the short ones finish. After the drain, it holds them a few
+   * seconds longer, which gives the caller time to set the routes to `held`.
    */
   readonly isLive?: boolean;
-  /** With `isLive`: its host names are not about to be held, so nobody waits once it is drained. */
+  /** With `isLive`, true if the routes will not be set to `held`. Requests then do not wait after the drain. */
   readonly staysOpen?: boolean;
 }
 
-/** The public server. Its routes are a copy of those in the durable objects. */
+/** The public-facing proxy. Its routes are a copy of those in the durable objects. */
 export interface Edge {
   route(host: string, route: EdgeRoute): void;
 
   /**
-   * Requests the host name's front page like a visitor. With `deployment`, requests that one, independent of the route. Throws if
-   * no instance answered. A gRPC server without pages is asked for its health instead, which is 200 or 503. `path` replaces "/".
+   * Requests the host name's front page as a client would. If `deployment` is given, requests that deployment regardless of
+   * the route. Throws if no instance responded. A gRPC server without pages gets a health check instead, which yields 200 or
+   * 503. `path` replaces "/".
    */
   visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeAnswer>;
 
   /**
-   * Resolves when no request is under way at the deployment. WebSockets and event streams do not count: the edge closes them when
-   * their host name is held or leads elsewhere.
+   * Resolves when the deployment has no requests in flight. WebSockets and event streams do not count, because the edge
+   * proxy closes them when their host name is held or rerouted.
    */
   whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void>;
 
-  /** Called when a deployment is visited of which nothing runs. The visitor waits, at most 30 s, for it to become healthy. */
+  /**
+   * Registers a listener for requests to a deployment with no running instances. The request waits up to 30 s for the
+   * deployment to become healthy.
+   */
   onWanted(listener: (host: string, deployment: string) => void): void;
 
-  /** When the host name was last visited, ms since the epoch. */
+  /** Returns the time of the host name's last request, in epoch milliseconds. */
   lastVisit(host: string): number | undefined;
 
-  /** What the visitors of each host name got. At most half a second old. */
+  /** Returns the traffic statistics of each host name. They are at most half a second old. */
   traffic(): readonly HostTraffic[];
 }

@@ -2,7 +2,10 @@ import type { ImageName } from "../image-name.ts";
 import type { Scope } from "../scope.ts";
 import type { Built } from "./builder.ts";
 
-/** The fields are named as in the API of Docker's engine. With a token, the user name and the password may be empty. */
+/**
+ * Registry credentials, with field names from the Docker Engine API. If a token is set, the user name and password may be
+ * empty.
+ */
 export interface RegistryCredentials {
   readonly username: string;
   readonly password: string;
@@ -12,49 +15,52 @@ export interface RegistryCredentials {
   readonly registrytoken?: string;
 }
 
-/** What a container engine needs to get an image. */
+/** The information that a container engine needs to pull an image. */
 export interface Pull {
-  /** With host and digest: "localhost:7070/shop@sha256:…". */
+  /** The reference with host and digest, such as "localhost:7070/shop@sha256:…". */
   readonly reference: string;
   readonly credentials?: RegistryCredentials;
 }
 
 /**
- * Tells a region how to pull an image. An image is named with its digest: "registry.example/team/api@sha256:…", or without a host,
- * "shop@sha256:…", in Slipway's own registry, whose port may be another one at the next start.
+ * Tells a region how to pull an image. Image names include the digest: "registry.example/team/api@sha256:…". Images in
+ * Slipway's own registry have no host ("shop@sha256:…"), because its port may change on restart.
  */
 export interface Images {
-  /** Ask before each pull: credentials may have changed. */
+  /** Call this before each pull, because credentials may change. */
   pullOf(image: string): Promise<Pull>;
 }
 
-/** An image that somebody else has built. */
+/** An image that was built outside Slipway. */
 export interface WantedImage {
-  /** With a tag or a digest. */
+  /** The image name with a tag or digest. */
   readonly image: string;
-  /** What a slipway.json would have. Each setting comes before that of the image's label. */
+  /** Settings in slipway.json format. Each overrides the same setting in the image's label. */
   readonly settings?: Readonly<Record<string, unknown>>;
   /** The `externalSettings` of an earlier deployment. The image's label overrides them. */
   readonly inherited?: Readonly<Record<string, unknown>>;
 }
 
-/** Images as the sources of deployments. */
+/** Provides images as deployment sources. */
 export interface ImageSources {
   /** Whether the regions run containers. */
   readonly canRun: boolean;
   /**
-   * Finds the digest, and how the image is to run. May be repeated.
+   * Resolves the image's digest and determines how to run it. Safe to retry.
    *
-   * @throws RegistryUnavailableError or another error that is worth another try, and TerminalError for the rest.
+   * @throws TerminalError for permanent failures. RegistryUnavailableError and other errors are retryable.
    */
   adopt(wanted: WantedImage, deployment: string, signal: AbortSignal): Promise<Built>;
   /** @throws TerminalError if the image belongs to a project outside the scope. */
   requireAccess(scope: Scope, image: ImageName): Promise<void>;
-  /** Deletes what no deployment needs from Slipway's own registry. */
+  /** Deletes unused blobs from Slipway's own registry. */
   collect(): Promise<void>;
 }
 
-/** A registry does not answer, or cannot serve at present. The message is for people, and has no secret. */
+/**
+ * Thrown when a registry does not respond or is temporarily unable to serve. The message is user-facing and contains no
+ * secrets.
+ */
 export class RegistryUnavailableError extends Error {
   override readonly name = "RegistryUnavailableError";
 }

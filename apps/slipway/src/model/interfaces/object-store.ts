@@ -1,11 +1,11 @@
 export interface ObjectFacts {
   readonly bytes: number;
-  /** In hexadecimal digits. */
+  /** The SHA-256 hash in hexadecimal. */
   readonly sha256: string;
 }
 
 export interface AddressOptions {
-  /** What was announced. A store may refuse every other size. */
+  /** The announced size. A store may reject any other size. */
   readonly bytes: number;
   readonly expiresAt: number;
   /** The address at which the client reaches Slipway. */
@@ -13,16 +13,19 @@ export interface AddressOptions {
 }
 
 /**
- * Where uploads arrive. A client puts an object there by itself, with an address that it was given for that. Whoever tells Slipway that
- * it has arrived may do so early, late, twice or never. Every method may throw `StoreUnavailableError`.
+ * Receives uploads. A client uploads directly to a URL that Slipway issued. The completion notice may arrive early, late,
+ * twice or never. Every method may throw `StoreUnavailableError`.
  */
 export interface ObjectStore {
-  /** Address to which anybody can PUT the object until `expiresAt`, without any header. */
+  /** Returns a URL that accepts a PUT of the object until `expiresAt`, without authentication or special headers. */
   addressFor(key: string, options: AddressOptions): Promise<string>;
-  /** False as long as it is not complete. */
+  /** Returns whether the object exists. False until the upload is complete. */
   has(key: string): Promise<boolean>;
-  /** Writes the object into a new file, and says what it has written. Of several with one key it is any, whole. */
+  /**
+   * Downloads the object to a new file and returns its size and hash. If the key was uploaded several times, the result is
+   * any one complete upload.
+   */
   fetch(key: string, file: string): Promise<ObjectFacts>;
-  /** Doing it again changes nothing. */
+  /** Deletes the object. Idempotent. */
   delete(key: string): Promise<void>;
 }

@@ -4,54 +4,63 @@ import type { PatchDocument } from "../cluster-patch.ts";
 import type { PortGuess } from "../image-ports.ts";
 import type { ImageConfig } from "./builder.ts";
 
-/** Instances of one program of a deployment for a region to run. It never changes: another version is another deployment. */
+/** Describes the instances of one deployment's program for a region to run. Immutable: a new version is a new deployment. */
 export interface InstanceSpec {
   readonly deployment: string;
   /**
-   * Name of the worker, unless it is the web process. A worker has no health check and no address. It starts when those of other
-   * deployments with the same `files` have ended, in whatever region.
+   * The worker's name. Undefined for the web process. A worker has no health check and no address. It starts only after the
+   * workers of other deployments with the same `files` have exited in all regions.
    */
   readonly worker?: string;
-  /** Host name that it serves. Health checks have it in their Host header. */
+  /** The host name that the instances serve. Health checks send it in the Host header. */
   readonly host: string;
   /** Digest of the artifact. */
   readonly artifact: string;
-  /** With its digest, as `Images` names it. It runs in containers then, and the artifact has nothing that runs. */
+  /**
+   * The image name with its digest, in the format of `Images`. If set, the deployment runs in containers and the artifact
+   * contains nothing runnable.
+   */
   readonly image?: string;
-  /** Empty: the image's own command. */
+  /** The start command. If empty, the image's own command is used. */
   readonly start: string;
-  /** Folder in the artifact that it runs in. Default: the artifact's root. */
+  /** The working directory within the artifact. Default: the artifact's root. */
   readonly folder?: string;
   /** Number of instances in this region. Default: 1. */
   readonly count?: number;
   readonly variables?: Readonly<Record<string, string>>;
-  /** Path of the health check. Default: /healthz, or / where that is 404. */
+  /** The health check path. Default: /healthz, or / if that returns 404. */
   readonly health?: string;
-  /** Default: HTTP/1.1. The region checks health with it, and names it in the addresses of the instances. */
+  /**
+   * The protocol of the instances. The region uses it for health checks and includes it in instance addresses. Default:
+   * HTTP/1.1.
+   */
   readonly protocol?: "h2c";
-  /** Names the files that survive deployments: the environment's id. Without it there are none. */
+  /** The environment ID, which identifies the files that persist across deployments. If undefined, no files persist. */
   readonly files?: string;
-  /** Between the request to end and the kill, ms. Default: half a minute. */
+  /** The time between the stop signal and the kill, in milliseconds. Default: 30 seconds. */
   readonly graceMs?: number;
-  /** Limits of each container. Default: none. */
+  /** The resource limits of each container. Default: none. */
   readonly memoryBytes?: number;
   readonly cpus?: number;
-  /** Where the image listens in its container. Default: the port that it exposes, or any. */
+  /** The port that the image listens on in its container. Default: the exposed port, or any port. */
   readonly port?: number;
   /** See `Plan`. Used only in messages. */
   readonly portGuess?: PortGuess;
   readonly imageConfig?: ImageConfig;
-  /** What only a cluster needs to know. */
+  /** Information that only clusters need. */
   readonly cluster?: ImageConfig & {
-    /** Names of project and environment: "shop/production". */
+    /** The project and environment names, such as "shop/production". */
     readonly place: string;
     readonly patch?: readonly PatchDocument[];
-    /** An earlier release of Slipway deployed the version. Its objects are merged as they were then, so that no pod restarts. */
+    /**
+     * True if an earlier Slipway release deployed the version. Its objects are merged as they were then, so that no pod
+     * restarts.
+     */
     readonly hasLegacyPatch?: boolean;
   };
 }
 
-/** What the folder of a deployment is made of. */
+/** The fields that determine a deployment's directory. */
 export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
 
 export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health" | "port" | "portGuess">;
@@ -60,11 +69,15 @@ export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "hea
 export interface DesiredInstances {
   readonly generation: number;
   readonly instances: readonly InstanceSpec[];
-  /** Deployments whose release command may have run without a record of it. A region that knows how it ended keeps that. */
+  /**
+   * Deployments whose release command may have run without being recorded. A region that knows the command's outcome retains
+   * it.
+   */
   readonly releasing?: readonly string[];
   /**
-   * By environment id: the live deployment, if it runs or has stopped only for its successor. A region that scales instances starts
-   * the environment's next version at the size of this one. A region on this machine passes on its files.
+   * The live deployment of each environment, keyed by environment ID, if it is running or has stopped only for its
+   * successor. A region that scales instances starts the environment's next version at the same size. A local region hands
+   * its files to the next version.
    */
   readonly live?: Readonly<Record<string, string>>;
 }
@@ -73,11 +86,11 @@ export interface DesiredInstances {
 export interface CheckRequest {
   readonly web: InstanceSpec;
   readonly workers: readonly InstanceSpec[];
-  /** The release command, if it is due. */
+  /** The release command, if it needs to run. */
   readonly release?: string | undefined;
-  /** The live version stops first, which frees its share of a quota. */
+  /** True if the live version stops first, which frees its share of a quota. */
   readonly replacesLive: boolean;
-  /** Whether the deployment can continue without this region, which is unreachable or has no room yet. */
+  /** Returns whether the deployment can continue without this region while it is unreachable or full. */
   readonly isDispensable: (state: "unreachable" | "full") => boolean;
 }
 
@@ -93,67 +106,73 @@ export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" |
 /** An instance that a region is running. */
 export interface Instance {
   readonly deployment: string;
-  /** Name of the worker, unless it is the web process. A worker is healthy once it has run for a moment. */
+  /** The worker's name. Undefined for the web process. A worker counts as healthy once it has run briefly. */
   readonly worker?: string;
-  /** From 0 to the deployment's `count` in this region. */
+  /** The 0-based index, less than the deployment's `count` in this region. */
   readonly index: number;
   readonly status: InstanceStatus;
-  /** Its address, once it has answered. */
+  /** The instance's address, once it has responded. */
   readonly address: Address | undefined;
-  /** Set when it has stopped responding to health checks. The edge gives up the requests that still await its response. */
+  /**
+   * True if the instance has stopped responding to health checks. The edge proxy abandons the requests that still await its
+   * response.
+   */
   readonly isUnresponsive?: boolean;
-  /** Set when it may be hanging or just busy. The edge gives up only the requests that it can retry. */
+  /** True if the instance may be hung or only busy. The edge proxy abandons only the requests that it can retry. */
   readonly isStalled?: boolean;
   /** Number of restarts. */
   readonly restarts: number;
-  /** When its present process was started, ms since the Unix epoch. */
+  /** The start time of the current process, in epoch milliseconds. */
   readonly startedAt: number | undefined;
   readonly lastExit: InstanceExit | undefined;
-  /** Set when it was no accident, but does not work. */
+  /** Set if the instance fails persistently rather than as a one-off. */
   readonly trouble?: InstanceTrouble;
 }
 
-/** Whether a worker has become ready since it was started. "overdue": it has exceeded a time limit, or cannot start. It may still become ready. */
+/**
+ * Whether a worker has become ready since it started. "overdue" means that it has timed out or cannot start, although it may
+ * still become ready.
+ */
 export interface WorkerReadiness {
   readonly status: "pending" | "ready" | "overdue";
-  /** What it waits for, as a sentence without its final period. */
+  /** What the worker is waiting for, as a sentence without its final period. */
   readonly reason?: string;
 }
 
 export interface InstanceTrouble {
-  /** "start": it does not become healthy. "end": it does, and ends soon after, again and again. */
+  /** "start": the instance does not become healthy. "end": it becomes healthy but repeatedly exits soon after. */
   readonly kind: "start" | "end";
-  /** A sentence without its end. */
+  /** The reason, as a sentence without its final period. */
   readonly reason: string;
-  /** Name of the worker that has it, if not the web process. */
+  /** The name of the affected worker. Undefined for the web process. */
   readonly worker?: string;
 }
 
-/** Why and when an instance last ended by itself, with the last lines that it wrote. */
+/** The time and reason of an instance's last unexpected exit, with its last log lines. */
 export interface InstanceExit {
-  /** In ms since the Unix epoch. */
+  /** The time of the exit, in epoch milliseconds. */
   readonly at: number;
   readonly reason: string;
   readonly lastLines: readonly string[];
 }
 
 export interface Address {
-  /** What is spoken there. Default: HTTP/1.1. */
+  /** The protocol at this address. Default: HTTP/1.1. */
   readonly protocol?: "h2c";
   readonly host: string;
   readonly port: number;
 }
 
-/** A command that somebody runs beside the instances of a deployment. */
+/** A one-off command that a user runs alongside a deployment's instances. */
 export interface RunningCommand {
   readonly input: Writable;
-  /** The command waits while this is not read. */
+  /** The command's output. The command blocks while this is not being read. */
   readonly output: AsyncIterable<CommandOutput>;
   /** Resolves with the exit code, as a shell reports it. */
   readonly exited: Promise<number>;
-  /** Asks it to end, as an instance is asked. */
+  /** Asks the command to exit, with the same signal as an instance. */
   stop(): void;
-  /** Nobody reads `output` any more: the command does not wait for that. */
+  /** Discards further output, so that the command does not block once the caller stops reading `output`. */
   ignoreOutput(): void;
 }
 
@@ -163,69 +182,80 @@ export interface CommandOutput {
 }
 
 /**
- * A place where instances run. It gets the desired state and not commands. So `apply` may be repeated, late, or follow a restart
- * in which the region lost its state, and always leads to the same instances.
+ * A place where instances run. A region receives the desired state rather than commands. `apply` therefore converges to the
+ * same instances even if it is repeated, delayed, or called after the region lost its state in a restart.
  */
 export interface Region {
   readonly name: string;
-  /** Set if it runs only deployments with an image, or only those without. */
+  /** Set if the region runs only deployments with an image, or only those without. */
   readonly takes?: "images" | "folders" | undefined;
-  /** Starts missing instances and stops surplus ones, in the background. Ignores a lower generation than before. */
+  /** Starts missing instances and stops surplus ones, in the background. Ignores a generation lower than the current one. */
   apply(desired: DesiredInstances): void;
   /**
-   * Resolves when all web instances of the deployment answer their health checks, with the address of the first.
+   * Resolves with the first instance's address when all web instances of the deployment pass their health checks. Waits for
+   * an unreachable region, unless `isDispensable` returns true.
    *
-   * @throws TerminalError "region_unhealthy", with the last lines of the instance's log in `data`, when they do not within
-   *   the region's time limit, when one keeps exiting, or when they are no longer wanted. Another error when the signal
-   *   aborts, or when the program that the region belongs to is about to end. A region that cannot be reached is waited for,
-   *   unless `isDispensable` says that the deployment can do without it.
+   * @throws TerminalError "region_unhealthy", with the instance's last log lines in `data`, if the region's timeout expires,
+   * an instance keeps exiting, or the instances are no longer wanted. Throws another error if the signal aborts or the
+   * region's process is shutting down.
    */
   whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address>;
   /** Whether a running deployment has too few instances to take over from the live one. `whenHealthy` then scales it up. */
   lacksCapacity?(deployment: string): boolean;
-  /** For a worker of a live deployment whose patch defines readiness. */
+  /** Returns the readiness of a live deployment's worker whose patch defines readiness. */
   readinessOf?(deployment: string, worker: string): WorkerReadiness;
-  /** Resolves when all processes of the deployment that are no longer wanted have ended. */
+  /** Resolves when all of the deployment's processes that are no longer wanted have exited. */
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];
-  /** By deployment, in whole sentences: what it waits for here, and what others have changed of it. */
+  /**
+   * Returns complete sentences for each deployment about what it is waiting for in this region, and about external changes
+   * to it.
+   */
   notes?(): ReadonlyMap<string, readonly string[]>;
-  /** Calls the listener after each change of what `list` or `notes` says. Returns a function that ends this. */
+  /** Calls the listener whenever the result of `list` or `notes` changes. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
   /**
-   * Runs a command once, as an instance would run: the release command of a new version. Its output is in the instance's log.
+   * Runs a new version's release command once, in the same setup as an instance. Its output goes to the instance's log.
    *
-   * @throws TerminalError "release_failed", with the last lines of the log in `data`, when it ends with another exit code than 0.
+   * @throws TerminalError "release_failed", with the last log lines in `data`, if the command exits with a nonzero code.
    */
   runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void>;
   /**
-   * Starts a command with the folder, variables and files of a deployment. It ends at the latest with the deployment's web instances
-   * in this region, and with this process. Undefined if these are not wanted.
+   * Starts a command with a deployment's directory, variables and files. The command is stopped when the deployment's web
+   * instances in this region stop, or when this process exits. Returns undefined if those instances are not wanted.
    */
   startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined>;
-  /** The ends of the commands that run beside a deployment. */
+  /** Returns a promise for the exit of each one-off command of a deployment. */
   commandsOf(deployment: string): readonly Promise<unknown>[];
   /**
-   * Makes the folder that a deployment runs in, if it is not there. What the deployment is to replace can run meanwhile.
+   * Creates the deployment's directory if it does not exist, and pulls its image. The version being replaced can keep
+   * running in the meantime.
    *
-   * It also gets the deployment's image.
-   *
-   * @throws TerminalError "disk_full", "region_unhealthy", "image_pull_failed" or "containers_unavailable", when it cannot be made.
-   *   Another error while a registry or the container engine does not answer.
+   * @throws TerminalError "disk_full", "region_unhealthy", "image_pull_failed" or "containers_unavailable" if that fails.
+   * Throws another error while a registry or the container engine does not respond.
    */
   prepare(version: VersionSpec): Promise<void>;
-  /** Finds out, without starting anything, whether the region would accept a version. Waits while the region is unreachable. */
+  /** Checks whether the region would accept a version, without starting anything. Waits while the region is unreachable. */
   check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
-  /** How the image of a prepared deployment runs differently here than under Docker, and which stored files it will not see. */
+  /**
+   * Returns warnings about how a prepared deployment's image runs differently here than under Docker, and about stored files
+   * that it will not see.
+   */
   imageWarnings?(version: ImageVersion): Promise<readonly string[]>;
   /** Paths that the deployment's containers have written outside their volumes. */
   unsavedFiles?(deployment: string): Promise<readonly string[]>;
   /** Removes the images that this region has pulled and that are not in `needed`. */
   pruneImages?(needed: () => Promise<ReadonlySet<string>>): Promise<void>;
-  /** Whether the deployment has written files that have to be there after the next deployment. `environment` is its environment's id. */
+  /**
+   * Returns whether the deployment has written files that must survive the next deployment. `environment` is the environment
+   * ID.
+   */
   keepsFiles(deployment: string, environment: string): Promise<boolean>;
-  /** Those of them that are in the folder that it runs in, as paths of files and folders. No container would see them. */
+  /**
+   * Returns the paths of those files and directories that are inside the deployment's working directory. A container would
+   * not see them.
+   */
   filesInFolder(deployment: string, environment: string): Promise<readonly string[]>;
-  /** Ends all instances, or with `keep` leaves them to the next Slipway. A cluster always keeps them. */
+  /** Stops all instances. With `keep`, leaves them running for the next Slipway process. A cluster always keeps them. */
   close(options?: { readonly keep?: boolean }): Promise<void>;
 }

@@ -1,7 +1,10 @@
-/** Encrypts what only Slipway may read: variables at rest. */
+/** Encrypts variables at rest, so that only Slipway can read them. */
 export interface Secrets {
-  /** `context` says what the text belongs to. It opens only with the same context, so nobody can move it elsewhere. */
+  /**
+   * Encrypts the text. `context` identifies its owner. Decryption requires the same context, so a ciphertext cannot be moved
+   * to another owner.
+   */
   seal(text: string, context: string): string;
-  /** @throws TerminalError "secret_decrypt_failed" when the key or the context is another one, or the text was changed. */
+  /** @throws TerminalError "secret_decrypt_failed" if the key or the context differs, or the ciphertext was modified. */
   open(sealed: string, context: string): string;
 }

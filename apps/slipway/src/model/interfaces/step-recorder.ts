@@ -1,20 +1,22 @@
 /** One execution of one durable step. */
 export interface StepExecution {
   readonly deployment: string;
-  /** Shown to people: "build", "start fra". */
+  /** The user-visible name, such as "build" or "start fra". */
   readonly name: string;
-  /** Constant over all executions of the step. */
+  /** A key that is the same for all executions of the step. */
   readonly key: string;
 }
 
 /**
- * Records the results of steps, and returns them for steps that had finished before a crash kept the engine from recording them.
+ * Records step results. Returns the recorded result for a step that finished but that the engine did not record because of a
+ * crash.
  */
 export interface StepRecorder {
   /**
-   * Runs `work`, unless this step has finished before; then its result is returned again. `describe` is for people.
+   * Runs `work`, or returns the recorded result if the step has already finished. `describe` formats the result for users.
    *
-   * What `work` changes has to outlive the process. What is only in memory is to be changed beside it, every time.
+   * The effects of `work` must outlive the process. Change in-memory state outside `work`, so that it happens on every
+   * execution.
    */
   record<Result>(
     step: StepExecution,

@@ -7,48 +7,49 @@ export interface Tree {
   readonly bytes: number;
 }
 
-/** "1 file", "12 files". */
+/** Formats the file count, such as "1 file" or "12 files". */
 export function shownFiles({ files }: Pick<Tree, "files">): string {
   return files === 1 ? "1 file" : `${files} files`;
 }
 
-/** Whether a file or folder is not part of the tree. The path is relative, with forward slashes. */
+/** Returns whether to exclude a file or directory from the tree. The path is relative and uses forward slashes. */
 export type LeaveOut = (path: string, isFolder: boolean) => boolean;
 
 export interface PutOptions {
   /**
-   * Symbolic links that lead out of the tree. Those of a source are refused, because they lead nowhere once it is unpacked
-   * elsewhere. An artifact may link to what is installed on the machine. Default: "refuse".
+   * How to handle symbolic links that point outside the tree. A source's links are rejected, because they would dangle once
+   * it is unpacked elsewhere. An artifact may link to software installed on the machine. Default: "refuse".
    */
   readonly linksOut?: "refuse" | "keep";
 }
 
 /**
- * Stores trees of sources and artifacts by the digest of their contents, with the permissions of their files.
+ * Stores source and artifact trees, with their file permissions, by content digest.
  *
- * A tree is either complete or missing: `put` writes it under another name, syncs it and renames it. It is deleted when its last
- * holder has released it. So two deployments of the same source share a tree, and neither can delete it for the other.
+ * A tree is either complete or missing: `put` writes it under a temporary name, syncs it and renames it. A tree is deleted
+ * when its last holder releases it. Two deployments of the same source therefore share a tree, and neither can delete it
+ * while the other needs it.
  *
  * `put`, `hold` and `unpack` may throw `StoreUnavailableError`.
  */
 export interface TreeStore {
   /**
-   * Packs `directory` and holds it for `holder`. Doing it again changes nothing.
+   * Packs `directory` and holds the tree for `holder`. Idempotent.
    *
-   * @throws TerminalError "upload_too_large" when the tree is too large, and "source_invalid" when a file's name or a link cannot
-   *   be kept. Both name the file.
+   * @throws TerminalError "upload_too_large" if the tree is too large, or "source_invalid" if a file name or link cannot be
+   * stored. Both name the file.
    */
   put(directory: string, holder: string, leaveOut: LeaveOut, options?: PutOptions): Promise<Tree>;
-  /** The digest that `put` would give it, without storing it. */
+  /** Returns the digest that `put` would produce, without storing the tree. */
   digestOf(directory: string, leaveOut: LeaveOut): Promise<string>;
-  /** Holds a tree for one more holder, also if the store cannot be asked about it. False when it is no longer stored. */
+  /** Adds a holder to a tree, even if the store cannot be queried. Returns false if the tree is no longer stored. */
   hold(digest: string, holder: string): Promise<boolean>;
   /**
-   * Writes the tree into `directory`, which must not exist. Fails when what is stored does not match its digest.
+   * Unpacks the tree into `directory`, which must not exist. Fails if the stored data does not match its digest.
    *
    * @throws TerminalError "not_stored"
    */
   unpack(digest: string, directory: string): Promise<void>;
-  /** Releases all trees of `holder`. Repeating it changes nothing. */
+  /** Releases all trees of `holder`. Idempotent. */
   release(holder: string): Promise<void>;
 }

@@ -1,7 +1,7 @@
 import type { Tree } from "./tree-store.ts";
 
-/** Sources on their way to Slipway. */
+/** Tracks sources that are being uploaded to Slipway. */
 export interface Uploads {
-  /** The deployment's source if it has arrived, whether or not anybody was told. Otherwise null. */
+  /** Returns the deployment's source if it has arrived, even if no completion notice was received. Otherwise returns null. */
   find(deployment: string): Promise<Tree | null>;
 }

@@ -1,7 +1,7 @@
-/** What people find in the data directory: logs of deployments, and the files that applications keep. */
+/** The user-visible contents of the data directory: deployment logs and applications' persistent files. */
 export interface Workspace {
-  /** Deletes a deployment's logs. Doing it again changes nothing. */
+  /** Deletes a deployment's logs. Idempotent. */
   remove(deployment: string): Promise<void>;
-  /** Deletes the files that survive the deployments of an environment. Doing it again changes nothing. */
+  /** Deletes an environment's persistent files. Idempotent. */
   removeFiles(environment: string): Promise<void>;
 }

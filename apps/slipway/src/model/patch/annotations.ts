@@ -1,13 +1,13 @@
-/** Annotations of a pod that refer to the application's container by its original name. */
+/** Handles pod annotations that refer to the application's container by its original name. */
 
 import { APP_CONTAINER, DEFAULT_CONTAINER, type Fields } from "../cluster-patch.ts";
 
-/** The container's name is the second group. */
+/** Annotation keys that contain a container name, captured as the second group. */
 const NAME_IN_KEY = [
   /^(ad\.datadoghq\.com\/)([^.]+)(\..+)$/,
   /^(co\.elastic\.(?:logs|metrics|monitor)\.)([^/]+)(\/.+)$/,
 ];
-/** The value is a comma-separated list of container names. */
+/** Annotations whose value is a comma-separated list of container names. */
 const NAMES_IN_VALUE = [
   /^instrumentation\.opentelemetry\.io\/([\w-]+-)?container-names$/,
   /^vault\.hashicorp\.com\/agent-(inject-containers|copy-volume-mounts)$/,

@@ -21,7 +21,10 @@ const annotations = texts.refine(
 const metadata = z.strictObject({ labels: texts.optional(), annotations: annotations.optional() });
 const free = z.unknown().optional();
 
-/** An object with the fields `checked`, those of `names` with any value, and no others. */
+/**
+ * Returns a schema for an object that allows the validated fields in `checked`, the fields in `names` with any value, and
+ * nothing else.
+ */
 function only<Checked extends z.ZodRawShape>(names: string, checked: Checked) {
   const others = Object.fromEntries(names.split(/\s+/).map((name) => [name, free]));
   return z.strictObject({ ...(others as object), ...z.object(checked).partial().shape });
@@ -41,7 +44,7 @@ const upTo = (max: number) => {
   return z.int(error).min(0, error).max(max, error);
 };
 const named = z.looseObject({ name: z.string() });
-/** With a host, the node would send the request wherever it is told. */
+/** Reject `host`, which would make the node send the request to an arbitrary host. */
 const request = z.looseObject({
   host: z.never("would make the node contact another host. Remove it").optional(),
 });
