@@ -7,7 +7,7 @@ import type { InstanceSpec, Region } from "./interfaces/region.ts";
 import { resolvePatch } from "./patch/resolve-patch.ts";
 import { labelsOf, type Worker } from "./workers.ts";
 
-/** What the build has made of a source: all that is needed to run it, now or in a year. */
+/** The result of building a source. Contains everything needed to run it, now or at any later time. */
 export interface Plan {
   /** Digest of the artifact. */
   readonly artifact: string;
@@ -19,18 +19,21 @@ export interface Plan {
   readonly externalSettings?: Built["externalSettings"];
   readonly start: string;
   readonly folder?: string;
-  /** Runs once before the deployment starts for the first time. */
+  /** The release command, which runs once before the deployment first starts. */
   readonly release?: string;
-  /** They run in the first of its regions, while it is live. */
+  /** The workers. They run in the deployment's first region while it is live. */
   readonly workers?: readonly Worker[];
   readonly settings: AppSettings;
   /** Set, even if empty, when `settings.kubernetes` is the result of `resolvePatch`. Plans of earlier releases lack it. */
   readonly patchWarnings?: readonly string[];
-  /** Names of the regions that it runs in. */
+  /** The names of the regions that the deployment runs in. */
   readonly regions: readonly string[];
 }
 
-/** `regions`: those that exist. The first one that can run it is for whoever asks for none. */
+/**
+ * Creates the plan for a build. `all` holds the existing regions. If the settings name no region, uses the first one that
+ * can run the deployment.
+ */
 export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes">[]): Plan {
   const regions = all.map(({ name }) => name);
   const { artifact, image, imageConfig, start, folder, release } = built;
@@ -74,7 +77,7 @@ export function needsImage(region: string): TerminalError {
   });
 }
 
-/** What a cluster needs to know of it. */
+/** Returns the part of an instance spec that only clusters need. */
 export function clusterTermsOf(
   { image, imageConfig, patchWarnings, settings: { kubernetes: patch } }: Plan,
   { project, environment }: { readonly project: string; readonly environment: string },
@@ -84,7 +87,7 @@ export function clusterTermsOf(
   return { cluster: { ...imageConfig, place: `${project}/${environment}`, ...patched } };
 }
 
-/** What every program of it is given and held to. */
+/** Returns the settings and limits that apply to every program of the plan. */
 export function termsOf({
   settings,
   imageConfig,
@@ -98,12 +101,12 @@ export function termsOf({
   );
 }
 
-/** Number of its instances while it is live. */
+/** Returns the plan's total number of instances while it is live. */
 export function instancesOf({ regions, settings, workers }: Plan): number {
   return regions.length * settings.instances + labelsOf(workers).length;
 }
 
-/** A command as its user knows it, without the variables that the build has put in front of it. */
+/** Returns a command as the user wrote it, without the environment prefix that the build added. */
 export function ownCommand(command: string): string {
   return command.replace(/^\. \.\/\S+\/environment\.sh; /, "");
 }
@@ -111,6 +114,6 @@ export function ownCommand(command: string): string {
 export function parsePlan(text: string | null): Plan | undefined {
   if (text === null) return undefined;
   const plan = JSON.parse(text) as Plan;
-  // An earlier Slipway did not know all settings.
+  // Plans from earlier Slipway versions lack some settings.
   return { ...plan, settings: { ...DEFAULT_SETTINGS, ...plan.settings } };
 }

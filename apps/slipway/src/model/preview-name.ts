@@ -1,4 +1,4 @@
-/** Maps the names that users give to environments. A name is reduced to a label, and different names can have the same label. */
+/** Maps user-supplied names to environments. A name is reduced to a DNS label, and different names can have the same label. */
 
 import { hash } from "node:crypto";
 
@@ -19,8 +19,9 @@ export function ownerOf({ branch, givenName }: NamedEnvironment): string | null 
 }
 
 /**
- * The environment for a branch or a tag, which may not exist yet. Each spelling has its own: the first gets the plain label, and later ones
- * get a suffix. Names are compared here, because some databases ignore case.
+ * Returns the name of the environment for a branch or tag. The environment may not exist yet. Each spelling gets its own
+ * environment: the first gets the plain label, and later ones get a suffix. Names are compared here because some databases
+ * ignore case.
  */
 export function previewOf(given: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
   const previews = all.filter(({ name }) => name !== PRODUCTION);
@@ -38,7 +39,10 @@ export function previewOf(given: string, kind: "branch" | "tag", all: readonly N
   return name;
 }
 
-/** The environment for `--env`. Unlike a tag, it also addresses an environment by its listed name, and ignores case. */
+/**
+ * Returns the name of the environment for `--env`. Unlike a tag, `--env` also matches an environment's listed name, and
+ * ignores case.
+ */
 export function environmentOf(given: string, all: readonly NamedEnvironment[]): string {
   const label = hostLabel(given);
   if (label === given || label === PRODUCTION) return label;
@@ -50,7 +54,7 @@ export function environmentOf(given: string, all: readonly NamedEnvironment[]): 
   return own?.name ?? previewOf(given, "tag", all);
 }
 
-/** Tells the deployer when the environment is not the one that the name suggests. `all` is the state before the deployment. */
+/** Returns a warning if the environment is not the one that the name suggests. `all` is the state before the deployment. */
 export function nameWarning(
   given: string,
   name: string,

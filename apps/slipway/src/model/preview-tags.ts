@@ -4,14 +4,17 @@ const PATTERN = /^[\w.*-]{1,128}$/;
 
 export const ALL_TAGS: readonly string[] = ["*"];
 
-/** Reads "none", or patterns with commas between them. Returns undefined if the text is neither. */
+/** Parses "none" or a comma-separated list of patterns. Returns undefined for anything else. */
 export function readTagPatterns(text: string): readonly string[] | undefined {
   if (text === "none") return [];
   const patterns = text.split(",").map((each) => each.trim());
   return patterns.every((each) => PATTERN.test(each)) ? patterns : undefined;
 }
 
-/** "*" matches any characters. Everything else matches itself, including its case. */
+/**
+ * Returns whether a tag matches any pattern. "*" matches any characters. Everything else matches literally and is
+ * case-sensitive.
+ */
 export function matchesTag(patterns: readonly string[], tag: string): boolean {
   return patterns.some((pattern) =>
     new RegExp(`^${pattern.replaceAll(".", "\\.").replaceAll(/\*+/g, ".*")}$`).test(tag),

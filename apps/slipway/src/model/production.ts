@@ -1,5 +1,5 @@
-/** The environment that a project has from the start. The others are previews. */
+/** The name of every project's initial environment. All other environments are previews. */
 export const PRODUCTION = "production";
 
-/** In place of an environment's name, where variables are meant: those that every preview of the project gets. */
+/** A placeholder environment name for the variables that all previews of a project inherit. */
 export const ALL_PREVIEWS = "*";

@@ -1,4 +1,4 @@
-/** What a token allows. Each role includes those before it. */
+/** The token roles. Each role includes the permissions of those before it. */
 export const ROLES = ["read", "deploy", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 

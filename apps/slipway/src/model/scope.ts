@@ -1,13 +1,13 @@
 /** The projects that a token may use. */
 
-/** Names of projects, which need not exist. Undefined: all projects, and the server itself. */
+/** Project names. The projects need not exist. Undefined grants access to all projects and to the server itself. */
 export type Scope = readonly string[] | undefined;
 
 export function isInScope(scope: Scope, project: string): boolean {
   return scope === undefined || scope.includes(project);
 }
 
-/** A scope as a column stores it. */
+/** Serializes a scope for a database column. */
 export function scopeColumn(scope: Scope): string | null {
   return scope === undefined ? null : JSON.stringify(scope);
 }
@@ -16,7 +16,7 @@ export function parseScope(column: string | null): Scope {
   return column === null ? undefined : (JSON.parse(column) as readonly string[]);
 }
 
-/** The message does not depend on whether the project exists. */
+/** Returns the error message for a project outside the scope. The message does not reveal whether the project exists. */
 export function outsideScope(scope: readonly string[], project: string): string {
   return `This token cannot use the project "${project}". It is limited to: ${scope.join(", ")}.`;
 }

@@ -1,4 +1,4 @@
-/** Signals by their numbers on Linux, where containers run. Slipway itself may run elsewhere. */
+/** Signal names in the order of their Linux numbers. Containers run on Linux even if Slipway does not. */
 
 const NAMES =
   "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS".split(

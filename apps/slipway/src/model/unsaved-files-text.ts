@@ -1,6 +1,6 @@
 const SHOWN_MAX = 3;
 
-/** Completes a sentence whose subject has written these files in a container. */
+/** Describes files that a container will lose. The result is the predicate of a sentence, starting with "wrote". */
 export function unsavedFilesText(paths: readonly string[]): string {
   return `wrote files that are lost when the container stops: ${listPaths(paths)}. To keep data, write it to DATA_DIR or a VOLUME`;
 }

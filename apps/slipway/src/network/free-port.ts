@@ -1,6 +1,6 @@
 import { createServer, type AddressInfo } from "node:net";
 
-/** Ports in use by this process. The system may offer one again before its user listens on it. */
+/** The ports reserved by this process. The OS may offer a port again before its intended user listens on it. */
 const taken = new Set<number>();
 
 /** Returns a free port. Release it with `returnPort`. */
@@ -13,7 +13,7 @@ export async function takeFreePort(): Promise<number> {
   }
 }
 
-/** Counts a port as used that a program has had since before this process. */
+/** Reserves a port that is used by a program started before this process. */
 export function takePort(port: number): void {
   taken.add(port);
 }

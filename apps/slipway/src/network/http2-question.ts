@@ -1,4 +1,4 @@
-/** Single requests with plain HTTP/2, by which Slipway finds out whether an application is well. */
+/** Sends single cleartext HTTP/2 requests for health checks. */
 
 import { connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
 import { connect as connectSocket } from "node:net";
@@ -7,38 +7,38 @@ import type { Address } from "../model/interfaces/region.ts";
 
 const STATUS_OK = 200;
 const STATUS_UNAVAILABLE = 503;
-/** The message with no field: the question about the server as a whole. */
+/** An empty gRPC message, which requests the health of the whole server. */
 const EMPTY_MESSAGE = new Uint8Array(5);
-/** A message of two bytes, not compressed, whose field 1 is 1. */
+/** The SERVING response: an uncompressed two-byte message whose field 1 is 1. */
 const SERVING = "00000000020801";
-/** gRPC's statuses of a server in trouble: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS. */
+/** The gRPC statuses that indicate an unhealthy server: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS. */
 const TROUBLES = new Set(["2", "4", "13", "14", "15"]);
 const BODY_BYTES_MAX = 64;
 
 export interface Question {
   readonly address: Address;
-  /** With `:authority`. */
+  /** The request headers, including `:authority`. */
   readonly headers: OutgoingHttpHeaders;
   readonly signal: AbortSignal;
 }
 
 export interface Answer {
   readonly status: number;
-  /** With the trailers, if the body was waited for. */
+  /** The response headers. They include the trailers if the body was awaited. */
   readonly headers: IncomingHttpHeaders;
 }
 
 export interface GrpcHealth extends Answer {
-  /** False if the server has no health service, or refuses to tell strangers. */
+  /** False if the server has no health service or denies unauthenticated health checks. */
   readonly isKnown: boolean;
 }
 
-/** Resolves when the answer begins. */
+/** Sends a GET request. Resolves when the response headers arrive. */
 export function getWithHttp2(question: Question, path: string): Promise<Answer> {
   return ask(question, { ":path": path }, undefined);
 }
 
-/** Calls grpc.health.v1.Health/Check. The status is 200 or 503. Undefined if the answer is not gRPC. */
+/** Calls grpc.health.v1.Health/Check. The status is 200 or 503. Returns undefined if the response is not gRPC. */
 export async function checkGrpcHealth(question: Question): Promise<GrpcHealth | undefined> {
   const call = {
     ":method": "POST",
@@ -53,7 +53,7 @@ export async function checkGrpcHealth(question: Question): Promise<GrpcHealth | 
   return { status: isWell ? STATUS_OK : STATUS_UNAVAILABLE, headers, isKnown: code === "0" || !isWell };
 }
 
-/** On a connection of its own. With a message, the end of an answer in gRPC is waited for. */
+/** Sends a request on a new connection. If `message` is given and the response is gRPC, waits for the whole response. */
 function ask(
   { address: { host, port }, headers: common, signal }: Question,
   own: OutgoingHttpHeaders,
@@ -65,7 +65,7 @@ function ask(
     const answer = { status: 0, headers: {}, body: Buffer.alloc(0) };
     const stream = session.request({ ...common, ...own }, { signal, endStream: message === undefined });
     session.on("error", reject);
-    // A stream that never had a connection says why in its cause.
+    // If the stream never connected, the real error is in `cause`.
     stream.on("error", (error: Error) => reject(signal.aborted ? error : (error.cause ?? error)));
     stream.once("response", (headers) => {
       Object.assign(answer, { status: headers[":status"], headers });

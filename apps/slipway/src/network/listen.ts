@@ -1,12 +1,15 @@
 import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** Number of ports to try above the wanted one, before any free port is used. */
+/** The number of consecutive ports to try before falling back to any free port. */
 const NEXT_PORTS_MAX = 20;
-/** Connections that may wait to be accepted, if the system allows so many. After a switch, all streams connect again at once. */
+/**
+ * The listen backlog, subject to the system's limit. It is large because all streams reconnect at the same time after a
+ * switch.
+ */
 export const BACKLOG = 65_535;
 
-/** Listens on the wanted port, else on one of the next that are free. Returns the port. */
+/** Listens on the requested port, or on the next free one. Returns the port. */
 export async function listenNear(server: Server, wantedPort: number, host = "127.0.0.1"): Promise<number> {
   const ports =
     wantedPort === 0 ? [0] : [...Array.from({ length: NEXT_PORTS_MAX }, (_, step) => wantedPort + step), 0];

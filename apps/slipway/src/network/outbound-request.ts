@@ -31,10 +31,10 @@ export interface Route {
 
 export type OutboundOptions = http.RequestOptions & { readonly signal: AbortSignal };
 
-/** By origin and route, so that a connection is never reused with other credentials or other trust. */
+/** Agents keyed by origin and route, so that a connection is never reused with different credentials or trust settings. */
 const agents = new Map<string, http.Agent>();
 
-/** Starts a request. The caller ends it. */
+/** Starts a request. The caller must call `end` on it. */
 export function outboundRequest(url: URL, route: Route, options: OutboundOptions): http.ClientRequest {
   return (url.protocol === "https:" ? https : http).request(url, routedOptions(url, route, options));
 }

@@ -19,7 +19,7 @@ export function proxyFor(url: URL, environment: Environment): URL | undefined {
   return parseProxy(value.includes("://") ? value : `http://${value}`, name);
 }
 
-/** The error names the `setting` and not its value, which may contain a password. */
+/** Parses a proxy URL. The error names `setting` but not its value, which may contain a password. */
 export function parseProxy(value: string, setting: string): URL {
   const url = URL.parse(value);
   if (url !== null && SCHEMES.includes(url.protocol) && url.hostname !== "") return url;
@@ -35,7 +35,10 @@ export function portOf(url: URL): number {
   return Number(url.port || { "http:": 80, "https:": 443 }[url.protocol] || 1080);
 }
 
-/** An entry is "*", an address, a CIDR range, a domain with its subdomains, or with a leading dot only the subdomains. */
+/**
+ * Returns whether a NO_PROXY entry matches. An entry is "*", an address, a CIDR range, or a domain including its subdomains.
+ * A leading dot matches only subdomains.
+ */
 function matches(entry: string, url: URL): boolean {
   if (entry === "*") return true;
   const host = hostOf(url);

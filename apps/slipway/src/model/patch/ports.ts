@@ -33,7 +33,10 @@ export interface PortChoice {
   readonly warnings: readonly string[];
 }
 
-/** A partial patch decides only if neither slipway.json nor the image has a port, because earlier releases used the image's port. */
+/**
+ * Chooses the traffic port. A partial patch decides only if neither slipway.json nor the image has a port, because earlier
+ * releases used the image's port.
+ */
 export function choosePort(
   documents: readonly ReadDocument[],
   skipped: readonly Fields[],
@@ -136,7 +139,7 @@ function portVariableOf(apps: readonly Fields[]): number {
   return Number(apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"]);
 }
 
-/** The documents of the web process, its complete manifest, and the TCP ports of the Services in the file that select it. */
+/** Returns the web process's documents, its complete manifest, and the TCP ports of the Services in the file that select it. */
 function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
   const web = documentsFor(
     documents.map(({ document }) => document),
@@ -155,7 +158,10 @@ function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
   return { web, server: complete[0], servicePorts };
 }
 
-/** `port` gets the traffic. HTTPS is a problem only in a complete manifest, because an earlier release accepted partial patches. */
+/**
+ * Checks the protocol of the traffic port. HTTPS is an error only in a complete manifest, because an earlier release
+ * accepted it in partial patches.
+ */
 export function protocolFindings(
   documents: readonly ReadDocument[],
   skipped: readonly Fields[],

@@ -11,9 +11,10 @@ import {
 } from "./translate.ts";
 
 /**
- * Returns the documents with the names of processes in place of their own names.
+ * Returns the documents, renamed to the processes that they apply to.
  *
- * @throws TerminalError "settings_invalid" if a document is for no process. Ignoring it would drop a limit or a node selector.
+ * @throws TerminalError "settings_invalid" if a document matches no process. Ignoring it would drop a limit or a node
+ * selector.
  */
 export function assignProcesses(read: ReadPatch, workers: readonly string[]): readonly ReadDocument[] {
   const processes = ["web", ...workers];
@@ -80,7 +81,10 @@ export function workerImageFindings(
   return findings;
 }
 
-/** "shop-mail" is for the worker "mail". If exactly one other name remains, it is for the web process. */
+/**
+ * Maps Deployment names to processes. "shop-mail" maps to the worker "mail". If exactly one other name remains, it maps to
+ * the web process.
+ */
 function processesByName(
   deployments: readonly ReadDocument[],
   processes: readonly string[],

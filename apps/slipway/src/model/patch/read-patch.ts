@@ -13,7 +13,7 @@ import { fieldProblems, PATCH_KINDS } from "./fields.ts";
 import { referencesOf } from "./references.ts";
 import { appContainerOf, isCompleteDeployment, translate, type Findings } from "./translate.ts";
 
-/** Of the documents as JSON. */
+/** The maximum size of the documents as JSON. */
 const CHARACTERS_MAX = 100_000;
 export const DEPTH_MAX = 50;
 const DOCUMENTS_MAX = 500;
@@ -24,7 +24,7 @@ export interface ReadDocument {
   /** Identifies the document in messages. */
   readonly label: string;
   readonly source: Fields;
-  /** Its `metadata.name` is still the one in the source. */
+  /** The translated document. Its `metadata.name` is still the name in the source. */
   readonly document: PatchDocument;
   /** The original name of the application's container. */
   readonly appName: unknown;
@@ -77,7 +77,10 @@ function isDeeperThan(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((each) => isDeeperThan(each, levels - 1));
 }
 
-/** A complete object of another kind, or a Job of its own. A misspelled kind is a problem instead. */
+/**
+ * Returns whether to skip a document: a complete object of another kind, or a standalone Job. A misspelled kind is an error
+ * instead.
+ */
 function isSkipped(value: unknown): value is Fields {
   const { apiVersion, kind, metadata } = fieldsAt(value);
   if (typeof apiVersion !== "string" || typeof kind !== "string") return false;
@@ -129,14 +132,14 @@ function labelOf(source: unknown, index: number): string {
     : `document ${index + 1}`;
 }
 
-/** For messages. Text that is not a plain name is quoted. */
+/** Formats an object's kind and name for messages. Quotes text that is not a plain name. */
 export function titleOf({ kind, name }: Readonly<Partial<Record<"kind" | "name", unknown>>>): string {
   return [kind, name]
     .map((word) => (typeof word === "string" && /^[\w.-]+$/.test(word) ? word : JSON.stringify(word)))
     .join(" ");
 }
 
-/** Requirements that only later checks can verify. With these, a single round of corrections is enough. */
+/** Returns notes about requirements that only later checks can verify, so that the user can fix everything in one round. */
 export function notesOf(documents: readonly ReadDocument[]): readonly string[] {
   const references = referencesOf(documents.map(({ document }) => document)).map(titleOf);
   const notes: string[] = [];

@@ -1,15 +1,15 @@
-/** The objects of the namespace that a patch refers to. Each of them needs a grant from the cluster's administrator. */
+/** Finds the namespace objects that a patch refers to. Each needs a grant from the cluster's administrator. */
 
 import { fieldsAt, isFields, itemsOf } from "../cluster-patch.ts";
 import { mapFields } from "./translate.ts";
 
-/** Replaces the name of an optional object that does not exist. No object of Slipway has this name. */
+/** Replaces the name of an optional object that does not exist. Slipway never creates an object with this name. */
 const ABSENT_NAME = "slipway-absent-optional-object";
 
 export interface Reference {
   readonly kind: "Secret" | "ConfigMap" | "ServiceAccount" | "PersistentVolumeClaim";
   readonly name: string;
-  /** Every reference to this Secret or ConfigMap has `optional: true`. */
+  /** True if every reference to this Secret or ConfigMap has `optional: true`. */
   readonly isOptional?: boolean;
 }
 
@@ -25,12 +25,12 @@ const REFERRING: Readonly<Record<string, readonly [Reference["kind"], string]>> 
   persistentVolumeClaim: ["PersistentVolumeClaim", "claimName"],
 };
 
-/** Also accepts documents that have failed validation. */
+/** Returns the objects that the patch refers to. Also accepts documents that have failed validation. */
 export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
   const found = patch.flatMap((document): readonly Reference[] => {
     const pod = fieldsAt(document, "spec", "template", "spec");
     const { containers, initContainers, volumes, imagePullSecrets, serviceAccountName } = pod;
-    // Without a name, a token would be that of the namespace's default account.
+    // Without an account name, the token would belong to the namespace's default account.
     const hasToken =
       pod["automountServiceAccountToken"] === true || JSON.stringify(pod).includes('"serviceAccountToken":');
     const account = serviceAccountName ?? (hasToken ? "default" : undefined);
@@ -51,8 +51,8 @@ export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
 }
 
 /**
- * Points the references to `absent` objects at a placeholder name. Otherwise a pod could read an object that another team creates later,
- * without a grant. The kubelet still treats each reference as that to a missing optional object.
+ * Points the references to `absent` objects at a placeholder name. Otherwise a pod could read an object that another team
+ * creates later, without a grant. The kubelet still treats each one as a reference to a missing optional object.
  */
 export function withAbsentRenamed<Value>(value: Value, absent: readonly Reference[]): Value {
   if (absent.length === 0) return value;

@@ -81,7 +81,7 @@ export function resolvePatch(built: Built, hasCluster: boolean): ResolvedPatch {
   };
 }
 
-/** The count in a shared document is the server's. */
+/** Returns a process's replica count. The count in a shared document applies only to the server. */
 function replicasOf(patch: readonly PatchDocument[], process: string): number | undefined {
   return documentsFor(patch, "Deployment", process)
     .filter(({ metadata }) => (metadata?.name ?? "web") === process)

@@ -19,12 +19,12 @@ export interface Findings {
   readonly warnings: string[];
 }
 
-/** Written by the API server. They describe the original object. */
+/** Metadata fields that the API server writes. They describe the original object. */
 const RECORDED = "uid resourceVersion generation creationTimestamp managedFields selfLink".split(" ");
 const RECORDED_ANNOTATION =
   /^(deployment\.kubernetes\.io\/|kubectl\.kubernetes\.io\/last-applied-configuration$|meta\.helm\.sh\/)/;
 const REPLACED_IN_SPEC = ["selector", "strategy", "revisionHistoryLimit", "progressDeadlineSeconds"];
-/** Values that Slipway's pods have anyway. Its `terminationMessagePolicy` includes the behavior of "File". */
+/** Values that Slipway's pods already have. Slipway's `terminationMessagePolicy` includes the behavior of "File". */
 const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<string, readonly unknown[]>>>> =
   {
     spec: { paused: [false] },
@@ -157,7 +157,7 @@ function translatePod(
 ): Fields {
   const { serviceAccount, ...others } = withoutImplied(given, IMPLIED.pod);
   const account = others["serviceAccountName"] ?? serviceAccount;
-  // Every pod without a name uses this account. Naming it would require a grant.
+  // A pod that names no account uses the default one. Naming it explicitly would require a grant.
   const isDefault = isComplete && (account === "default" || account === "");
   const pod = {
     ...without(others, ["serviceAccountName"]),
@@ -197,7 +197,7 @@ function asSidecar(container: Fields, app: Fields | undefined, pod: Fields, { wa
   }
   const { runAsUser, runAsNonRoot } = { ...fieldsAt(pod, "securityContext"), ...fieldsAt(securityContext) };
   if (runAsUser !== undefined || runAsNonRoot === true || !isFields(securityContext)) return container;
-  // Its image may run as root, and the kubelet would then not start it.
+  // The sidecar's image may run as root, in which case the kubelet would not start it.
   warnings.push(
     `${subject} runs as user ${SUBSTITUTE_ID}. To use another user, set its securityContext.runAsUser.`,
   );

@@ -60,7 +60,7 @@ export function workerWarnings(
   });
 }
 
-/** The names that service links define. The kubelet sets those of the Service "kubernetes" in any case. */
+/** Matches the variables that service links define. The kubelet always sets those of the Service "kubernetes". */
 const SERVICE_LINK =
   /\$[({]?(?!KUBERNETES_(?:SERVICE|PORT))([A-Z][A-Z\d_]{0,62}_(?:SERVICE_(?:HOST|PORT(?:_[A-Z\d_]+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:ADDR|PORT|PROTO))?))\b/g;
 /** A service link also defines NAME_PORT. A shell variable with such a name usually has another source. */
@@ -118,7 +118,7 @@ function sidecarsOf({ spec }: PatchDocument): readonly Fields[] {
   return itemsOf(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER);
 }
 
-/** For a document that also applies to workers and commands. */
+/** Returns warnings for a document that also applies to workers and commands. */
 function sharingWarnings({ document, source }: ReadDocument, built: Built): string[] {
   const { metadata, sharedWith, spec } = document;
   const workers = (built.workers ?? []).filter(({ name }) => sharedWith?.includes(name) ?? true);
