@@ -11,7 +11,7 @@ import { ref, World } from "./world.ts";
 describe("a Restate SDK Lambda function", () => {
   const whole = new WholeServer(() => serveAsLambda({ services }));
 
-  it("can be registered by URL, called and rediscovered", async () => {
+  it("can be registered by URL, called, and managed through the admin API", async () => {
     // The gateway's own path and query string must not be passed to the function.
     const uri = `${whole.endpoint.url}/2015-03-31/functions/f/invocations?stage=1`;
     const registered = await post(`${whole.server.adminUrl}/deployments`, { uri, use_lambda: true });
