@@ -1,9 +1,11 @@
 /**
- * Which ready invocation is next. There are no queues: each invocation has *tickets*, and the first of them is found by sorting. Only the
- * time of each place's last turn is stored, and how many starts it has had in this one.
+ * Decides which ready invocation starts next. The model has no queues. Each waiting invocation has *tickets*, and the next
+ * ticket is found by sorting. For each node of the queue hierarchy (a *place*), the model stores only when its current
+ * round-robin turn began and how many starts it has had in that turn.
  *
- * A ticket names places from the top down: service and handler if a rule names them, scope, the parts of the limit key, and last the
- * place of those that have nothing further in their limit key. A claim is a second ticket: in the scope, or in front at the handler.
+ * A ticket lists its places from the top down: the service and handler if a rule names them, the scope, the parts of the
+ * limit key, and finally a leaf for the invocations whose limit key ends there. A claim is a second ticket, either in the
+ * scope's queue or at the front of the handler's queue.
  */
 
 import { PRIORITY_STEP_MS } from "@holdfast/protocol";
@@ -12,13 +14,13 @@ import { areOpen } from "./limit-buckets.ts";
 import { limitsOf, prefixes, scopeBuckets, SCOPES, SERVICES } from "./limit-rules.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
-/** A new call is next after this many consecutive retries and resumptions. */
+/** A new call goes next after this many consecutive retries and resumptions. */
 const STREAK_MAX = 4;
 
 export type Ticket = {
   readonly invocation: ModelInvocation;
   readonly places: readonly string[];
-  /** Within a line the order of arrival counts. */
+  /** Tickets in the same line are served in arrival order. */
   readonly line: string;
   readonly arrival: number;
 };
@@ -51,13 +53,13 @@ export function ticketsIn(state: ModelState): Ticket[] {
   return queued.flatMap((invocation) => [ownTicket(invocation), ...claimTicket(invocation)]);
 }
 
-/** The places of a ticket that take turns for it: those below the lowest one that a claim has parked. */
+/** Returns the places of a ticket that take part in the round-robin: those below the lowest place that a claim has parked. */
 function livePlaces(state: ModelState, { places }: Ticket): readonly string[] {
   const parked = new Set([...state.invocations.values()].map(({ claim }) => claim?.parked));
   return places.slice(places.findLastIndex((place) => parked.has(place)) + 1);
 }
 
-/** Below a handler, scopes and limit keys have the weights of their own rules. */
+/** Returns the weight of a place. Under a handler, scopes and limit keys take their weights from their own rules. */
 function weightOf(state: ModelState, place: string): number {
   const [top, , , ...within] = place.split("/");
   if (place.endsWith("/") || within[0] === "~") return 1;
@@ -65,7 +67,10 @@ function weightOf(state: ModelState, place: string): number {
     .weight;
 }
 
-/** Call after each change of tickets. A place that gets its first one goes to the end, as does one that has used up its turn. */
+/**
+ * Updates the round-robin order. Call this whenever the tickets change. A place moves to the back when it gets its first
+ * ticket or has used up its turn.
+ */
 export function noteTurns(state: ModelState, served?: Ticket): void {
   const hadTurn = served?.places ?? [];
   noteStreaks(state, served);
@@ -89,7 +94,7 @@ function noteStreaks(state: ModelState, served: Ticket | undefined): void {
   for (const place of streaks.keys()) if (!occupied.has(place)) streaks.delete(place);
 }
 
-/** The ticket whose turn it is: first in the queues of scopes, then in those of services, by their names. */
+/** Returns the next ticket to serve. Scope queues come first, followed by service queues in name order. */
 export function nextTicket(state: ModelState): Ticket | undefined {
   const able = ticketsIn(state).filter((ticket) => {
     const { places, invocation } = ticket;
@@ -118,7 +123,7 @@ export function isAtHandler({ places }: Ticket): boolean {
   return places[0]?.startsWith(SERVICES) === true;
 }
 
-/** The smaller comes first, number by number. */
+/** Returns a sort key for a ticket. Keys are compared element by element, and the smaller key comes first. */
 function turnsOf(state: ModelState, ticket: Ticket): number[] {
   const turns = ticket.places.map((place) => state.turns.get(place)?.since ?? 0);
   return isAtHandler(ticket) && ticket.line === "claims" ? [...turns.slice(0, -1), -1] : turns;
@@ -129,7 +134,10 @@ function compare(a: readonly number[], b: readonly number[]): number {
   return (a[at] ?? 0) - (b[at] ?? 0);
 }
 
-/** What has begun is older than everything else. Each step of priority makes a call a minute older. A claim wins a tie. */
+/**
+ * Orders invocations by age. An invocation that has already started counts as older than all others. Each priority level
+ * makes a call one minute older. A claim wins a tie.
+ */
 export function byAge(a: ModelInvocation, b: ModelInvocation): number {
   const since = ({ attempt, createdAt, dueAt, queueing }: ModelInvocation): number =>
     attempt > 0

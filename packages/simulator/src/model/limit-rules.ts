@@ -1,4 +1,7 @@
-/** Limit rules: which of them count for a call, and how they change (docs/scopes.md). Buckets have the names of the product's rows. */
+/**
+ * Models which limit rules apply to a call, and how rules are changed (docs/scopes.md). Buckets have the same names as the
+ * product's rows.
+ */
 
 import type { LimitRule, LimitRuleChange, RecordBody, Target } from "@holdfast/engine";
 import type { Queueing } from "@holdfast/protocol";
@@ -12,19 +15,25 @@ type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules
 export const SCOPES = "lanes";
 export const SERVICES = "shares";
 
-/** "a/b", "a/b/c" and "a/b/c/d", for "a/b/c/d". The top one has no limit. */
+/** For "a/b/c/d", returns "a/b", "a/b/c" and "a/b/c/d". The top level is omitted because it has no limit. */
 export function prefixes(name: string | undefined): string[] {
   const parts = name?.split("/") ?? [];
   return parts.slice(1).map((_part, index) => parts.slice(0, index + 2).join("/"));
 }
 
-/** Of "s", "s/a" and "s/a/b", for the limit key "a/b" in the scope "s". None without a scope. */
+/**
+ * For the limit key "a/b" in the scope "s", returns the buckets of "s", "s/a" and "s/a/b". Returns an empty list if there is
+ * no scope.
+ */
 export function scopeBuckets({ scope, limitKey }: Flow): string[] {
   if (scope === undefined) return [];
   return prefixes([SCOPES, scope, ...(limitKey === undefined ? [] : [limitKey])].join("/"));
 }
 
-/** The rules that match a bucket. They are compared part by part, and a name comes before "*". */
+/**
+ * Returns the rules that match a bucket, most specific first. Patterns are compared part by part, and a name is more
+ * specific than "*".
+ */
 function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
   const [top, ...parts] = bucket.split("/");
   const inForce = [...limitRules.values()].filter(({ disabled }) => !disabled);
@@ -43,8 +52,8 @@ function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
 }
 
 /**
- * The first rule that sets a limit decides it. One that says "unlimited", or nothing, ends the search for concurrency and rate. An
- * operator's pause holds whatever the rules before it say.
+ * Returns the effective limits of a bucket. The first rule that sets a limit determines it. A rule that is "unlimited" or
+ * sets nothing ends the search for concurrency and rate. An operator's pause applies regardless of the more specific rules.
  */
 export function limitsOf(state: ModelState, bucket: string) {
   const rules = rulesOf(state, bucket);
@@ -62,7 +71,7 @@ export function limitsOf(state: ModelState, bucket: string) {
   };
 }
 
-/** The lowest bucket of a call by the rules for handlers, if one of them sets a limit. */
+/** Returns a call's most specific bucket under the handler rules, or undefined if none of those rules sets a limit. */
 export function handlerBucketFor(state: ModelState, { service, handler, key }: Target): string | undefined {
   const limiting = (bucket: string) =>
     rulesOf(state, bucket).find((rule) =>
@@ -76,7 +85,10 @@ export function handlerBucketFor(state: ModelState, { service, handler, key }: T
   return limiting(top) === undefined ? undefined : `${top}/*`;
 }
 
-/** Each option comes from the call, or else from the most specific rule that has it. */
+/**
+ * Returns the queueing options of a call. Each option comes from the call itself, or else from the most specific rule that
+ * sets it.
+ */
 export function queueingFor(state: ModelState, target: Target, own: Queueing | undefined): Queueing {
   const top = `${SERVICES}/${target.service}`;
   const buckets = [...scopeBuckets(target), top, `${top}/${target.handler}`, `${top}/=${target.key}`];
@@ -84,7 +96,7 @@ export function queueingFor(state: ModelState, target: Target, own: Queueing | u
   return Object.assign({}, ...rules.map(({ queueing }) => queueing), own) as Queueing;
 }
 
-/** Refuses all changes if one does not find the version that it expects. */
+/** Rejects the whole record if any change expects a different version of its rule. */
 export function requireVersions(state: ModelState, { changes }: ChangeLimitRules): void {
   for (const { pattern, expectedVersion } of changes) {
     const version = state.limitRules.get(pattern)?.version ?? 0;
@@ -92,7 +104,10 @@ export function requireVersions(state: ModelState, { changes }: ChangeLimitRules
   }
 }
 
-/** Returns the changed rule, or the deleted one. A rule that stays the same keeps its version. No version is ever used again. */
+/**
+ * Applies one change and returns the updated or deleted rule. An unchanged rule keeps its version. Versions are never
+ * reused.
+ */
 export function changeRule(state: ModelState, { pattern, rule }: LimitRuleChange): LimitRule | undefined {
   const before = state.limitRules.get(pattern);
   if (rule === undefined) {

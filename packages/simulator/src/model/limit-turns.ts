@@ -1,4 +1,4 @@
-/** How invocations enter and leave the queues of limit rules (docs/decisions/engine-limit-buckets.md). */
+/** Models how invocations enter and leave the queues of limit rules (docs/decisions/engine-limit-buckets.md). */
 
 import type { RecordBody } from "@holdfast/engine";
 
@@ -18,7 +18,7 @@ import type { ModelInvocation, ModelState } from "./model-state.ts";
 
 type ChangeLimitRules = Extract<RecordBody, { readonly kind: "change-limit-rules" }>;
 
-/** It may not begin any more, and its timer is late. */
+/** Returns true if the invocation's deadline to start has passed but its expiry timer has not fired yet. */
 export function isOverdue(state: ModelState, { expiresAt = Infinity }: ModelInvocation): boolean {
   return expiresAt < state.now;
 }
@@ -36,7 +36,7 @@ export function leaveQueue(state: ModelState, invocation: ModelInvocation, hadTu
   noteTurns(state, hadTurn ? ticket : undefined);
 }
 
-/** The claim leaves its queue, and then its place at the handler takes turns again. */
+/** Removes the claim from its queue, then returns its parked place at the handler to the round-robin. */
 function endClaim(state: ModelState, invocation: ModelInvocation, hadTurn: boolean): void {
   const { claim, target } = invocation;
   const [ticket] = claimTicket(invocation);
@@ -48,14 +48,14 @@ function endClaim(state: ModelState, invocation: ModelInvocation, hadTurn: boole
   if (claim.holdsSlots) setTimers(state, scopeBuckets(target));
 }
 
-/** Gives out turns until an invocation can start. That one has left the queue. */
+/** Serves tickets until an invocation can start. Returns that invocation, which has been removed from the queue. */
 export function nextToStart(state: ModelState): ModelInvocation | undefined {
   for (let ticket = nextTicket(state); ticket !== undefined; ticket = nextTicket(state))
     if (takeTurn(state, ticket)) return ticket.invocation;
   return undefined;
 }
 
-/** True if the invocation starts. */
+/** Serves one ticket. Returns true if its invocation starts. */
 function takeTurn(state: ModelState, ticket: Ticket): boolean {
   const { invocation, places } = ticket;
   const { claim, target, handlerBucket } = invocation;
@@ -85,8 +85,8 @@ function takeTurn(state: ModelState, ticket: Ticket): boolean {
 }
 
 /**
- * Applies all changes or none. Claims end, and what runs or waits counts by the new rules. `start` is for those that no rule holds any
- * more.
+ * Applies all rule changes or none. All claims end, and running and waiting invocations are counted under the new rules.
+ * `start` is called for each waiting invocation that is no longer subject to any rule.
  */
 export function changeLimitRules(
   state: ModelState,

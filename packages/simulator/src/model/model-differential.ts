@@ -16,8 +16,9 @@ export class ModelDifferential {
   readonly model = new Model();
 
   /**
-   * The next record of the log, with what the product made of it where that is known (a replay knows neither). With
-   * `tables`, as of this record, the invocations and objects that it concerns are compared as well.
+   * Applies the next log record to the model, and compares the result with the product's `outcome` and `effects` if they are
+   * given. A replay has neither. If `tables` is given, it must reflect this record, and the affected invocations and objects
+   * are compared too.
    */
   apply(record: LogRecord, outcome?: Outcome, effects?: readonly Effect[], tables?: Tables): Difference[] {
     const applied = this.model.apply(record);
@@ -27,11 +28,11 @@ export class ModelDifferential {
     if (effects !== undefined) differences.push(...compareEffects(applied.effects, effects));
     if (tables === undefined) return differences;
     const { body } = record;
-    // What they have removed no longer names its object.
+    // These records delete invocations, so the affected objects can no longer be looked up. Compare everything instead.
     if (body.kind === "expire" || body.kind === "purge") return [...differences, ...this.compareAll(tables)];
     if ("key" in body) differences.push(...compareObject(this.model, tables, body));
     const touched = new Set(applied.effects.map(({ id }) => id));
-    // The other ids are those of deployments.
+    // In deployment records, `id` is a deployment id.
     if ("id" in body && !body.kind.endsWith("-deployment")) touched.add(body.id);
     for (const id of touched) {
       differences.push(...compareInvocation(this.model, tables, id));
@@ -41,7 +42,7 @@ export class ModelDifferential {
     return differences;
   }
 
-  /** Everything; costs as much as there is. */
+  /** Compares the entire state. The cost is proportional to its size. */
   compareAll(tables: Tables): Difference[] {
     return compare(this.model, tables);
   }

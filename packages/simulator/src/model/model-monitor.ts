@@ -1,4 +1,7 @@
-/** Runs the model beside a simulated world: it receives every durable record, and is compared with the resulting tables. */
+/**
+ * Runs the model alongside a simulated world. The model receives every durable record and is compared with the resulting
+ * tables.
+ */
 
 import type { Tables } from "@holdfast/engine";
 
@@ -8,7 +11,10 @@ import type { WorldEvent } from "../invariants/world-event.ts";
 import { describeDifference, type Difference } from "./compare.ts";
 import { ModelDifferential } from "./model-differential.ts";
 
-/** Broken when two authors understood the documents differently, or when one of them made a mistake. */
+/**
+ * A violation means that the model or the product has a bug, or that their authors interpreted the documentation
+ * differently.
+ */
 const ID = "MODEL-1";
 const SHOWN_MAX = 5;
 
@@ -18,13 +24,16 @@ export class ModelMonitor implements Monitor {
   readonly #judge: Judge;
   readonly #tables: Tables;
 
-  /** `tables`: of the fold whose steps are followed. */
+  /** `tables` belongs to the state machine whose steps this monitor follows. */
   constructor(judge: Judge, tables: Tables) {
     this.#judge = judge;
     this.#tables = tables;
   }
 
-  /** A record is compared in what it concerns. Everything is compared after each start, and at rest. */
+  /**
+   * After each record, only the affected state is compared. The entire state is compared after each restart and at the end
+   * of the run.
+   */
   observe({ kind }: WorldEvent): void {
     if (kind === "recovered") this.#mustAgree(this.#differential.compareAll(this.#tables), "a start");
   }

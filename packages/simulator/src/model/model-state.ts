@@ -1,6 +1,6 @@
 /**
- * State of the model of a partition. It is deliberately naive: plain maps and lists, and everything that follows from other facts
- * is computed each time (open operations, waiting invocations, arrived notifications: see `journal.ts`).
+ * The state of the partition model. It is deliberately naive: it uses plain maps and lists, and recomputes all derived data
+ * on demand, such as open operations, waiting invocations and received notifications (see `journal.ts`).
  */
 
 import {
@@ -30,10 +30,10 @@ import { objectName, type ObjectAddress } from "../object-name.ts";
 
 export type ModelEntry = {
   readonly message: JournalMessage;
-  /** Bytes that it counts for against `journalBytesMax`. */
+  /** The size that counts toward `journalBytesMax`. */
   readonly bytes: number;
   readonly attempt: number;
-  /** Deployment that issued the command; "" for the input and for notifications. */
+  /** The deployment that issued the command, or "" for the input and for notifications. */
   readonly deployment: string;
   readonly cause: string;
 };
@@ -46,57 +46,63 @@ export type ModelInvocation = {
   readonly inputHash: number;
   readonly seedId: string;
   inherited: Inheritance | undefined;
-  /** Its newest restart. */
+  /** The id of the most recent restart of this invocation. */
   restartedAs?: string;
-  /** When it was last due to start; 0 without a delay. */
+  /** The most recent scheduled start time, or 0 if the invocation was not delayed. */
   dueAt: number;
   status: InvocationStatus;
   readonly createdAt: number;
-  /** Its options for its wait, with those that rules gave it. */
+  /** The queueing options, including those inherited from limit rules. */
   readonly queueing: Queueing;
-  /** What it is in its group of calls, and when the first of its debounced series came. */
+  /** The invocation's role in its call group. `seriesSince` is the arrival time of the first call in its debounced series. */
   role?: "debounced" | "active" | "next" | undefined;
   seriesSince?: number;
-  /** Until it begins. */
+  /** The deadline for starting. Set only until the invocation starts. */
   expiresAt?: number | undefined;
-  /** While it is in the queue of a limit rule: its position in the order of arrival. */
+  /** The position in the arrival order. Set only while the invocation is in the queue of a limit rule. */
   readySince?: number | undefined;
-  /** While it has a slot or waits for one. */
+  /** Set only while the invocation holds a concurrency slot or waits for one. */
   handlerBucket?: string | undefined;
   claim?: ModelClaim | undefined;
   attempt: number;
   deployment: string | undefined;
-  /** Of Restate's protocol; 0 on a deployment that speaks another. */
+  /** The version of Restate's protocol, or 0 on a deployment that uses another protocol. */
   restateVersion: number;
   journal: ModelEntry[];
-  /** Entries that the newest attempt began with. */
+  /** The number of journal entries at the start of the latest attempt. */
   knownEntries: number;
-  /** "held": a further cancel waits for the end of the clean-up. */
+  /** "held" means that another cancellation is waiting for the cleanup to finish. */
   cancel: "none" | "told" | "held";
-  /** When its handler was last told of a cancel. */
+  /** The time at which a cancellation was last delivered to the handler. */
   cancelledAt?: number;
-  /** Failed attempts that count, since the last progress; and those in a row that were lost and do not. */
+  /**
+   * The number of counted failures since the last progress. `lostAttempts` is the number of consecutive lost attempts, which
+   * are not counted.
+   */
   retryCount: number;
   lostAttempts: number;
-  /** True while the invocation backs off for such a short time that it keeps its concurrency slot. */
+  /** True while the invocation is in a backoff short enough to keep its concurrency slot. */
   isRetriedSoon: boolean;
-  /** Failed attempts that count, since the newest command or suspension. */
+  /** The number of counted failures since the last command or suspension. */
   failuresSinceCommand: number;
-  /** Code of the newest failure; gone with the next progress. A crash stays through losses on the way to the handler. */
+  /**
+   * The code of the latest failure, cleared by the next progress. A crash code is kept if later attempts are lost before
+   * they reach the handler.
+   */
   lastFailure: string | undefined;
   awaiting: AwaitingSet | undefined;
-  /** Whose outcome each open call or attach waits for, by completion id. */
+  /** The invocation that each open call or attach is waiting for, keyed by completion id. */
   readonly targets: Map<number, string>;
-  /** The newest report of each step's failed executions. */
+  /** The latest failure report of each step. */
   readonly stepFailures: Map<number, RunAttemptFailedMessage>;
   readonly waiters: Array<{ readonly id: string; readonly completionId: number }>;
   result: Result | undefined;
-  /** Until when the journal, and the outcome, are kept. */
+  /** The times until which the journal (`journalUntil`) and the outcome (`keptUntil`) are retained. */
   journalUntil: number;
   keptUntil: number;
 };
 
-/** See `limit-queues.ts`. `isOver`: it has left its queue, and its place is still parked. */
+/** See `limit-queues.ts`. `isOver` means that the claim has left its queue but its place is still parked. */
 export type ModelClaim = {
   readonly parked: string;
   readonly holdsSlots: boolean;
@@ -104,7 +110,7 @@ export type ModelClaim = {
   isOver: boolean;
 };
 
-/** See `limit-buckets.ts`. `due`: the time of its timer. */
+/** See `limit-buckets.ts`. `due` is the due time of the debt's timer. */
 export type ModelDebt = { readonly amount: number; readonly at: number; readonly rate: Rate; due: number };
 
 export type ModelPromise = {
@@ -116,19 +122,19 @@ export type ModelPromise = {
 export type ModelObject = {
   readonly address: ObjectAddress;
   holder: string | undefined;
-  /** Who waits for the lock, first come first. */
+  /** The invocations that are waiting for the lock, in arrival order. */
   queue: string[];
   state: Map<string, Uint8Array>;
   version: number;
-  /** The run of a workflow. */
+  /** The id of the workflow's `run` invocation. */
   runId: string | undefined;
   readonly promises: Map<string, ModelPromise>;
 };
 
-/** `due` is a window: how a retry is spread within the third that is added to its wait is the product's own business. */
+/** `due` is a window because the model does not predict retry jitter, which adds up to a third to the delay. */
 export type ModelTimer = {
   readonly kind: "sleep" | "start" | "retry" | "expiry" | "promises" | "schedule";
-  /** An invocation, a schedule, or of promises the name of their workflow. */
+  /** An invocation id, a schedule name or, for a "promises" timer, the name of the workflow. */
   readonly id: string;
   readonly completionId: number;
   readonly due: Window;
@@ -138,14 +144,14 @@ export type ModelSchedule = {
   readonly name: string;
   code: ScheduleSettings | undefined;
   operator: Partial<ScheduleSettings>;
-  /** Without a reason after a failure: the wording is the product's. */
+  /** If a failure paused the schedule, `reason` is undefined because the model does not predict the product's wording. */
   pause: { readonly reason: string | undefined } | undefined;
   ended: "over" | "undeclared" | "unreadable" | undefined;
   since: number;
   next: PlannedTime | undefined;
-  /** The ends of replaced timings whose occurrences the server has yet to report. */
+  /** The end times of replaced timing settings whose occurrences the server has not reported yet. */
   unsettled: number[];
-  /** The operator's zone, while an interval replaces the expression. */
+  /** The time zone that the operator set, saved while an interval replaces the cron expression. */
   shelvedZone: string | undefined;
   resumedAt: number;
   readonly times: ModelTime[];
@@ -159,7 +165,7 @@ export type ModelTime = {
   state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRun;
 };
 
-/** From and to, both included. */
+/** An inclusive time range. */
 export type Window = readonly [from: number, to: number];
 
 export type ModelDeployment = {
@@ -169,14 +175,14 @@ export type ModelDeployment = {
   readonly headers: Readonly<Record<string, string>>;
   readonly metadata: Readonly<Record<string, string>>;
   readonly revisions: Readonly<Record<string, number>>;
-  /** What operators set, by service. */
+  /** The options that operators have overridden, keyed by service. */
   readonly overrides: ReadonlyMap<string, HandlerOptions>;
 };
 
 /** A message to an invocation's callers or to its handler. */
 export type ModelEffect = { readonly id: string; readonly told: string };
 
-/** The record is refused as a whole; nothing has changed. */
+/** Rejects a whole record. The state is unchanged. */
 export class Refused extends Error {
   override readonly name = "Refused";
   readonly code: string;
@@ -187,7 +193,7 @@ export class Refused extends Error {
   }
 }
 
-/** What an attempt sent cannot be accepted. `pause`: trying again would end the same way. */
+/** Rejects a message from an attempt. `pause` is true if a retry would fail in the same way. */
 export class Unacceptable extends Error {
   override readonly name = "Unacceptable";
   readonly code: string;
@@ -205,30 +211,36 @@ export function violation(): Unacceptable {
 }
 
 export class ModelState {
-  /** The partition's clock: the largest time of any record. */
+  /** The partition's clock: the latest timestamp of any record. */
   now = 0;
   epoch = 0;
   settings: FoldSettings = defaultFoldSettings;
   readonly invocations = new Map<string, ModelInvocation>();
   readonly objects = new Map<string, ModelObject>();
   readonly deployments = new Map<string, ModelDeployment>();
-  /** By the number that their keys end with: timers are numbered as they are set, from 1. */
+  /** Keyed by the number at the end of the timer's key. Timers are numbered from 1 in the order in which they are set. */
   readonly timers = new Map<number, ModelTimer>();
   timersSet = 0;
   readonly schedules = new Map<string, ModelSchedule>();
-  /** By pattern. */
+  /** Keyed by pattern. */
   readonly limitRules = new Map<string, LimitRule>();
   limitChanges = 0;
-  /** Texts of the server around the engine. */
+  /** The documents that the server stores in the partition. */
   readonly documents = new Map<string, string>();
-  /** When a part of a limit bucket last had its turn, or when the first invocation began to wait there: see `limit-queues.ts`. */
+  /**
+   * For each place in the queue hierarchy, when it last finished a turn or got its first waiting invocation. See
+   * `limit-queues.ts`.
+   */
   readonly turns = new Map<string, { readonly since: number; starts: number }>();
-  /** By the last place of a ticket: consecutive turns there that went to invocations which had started before. */
+  /**
+   * The number of consecutive turns that went to invocations that had already started, keyed by the last place of the
+   * ticket.
+   */
   readonly streaks = new Map<string, number>();
-  /** By bucket. */
+  /** Keyed by bucket. */
   readonly debts = new Map<string, ModelDebt>();
   turnsTaken = 0;
-  /** What the record at hand told the outside. */
+  /** The effects of the current record. */
   effects: ModelEffect[] = [];
 
   invocation(id: string): ModelInvocation {
@@ -237,7 +249,7 @@ export class ModelState {
     return invocation;
   }
 
-  /** One that has no outcome yet. */
+  /** Returns an in-flight invocation. Throws `Refused` if it does not exist or has completed. */
   live(id: string): ModelInvocation {
     const invocation = this.invocation(id);
     if (invocation.status === "completed") throw new Refused("invocation-completed");
@@ -276,12 +288,12 @@ export class ModelState {
   }
 }
 
-/** A due time, cut off at the last one that can be written down. */
+/** Clamps a due time to the representable range. */
 export function latest(at: number): number {
   return Math.max(0, Math.min(at, Number.MAX_SAFE_INTEGER));
 }
 
-/** The other call of the same handler, key, scope, limit key and group that has this role. */
+/** Returns the other call with this role that has the same handler, key, scope, limit key and group. */
 export function memberOf(
   state: ModelState,
   invocation: ModelInvocation,

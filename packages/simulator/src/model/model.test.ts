@@ -14,14 +14,14 @@ import { modelWatcher } from "./histories.ts";
 // model.long.test.ts runs more histories.
 testRandomHistories(15);
 
-test("those histories hold every kind of record and every message of a handler, accepted and refused", () => {
+test("the histories cover every kind of record and handler message, both accepted and rejected", () => {
   const seen = new Set<string>();
   const note: WorldWatcher["applied"] = ({ body }, { outcome }) => {
     seen.add(`${body.kind} ${outcome.ok ? "ok" : "refused"}`);
     if (body.kind !== "attempt-messages" || !outcome.ok) return;
     for (const { type } of body.messages) seen.add(messageTypeName(type));
   };
-  // A new kind of record shifts all draws, so no fixed number of histories is sure to hold a rare one.
+  // Adding a record kind shifts all random draws, so no fixed number of histories is guaranteed to contain a rare kind.
   let missing = [...expectedKinds(), ...sdkMessages()];
   for (let seed = 1; seed <= 100 && missing.length > 0; seed++) {
     for (const numbers of fc.sample(histories, { seed, numRuns: 20 }))
@@ -31,7 +31,7 @@ test("those histories hold every kind of record and every message of a handler, 
   assert.deepEqual(missing, [], "engine/src/testing/any-history.ts never comes to these");
 });
 
-/** Records that are never refused, and those that may be. */
+/** The record kinds that are never rejected, followed by those that may be. */
 const NEVER_REFUSED = ["engine-started", "timers-fired", "expire", "keep-documents"];
 const MAY_BE_REFUSED: ReadonlyArray<RecordBody["kind"]> = [
   "invoke",
@@ -63,7 +63,7 @@ function sdkMessages(): string[] {
   return sent.map(([name]) => name);
 }
 
-test("they agree on what histories seldom reach: long outages, a cancel passed on, an id that is born again", () => {
+test("the model and the engine agree on rare cases: long outages, a propagated cancellation and a reused id", () => {
   const settings = { retryPolicy: { ...defaultFoldSettings.retryPolicy, initialIntervalMs: 6_000 } };
   const w = new World({
     settings,
@@ -95,7 +95,7 @@ test("they agree on what histories seldom reach: long outages, a cancel passed o
   w.lose(away);
 });
 
-test("they agree that a pause holds scopes with a rule of their own, and a limit of 0 does not", () => {
+test("the model and the engine agree that a pause blocks scopes with their own rule, but a limit of 0 does not", () => {
   const w = new World({ services: [service("mail", ["send"])], watcher: modelWatcher() });
   const set = (pattern, limits) => {
     const rule = { concurrency: undefined, description: "", disabled: false, ...limits };
@@ -114,7 +114,7 @@ test("they agree that a pause holds scopes with a rule of their own, and a limit
   assert.deepEqual(statuses(held), ["running", "running", "running"]);
 });
 
-test("the removal of a run keeps the lock and the inbox after the workflow has become an object", () => {
+test("removing a run keeps the lock and the inbox after the workflow has become an object", () => {
   const w = new World({ services: [workflow("flow", [])], watcher: modelWatcher() });
   const run = w.invoke("flow/k/run");
   w.attempt(run).return("done");
@@ -126,7 +126,7 @@ test("the removal of a run keeps the lock and the inbox after the workflow has b
   assert.equal(w.tables.invocations.get(queued)?.status, "running");
 });
 
-test("the removal of a run keeps the state of an idle key after the workflow has become an object", () => {
+test("removing a run keeps the state of an idle key after the workflow has become an object", () => {
   const w = new World({ services: [workflow("flow", [])], watcher: modelWatcher() });
   const runs = ["used", "unused"].map((key) => w.invoke(`flow/${key}/run`));
   for (const run of runs) w.attempt(run).return("done");

@@ -1,10 +1,10 @@
 /**
- * The reference model of a partition: what every record comes to, worked out from the documents and not from the engine. It
- * is fed with the records of the log in their order and keeps the visible facts. Naive on purpose; `compare.ts` holds it
- * against the product's tables.
+ * The reference model of a partition. It defines the result of every record based on the documentation, independently of the
+ * engine's code. It consumes the log's records in order and tracks the observable state. It is deliberately naive.
+ * `compare.ts` compares it with the product's tables.
  *
- * Left out: the events and tags that are kept for people to read, the wording of messages, times that decide nothing (created,
- * modified, started), how a retry is spread within its third, and the limits of the search for circles and of the number of rules.
+ * Not modeled: informational events and tags, the wording of messages, timestamps that affect no decision (created,
+ * modified, started), retry jitter, and the limits on cycle detection and on the number of rules.
  */
 
 import type { DocumentChange, LogRecord, OutcomeDetail, RecordBody } from "@holdfast/engine";
@@ -103,7 +103,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
   }
 }
 
-/** They go with a change, and only with one. */
+/** Applies a record's document changes. They take effect only if the record itself changes something. */
 function keep({ documents }: ModelState, changes: readonly DocumentChange[]): void {
   for (const { key, text } of changes)
     if (text === undefined) documents.delete(key);
@@ -125,7 +125,7 @@ function inputOf(body: Uint8Array): InputCommand {
   return { type: MessageType.Input, headers: [], value: body };
 }
 
-/** A timer's key says when it is due and which one it is. It fires once, and not before its time. */
+/** Fires a timer. Its key contains the due time and the timer's number. A timer fires only once, and never early. */
 function fire(state: ModelState, key: string): void {
   const [, due, number, bucket] = /^(\d+)-(\d+)(?:-(.*)#)?$/.exec(key) ?? [];
   if (bucket !== undefined && payDebt(state, bucket, Number(due))) {

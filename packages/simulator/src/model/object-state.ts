@@ -1,6 +1,7 @@
 /**
- * State of objects and workflows: what the recorded writes lead to. Exclusive handlers and runs write, shared ones read,
- * plain services have none. Each change is a version. The engine's test: `records/attempt-messages/state.test.ts`.
+ * Models the state of objects and workflows as the result of the recorded writes. Exclusive handlers and workflow runs can
+ * write, shared handlers can only read, and plain services have no state. Each change increments the version. The
+ * corresponding engine test is `records/attempt-messages/state.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -43,7 +44,7 @@ const WRITES: ReadonlySet<number> = new Set([
   MessageType.ClearAllState,
 ]);
 
-/** A handler may use state only as its kind allows. */
+/** Rejects a state command that the handler's kind does not allow. */
 export function requireState({ target: { kind } }: ModelInvocation, { type }: Command): void {
   const isRefused = (WRITES.has(type) && kind === "shared") || kind === "plain";
   if (isRefused && (WRITES.has(type) || READS.has(type))) throw new Unacceptable("state-not-allowed", true);
@@ -101,7 +102,7 @@ function sizeOf(entries: ReadonlyMap<string, Uint8Array>): number {
   return [...entries].reduce((sum, [name, value]) => sum + name.length + value.length, 0);
 }
 
-/** Replaces the whole state, unless an attempt that may write it is running. */
+/** Replaces the entire state, unless an attempt with write access is running. */
 export function patchState(state: ModelState, record: PatchState) {
   const { service, expectedVersion } = record;
   const kind = serviceOf(state, service)?.manifest.kind;

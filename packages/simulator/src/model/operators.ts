@@ -1,4 +1,4 @@
-/** Actions of operators, and retention (docs/http.md "Actions"). */
+/** Models operator actions and retention (docs/http.md "Actions"). */
 
 import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
@@ -18,7 +18,7 @@ type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly 
 
 const DAY_MS = 24 * 3_600_000;
 
-/** What the record of an action comes to. */
+/** Applies an action record. */
 export function act(state: ModelState, record: ActionRecord) {
   switch (record.kind) {
     case "cancel":
@@ -42,7 +42,7 @@ export function act(state: ModelState, record: ActionRecord) {
   }
 }
 
-/** One that has begun and has no outcome. */
+/** Returns an invocation that has started and not completed. Throws `Refused` otherwise. */
 function begun(state: ModelState, id: string): ModelInvocation {
   const invocation = state.live(id);
   if (invocation.attempt === 0) throw new Refused("invocation-not-started");
@@ -57,7 +57,7 @@ function pause(state: ModelState, { id }: RecordOf<"pause">) {
   return undefined;
 }
 
-/** Goes on now, with its failures counted anew. */
+/** Resumes an invocation immediately and resets its failure counts. */
 function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   const invocation = begun(state, id);
   if (invocation.status === "running" || invocation.status === "ready") {
@@ -76,7 +76,10 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
   return undefined;
 }
 
-/** Only what is as it was judged, and has no attempt. What waits goes on there at once; what is paused only if the record says so. */
+/**
+ * Moves an invocation to another deployment, if nothing has changed since the replay check and no attempt is running. A
+ * waiting invocation resumes there immediately. A paused one resumes only if the record requests it.
+ */
 export function move(
   state: ModelState,
   { id, deployment, revision, journalLength, resumes }: RecordOf<"move">,
@@ -95,7 +98,7 @@ export function move(
   return undefined;
 }
 
-/** The step of a paused invocation ends with this result. That counts as progress if the invocation goes on. */
+/** Completes a step of a paused invocation with the given result. This counts as progress if the invocation is resumed. */
 function completeStep(
   state: ModelState,
   { id, completionId, result, staysPaused }: RecordOf<"complete-step">,
@@ -111,8 +114,9 @@ function completeStep(
 }
 
 /**
- * A new invocation with the same input, or behind a prefix of the journal. The old one stays as it is. For a workflow the new one is
- * the run of its key from now on. What was asked in the prefix and not answered is asked again.
+ * Creates a new invocation with the same input, optionally starting after a prefix of the journal. The old invocation is
+ * unchanged. For a workflow, the new invocation becomes the run of its key. Commands in the prefix that have no completion
+ * are issued again.
  */
 function restart(state: ModelState, record: RecordOf<"restart">) {
   const { newId, fromCommand, carryOver } = record;
@@ -126,7 +130,7 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
   if (fromCommand >= commands || (fromCommand === 0 && record.result !== undefined))
     throw new Refused("restart-point-invalid");
   const restateVersion = fromCommand === 0 ? 0 : old.restateVersion;
-  // Up to version 5 random numbers follow from the id, which is a new one.
+  // Up to protocol version 5, random numbers are derived from the invocation id, which a restart changes.
   if (restateVersion !== 0 && restateVersion <= 5) throw new Refused("restart-unsupported");
   const deployment =
     record.deployment === undefined ? undefined : deploymentServing(state, record.deployment, old.target);
@@ -195,8 +199,8 @@ function purge(state: ModelState, { id, journalOnly }: RecordOf<"purge">): void 
 }
 
 /**
- * Removes invocations whose retention is over. For the disk budget, also removes those without an idempotency key or a workflow's
- * key, and all journals.
+ * Removes the invocations whose retention has expired. When enforcing the disk budget, also removes all journals, and the
+ * invocations that have neither an idempotency key nor a workflow key.
  */
 export function expireAll(state: ModelState, { ids, budget }: RecordOf<"expire">) {
   let removed = 0;

@@ -1,6 +1,7 @@
 /**
- * Durable promises of a workflow. Rules: the first outcome stays, and every waiting handler gets it. When the workflow has
- * completed, its promises are closed; those that were settled can still be read. The engine's test: `rules/promises.test.ts`.
+ * Models the durable promises of a workflow. The first outcome is final, and every waiting handler receives it. When the
+ * workflow completes, its promises are closed, but settled promises can still be read. The corresponding engine test is
+ * `rules/promises.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -35,12 +36,12 @@ export function accessPromise(
   const { key: name, completionId } = command;
   const result = state.object(target).promises.get(name)?.result;
   const run = state.invocations.get(state.object(target).runId ?? "");
-  // One that was cancelled before it began has given its key back.
+  // A run that was cancelled before it started has released its key.
   const isClosed = run?.status === "completed" && hasBegun(run);
   if (command.type === MessageType.CompletePromise) {
     if (result !== undefined)
       return answer(state, invocation, completionId, engineFailure(409, "promise-already-completed"));
-    // With Restate's SDKs a late click on a link is no failure.
+    // With Restate's SDKs, settling a promise after the workflow has completed is not an error.
     if (isClosed && !usesRestateSdk(invocation))
       return answer(state, invocation, completionId, engineFailure(409, "workflow-completed"));
     settle(state, target, name, command.result);
@@ -50,7 +51,7 @@ export function accessPromise(
   answer(state, invocation, completionId, result ?? { kind: "void" });
 }
 
-/** Answers with the outcome, now or when there is one. */
+/** Completes the command with the promise's outcome, either immediately or when the promise is settled. */
 export function awaitPromise(
   state: ModelState,
   invocation: ModelInvocation,
@@ -89,7 +90,7 @@ function settle(state: ModelState, workflow: ObjectAddress, name: string, result
   if (settledOf(object).length === 1) limitUnclaimed(state, object);
 }
 
-/** From outside: of every workflow that may have such a promise, whether or not it was called. */
+/** Settles a promise for an external caller. This works for any workflow key, even if the workflow has not been started. */
 export function completePromise(state: ModelState, workflow: CompletePromise) {
   const { service, name, result } = workflow;
   const { runId, promises } = state.object(workflow);
@@ -98,7 +99,7 @@ export function completePromise(state: ModelState, workflow: CompletePromise) {
   if (manifest !== undefined && manifest.kind !== "workflow") throw new Refused("promise-not-found");
   const settled = promises.get(name)?.result;
   if (settled !== undefined) return { existed: true, unchanged: true, result: settled };
-  // One that was cancelled before it began has given its key back.
+  // A run that was cancelled before it started has released its key.
   const run = state.invocations.get(runId ?? "");
   if (run?.status === "completed" && hasBegun(run)) throw new Refused("workflow-completed");
   settle(state, workflow, name, result);

@@ -1,8 +1,8 @@
 /**
- * What follows an attempt that ended without a result. After a failure that counts, the next attempt waits for the
- * policy's interval. The interval grows by the policy's factor up to its maximum, and up to a third is added at random. An attempt
- * that was lost through no fault of the handler does not count. The next one starts within ten seconds, plus up to a third. The
- * engine's test: `rules/retry.test.ts`.
+ * Models what happens after an attempt ends without a result. After a counted failure, the next attempt waits for the
+ * policy's interval. The interval grows by the policy's factor up to its maximum, and jitter adds up to a third. An attempt
+ * that was lost through no fault of the handler is not counted, and is retried within ten seconds plus jitter. The
+ * corresponding engine test is `rules/retry.test.ts`.
  */
 
 import { CANCEL_SIGNAL, type AwaitingSet, type Failure, type RetryPolicy } from "@holdfast/protocol";
@@ -13,23 +13,29 @@ import { latest, type ModelInvocation, type ModelState, type Window } from "./mo
 import { policyFor } from "./services.ts";
 
 const LOST_INTERVAL_MAX_MS = 10_000;
-/** Longest back-off, without its random part, that keeps the concurrency slot, ms (docs/decisions/engine-limit-buckets.md). */
+/**
+ * The longest backoff, excluding jitter, during which an invocation keeps its concurrency slot
+ * (docs/decisions/engine-limit-buckets.md).
+ */
 const SLOT_KEPT_MS = 2_000;
 
 export type AttemptFailure = {
-  /** Code of the catalogue. */
+  /** A code from the error catalog. */
   readonly code: string;
-  /** What the invocation ends with when its policy says that it ends. */
+  /** The invocation's outcome if the retry policy ends it. */
   readonly failure: Failure;
-  /** counted: against the policy. lost: not the handler's doing. pause: no retry can mend it. */
+  /** "counted": counts against the retry policy. "lost": not caused by the handler. "pause": a retry cannot succeed. */
   readonly as: "counted" | "lost" | "pause";
-  /** Instead of the policy's wait; such a retry consumes none of its attempts. */
+  /** Overrides the policy's delay. Such a retry does not count toward the policy's attempts. */
   readonly delayMs: number | undefined;
-  /** What starts the next attempt earlier: the handler waits for it beside what failed. */
+  /**
+   * The notifications that the handler awaits concurrently with the failed operation. Any of them starts the next attempt
+   * early.
+   */
   readonly awaiting?: AwaitingSet | undefined;
-  /** Some of that has come already. */
+  /** True if one of the `awaiting` notifications has already arrived. */
   readonly isWoken?: boolean;
-  /** The attempt failed, as opposed to being lost, and its SDK did not report that it had received a cancellation. */
+  /** True if the attempt failed, as opposed to being lost, and its SDK did not report receiving a cancellation. */
   readonly mayMissCancel?: boolean;
 };
 
@@ -59,17 +65,17 @@ export function failAttempt(state: ModelState, invocation: ModelInvocation, fail
   retryAfter(state, invocation, waitAfter(failures, policy, longest), failed.awaiting);
 }
 
-/** Being lost on the way to the handler does not end a row of crashes; a restart that was meant does. */
+/** An attempt that is lost before it reaches the handler does not end a series of crashes, but a graceful restart does. */
 function staysInCrashCount({ lastFailure }: ModelInvocation, { code, as }: AttemptFailure): boolean {
   const byEngine = code === "engine-crashed" || code === "engine-restarted";
   return lastFailure === "engine-crashed" && as === "lost" && !byEngine;
 }
 
 function waitAfter(failures: number, { initialIntervalMs, factor }: RetryPolicy, longest: number): Window {
-  // Nothing times a factor without bounds is nothing.
+  // Avoid 0 × Infinity, which is NaN.
   if (initialIntervalMs === 0) return [0, 0];
   const wait = Math.min(longest, initialIntervalMs * factor ** (failures - 1));
-  // One more for the rounding of a factor that has been multiplied in another order.
+  // Add 1 to allow for rounding differences, because the product multiplies in a different order.
   return [Math.floor(wait), Math.ceil((wait * 4) / 3) + 1];
 }
 
@@ -87,14 +93,14 @@ function retryAfter(
   state.setTimer({ kind: "retry", id: invocation.id, completionId: 0, due });
 }
 
-/** `awaiting`: what brings it on without a person. */
+/** Pauses an invocation. A notification in `awaiting` resumes it automatically. */
 export function pause(state: ModelState, invocation: ModelInvocation, awaiting?: AwaitingSet): void {
   stopWaiting(state, invocation);
   stopRunning(state, invocation, "paused");
   invocation.awaiting = awaiting;
 }
 
-/** A stored command, a step's result and a suspension are progress: failures are counted anew. */
+/** Resets the failure counts. A stored command, a step result and a suspension all count as progress. */
 export function madeProgress(invocation: ModelInvocation): void {
   invocation.retryCount = 0;
   invocation.lostAttempts = 0;

@@ -1,6 +1,6 @@
 /**
- * Schedules in the model (docs/schedules.md). A schedule keeps every time that it was ever given, one by one. What runs and waits,
- * and its counts, follow from that list.
+ * Models the state of schedules (docs/schedules.md). A schedule keeps a list of all its occurrences. Its counts and its
+ * running and waiting occurrences are derived from that list.
  */
 
 import type { ScheduleSettings } from "@holdfast/protocol";
@@ -15,7 +15,7 @@ export function settingsOf({ code, operator }: ModelSchedule): ScheduleSettings 
   return settings as ScheduleSettings;
 }
 
-/** An interval takes the place of a cron expression and its zone, and the other way round. */
+/** Applies `set` to `settings`. An interval replaces a cron expression and its zone, and vice versa. */
 export function overlay(settings: Record<string, unknown>, set: Partial<ScheduleSettings>): void {
   if (set.cron !== undefined) delete settings["every"];
   else if (set.every !== undefined) {
@@ -29,7 +29,7 @@ export function timesThat({ times }: ModelSchedule, state: ModelTime["state"]): 
   return times.filter((time) => time.state === state);
 }
 
-/** The waiting occurrences in the order in which they will start: backfills last. */
+/** Returns the waiting occurrences in start order, with backfills last. */
 export function queueOf(schedule: ModelSchedule): ModelTime[] {
   return timesThat(schedule, "waiting").toSorted(
     (a, b) => Number(a.kind === "backfill") - Number(b.kind === "backfill"),
@@ -46,7 +46,10 @@ export function dropWaiting(schedule: ModelSchedule, why: ModelTime["state"]): v
   for (const time of timesThat(schedule, "waiting")) time.state = why;
 }
 
-/** A schedule has one timer: at once if a time can stop waiting or if its next time is unknown, and otherwise at that time. */
+/**
+ * Sets the schedule's single timer. It is due immediately if a waiting occurrence can start or the next occurrence is
+ * unknown. Otherwise it is due at the next occurrence.
+ */
 export function arm(state: ModelState, schedule: ModelSchedule): void {
   const { name, next, ended } = schedule;
   const isFree = timesThat(schedule, "waiting").length > 0 && timesThat(schedule, "running").length === 0;
@@ -60,7 +63,10 @@ export function arm(state: ModelState, schedule: ModelSchedule): void {
   if (due !== undefined) state.setTimer({ kind: "schedule", id: name, completionId: 0, due: [due, due] });
 }
 
-/** An invocation has ended. Only a failure of its own pauses the schedule: a cancel or a kill does not. */
+/**
+ * Updates a schedule when one of its invocations completes. Only a real failure pauses the schedule, not a cancellation or a
+ * kill.
+ */
 export function endRun(state: ModelState, { id, source, result, cancel }: ModelInvocation): void {
   const schedule = source.kind === "schedule" ? state.schedules.get(source.id) : undefined;
   const time = schedule?.times.find((each) => each.id === id && each.state === "running");

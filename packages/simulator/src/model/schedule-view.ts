@@ -1,4 +1,4 @@
-/** Schedules as names and values, of the model and of the product's tables. */
+/** Converts schedules from the model and from the product's tables to comparable fields. */
 
 import { settingsOfSchedule, type ScheduleRow, type Tables } from "@holdfast/engine";
 
@@ -30,7 +30,7 @@ export function modelScheduleParts(schedule: ModelSchedule): Parts {
   };
 }
 
-/** The history keeps at least so many. */
+/** The product's history keeps at least this many occurrences. */
 const TIMES_COMPARED = 100;
 
 export function scheduleRowParts({ schedules }: Tables, row: Readonly<ScheduleRow>): Parts {

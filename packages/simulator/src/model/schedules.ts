@@ -1,4 +1,7 @@
-/** What records do to schedules (docs/schedules.md). The times are those in the records: the model has no calendar either. */
+/**
+ * Models how records change schedules (docs/schedules.md). Like the state machine, the model has no calendar logic and takes
+ * all times from the records.
+ */
 
 import type { DueTime, RecordBody, ScheduleTick } from "@holdfast/engine";
 import {
@@ -147,7 +150,10 @@ function change(state: ModelState, schedule: ModelSchedule, changed: Partial<Mod
   if (hasOtherTimes && schedule.ended !== "undeclared") beginAnew(state, schedule);
 }
 
-/** The current timing ends. If one of its occurrences may be due, the server has to report them, without further jitter. */
+/**
+ * Ends the current timing settings. If any of their occurrences may be due, the server has to report them, without further
+ * jitter.
+ */
 function endTiming({ now }: ModelState, schedule: ModelSchedule): void {
   const { next, since, ended } = schedule;
   if (ended !== undefined || (next === undefined ? since === now : next.due > now)) return;
@@ -155,7 +161,7 @@ function endTiming({ now }: ModelState, schedule: ModelSchedule): void {
   if (next !== undefined && next.at > now) schedule.next = { due: next.due, at: now };
 }
 
-/** A time that is due already stays. */
+/** Starts new timing settings. An occurrence that is already due is kept. */
 function beginAnew(state: ModelState, schedule: ModelSchedule): void {
   endTiming(state, schedule);
   schedule.since = state.now;
@@ -164,7 +170,10 @@ function beginAnew(state: ModelState, schedule: ModelSchedule): void {
   arm(state, schedule);
 }
 
-/** After a change of deployments: the schedules of the newest code exist, and other declared ones have ended. */
+/**
+ * Updates the declared schedules after a deployment change. Creates or updates those that the newest code declares, and ends
+ * the others.
+ */
 export function followCode(state: ModelState): void {
   const declared = new Map<string, ScheduleSettings>();
   for (const { manifest } of state.deployments.values())
@@ -189,7 +198,7 @@ export function followCode(state: ModelState): void {
   }
 }
 
-/** A tick counts only with the schedule's present timer, and not before its time. */
+/** Applies a tick. It is ignored unless it refers to the schedule's current timer and that timer is due. */
 export function tick(state: ModelState, given: ScheduleTick): void {
   const { timer: key, late, times, next, problem, afterOutage = false } = given;
   const [due, number] = key.split("-").map(Number);
@@ -264,7 +273,7 @@ function offer(
   schedule.times.push(time);
   if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
   else if (time.state === "waiting") letIn(state, schedule);
-  // A delay excuses a run only once.
+  // A delayed run exempts later occurrences from being skipped only once.
   if (isRegularSkip)
     for (const run of timesThat(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
 }
@@ -282,7 +291,7 @@ function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): Mode
   return isHeldUp ? "delayed" : undefined;
 }
 
-/** Waiting occurrences start while nothing runs. */
+/** Starts waiting occurrences as long as none is running. */
 function letIn(state: ModelState, schedule: ModelSchedule): void {
   for (const time of queueOf(schedule))
     if (time.state === "waiting" && timesThat(schedule, "running").length === 0) begin(state, schedule, time);

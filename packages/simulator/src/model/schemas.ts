@@ -1,4 +1,7 @@
-/** Rule: what a schema made of a value is a notification of the journal, and no command. It has the room of an undo. */
+/**
+ * Records the result of applying a schema to a value. It is stored as a notification, not a command, and has the same
+ * journal allowance as an undo.
+ */
 
 import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 

@@ -1,7 +1,8 @@
 /**
- * Deployments and their services (docs/glossary.md, docs/errors.md). Rules: the newest revision of a service serves invocations
- * that start. An invocation stays on the deployment of its first attempt. Options of the handler come before those of the service,
- * and these before the engine's. The engine's test: `records/register-deployment.test.ts`.
+ * Models deployments and their services (docs/glossary.md, docs/errors.md). New invocations start on the newest revision of
+ * a service. An invocation stays on the deployment of its first attempt. Handler options take precedence over service
+ * options, which take precedence over the engine's settings. The corresponding engine test is
+ * `records/register-deployment.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -16,7 +17,7 @@ type Update = Extract<RecordBody, { readonly kind: "update-deployment" }>;
 type Remove = Extract<RecordBody, { readonly kind: "remove-deployment" }>;
 type Served = { readonly manifest: ServiceManifest; readonly deployment: string; readonly revision: number };
 
-/** The newest revision of each service among these deployments. */
+/** Returns the newest revision of each service among these deployments. */
 function newest(deployments: Iterable<ModelDeployment>): Map<string, Served> {
   const services = new Map<string, Served>();
   for (const { id, manifest, revisions } of deployments) {
@@ -38,7 +39,7 @@ export function handlerOf(service: ServiceManifest | undefined, name: string): H
   return service?.handlers.find((handler) => handler.name === name);
 }
 
-/** What the input of a new invocation keeps of the newest code, if the handler has schemas. */
+/** Returns the stamp that a new invocation's input stores to identify the newest code, or "" if the handler has no schemas. */
 export function schemaStamp(state: ModelState, target: ModelInvocation["target"]): string {
   const served = serviceOf(state, target.service);
   const fingerprints = handlerOf(served?.manifest, target.handler)?.certain?.fingerprints;
@@ -47,25 +48,31 @@ export function schemaStamp(state: ModelState, target: ModelInvocation["target"]
   return `${fingerprints.input} ${fingerprints.promises} ${served.revision}.${isInProcess ? state.epoch : 0}`;
 }
 
-/** Pinned or not: invocations that go on and have chosen this deployment. */
+/** Counts the in-flight invocations that are assigned to this deployment, whether or not they are pinned. */
 export function liveOn(state: ModelState, deployment: string): number {
   return [...state.invocations.values()].filter(
     (each) => each.deployment === deployment && each.status !== "completed",
   ).length;
 }
 
-/** Its newest attempt was run by an SDK of Restate's, whether its deployment is still there or not. */
+/** Returns true if a Restate SDK ran the latest attempt, even if its deployment has since been removed. */
 export function usesRestateSdk({ restateVersion }: ModelInvocation): boolean {
   return restateVersion !== 0;
 }
 
-/** Whether an idempotency key stands for one input. With Restate's SDKs it stands for the call, whatever its input. */
+/**
+ * Returns true if an idempotency key is bound to one input. With Restate's SDKs, the key identifies the call regardless of
+ * its input.
+ */
 export function isStrict(state: ModelState, { service }: { readonly service: string }): boolean {
   const deployment = serviceOf(state, service)?.deployment;
   return state.deployments.get(deployment ?? "")?.manifest.restate === undefined;
 }
 
-/** The version of the first attempt stays, but for a deployment that speaks another protocol. */
+/**
+ * Returns the Restate protocol version for the next attempt. The first attempt's version is kept, unless the deployment uses
+ * another protocol.
+ */
 export function restateVersionFor(
   state: ModelState,
   { deployment, restateVersion, attempt }: ModelInvocation,
@@ -76,11 +83,11 @@ export function restateVersionFor(
   if (endpoint === undefined) return 0;
   const { restateVersionMax: newest } = state.settings as Partial<typeof state.settings>;
   if (restateVersion !== 0 || newest === undefined) return restateVersion;
-  // Earlier attempts without a version are those of servers that spoke 6 at most.
+  // Earlier attempts without a recorded version come from servers that supported at most version 6.
   return Math.min(endpoint.maxProtocolVersion, newest, attempt > 0 ? 6 : newest);
 }
 
-/** What was recorded in one version of Restate's protocol goes on only where that is spoken. */
+/** Rejects a deployment that does not support the Restate protocol version in which a journal was recorded. */
 export function requireVersion(state: ModelState, deployment: string | undefined, version: number): void {
   const endpoint = state.deployments.get(deployment ?? "")?.manifest.restate;
   if (endpoint === undefined || version === 0) return;
@@ -100,7 +107,10 @@ export function deploymentServing(state: ModelState, id: string, target: ModelIn
 
 type Durations = "journalRetentionMs" | "idempotencyRetentionMs" | "workflowRetentionMs";
 
-/** Options from the nearest to the farthest: what an operator set, handler, service. What is no finite number is not said. */
+/**
+ * Returns the options in order of precedence: operator overrides, handler, service. Callers treat a non-finite number as
+ * unset.
+ */
 function optionsFor(state: ModelState, { deployment, target }: ModelInvocation): HandlerOptions[] {
   const own = state.deployments.get(deployment ?? "");
   const pinned = own?.manifest.services.find(({ name }) => name === target.service);
@@ -116,7 +126,7 @@ export function durationFor(state: ModelState, invocation: ModelInvocation, name
   return said.find((value) => Number.isFinite(value)) ?? state.settings[name];
 }
 
-/** Of a workflow that has no run yet. */
+/** Returns the retention of a workflow that has no run yet. */
 export function workflowRetention(state: ModelState, name: string): number {
   const service = serviceOf(state, name);
   const run = service?.manifest.handlers.find(({ kind }) => kind === "run");
@@ -154,7 +164,7 @@ export function register(state: ModelState, record: Register) {
   if (known !== undefined) {
     const isSame = sameText(servedBy(known), servedBy(record)) && sameText(known.headers, record.headers);
     const serving = newest(state.deployments.values());
-    // Forced, it serves again what others have taken over.
+    // A forced registration takes back the services that other deployments have taken over.
     const isOvertaken = known.manifest.services.some(
       ({ name }) => serving.get(name)?.deployment !== known.id,
     );
@@ -176,14 +186,14 @@ export function register(state: ModelState, record: Register) {
   });
   if (notes.length > 0 && !record.breaking) throw new Refused("breaking-change");
   if (record.dryRun) return { id, existed, notes };
-  // The newest registration comes last, also of what was there before.
+  // Delete first, so that the newest registration is last in the map even if the deployment already existed.
   state.deployments.delete(id);
   const overrides = new Map<string, HandlerOptions>();
   state.deployments.set(id, { id, url, manifest, headers, metadata, revisions, overrides });
   return { id, existed, notes };
 }
 
-/** A deployment's services, without its SDK and runtime. */
+/** Returns a deployment's services, without its SDK and runtime. */
 function servedBy({ manifest }: Pick<ModelDeployment, "manifest">): object {
   const services = manifest.services.map((service) => ({
     ...service,
@@ -192,14 +202,14 @@ function servedBy({ manifest }: Pick<ModelDeployment, "manifest">): object {
   return { wires: manifest.wires, restate: manifest.restate, services };
 }
 
-/** What a service had before and has no more, or not as it was. */
+/** Lists the breaking changes between two revisions of a service. */
 function breaks(old: ServiceManifest, now: ServiceManifest): string[] {
   if (now.kind !== old.kind) return [`${old.name} would be a ${now.kind}`];
   const changed = old.handlers.filter(({ name, kind }) => handlerOf(now, name)?.kind !== kind);
   return changed.map(({ name }) => `handler ${name} would disappear or change`);
 }
 
-/** In place: services keep their revisions, and new ones get their first. */
+/** Updates a deployment in place. Existing services keep their revisions, and added services get a new one. */
 export function update(state: ModelState, { id, url, headers, manifest }: Update) {
   const known = state.deployments.get(id);
   if (known === undefined) throw new Refused("deployment-not-found");
@@ -218,7 +228,7 @@ export function update(state: ModelState, { id, url, headers, manifest }: Update
   return { id };
 }
 
-/** Of the newest revision, until its deployment is replaced. */
+/** Overrides options of a service's newest revision. The overrides last until that deployment is replaced. */
 export function configure(state: ModelState, { service, options }: Configure): void {
   const served = serviceOf(state, service);
   if (served === undefined) throw new Refused("service-not-found");

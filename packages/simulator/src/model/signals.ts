@@ -1,7 +1,7 @@
 /**
- * Signals: cancel (index 1), awakeables (index 17 and up; the first outcome stays), and named ones, which arrive as often as
- * they are sent. A signal to an unknown invocation is refused if it comes from a client, and dropped if it comes from a handler.
- * The engine's test: `records/signal.test.ts`.
+ * Models signals: cancellation (index 1), awakeables (index 17 and up, where the first outcome is final) and named signals,
+ * which are delivered each time they are sent. A signal to an unknown invocation is rejected if it comes from a client, and
+ * dropped if it comes from a handler. The corresponding engine test is `records/signal.test.ts`.
  */
 
 import type { RecordBody } from "@holdfast/engine";
@@ -22,7 +22,7 @@ type Sent = {
   readonly result: Result;
 };
 
-/** A handler's signal to another invocation, or to itself. */
+/** Sends a signal from a handler to another invocation or to itself. */
 export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sent): void {
   const target = state.invocations.get(
     sent.index === CANCEL_SIGNAL ? sent.target : receiverOf(state, sent.target),
@@ -41,13 +41,19 @@ function receiverOf(state: ModelState, id: string): string {
   return addressed === undefined ? id : (heirOf(state, addressed)?.id ?? id);
 }
 
-/** True if the journal is full. It is limited because any caller who knows the invocation's id can send signals without end. */
+/**
+ * Returns true if the journal is full. The limit applies to signals because any caller that knows the invocation's id can
+ * send an unlimited number of them.
+ */
 function isFull(state: ModelState, invocation: ModelInvocation): boolean {
   const { entries, bytes } = roomOf(state, invocation);
   return entries <= 0 || bytes <= 0;
 }
 
-/** A cancelled handler's SDK cancels its callees, which may have been cancelled already. Twice would interrupt their cleaning up. */
+/**
+ * Detects a duplicate cancellation. The SDK of a cancelled handler cancels its callees, which may already be cancelled. A
+ * second cancellation would interrupt their cleanup.
+ */
 function isPassedOn(sender: ModelInvocation, target: ModelInvocation): boolean {
   return target.source.id === sender.id && [sender, target].every((each) => each.cancel !== "none");
 }
@@ -68,13 +74,13 @@ function deliverSignal(
   notify(state, target, message, cause);
 }
 
-/** Which of its waits gets it is up to the SDK, as far as that knows more than one way. */
+/** Marks the signal for delivery to the newest wait, if the deployment's SDK supports that. */
 function toNewest({ deployments }: ModelState, { deployment }: ModelInvocation): { toNewest?: true } {
   const isKnown = deployments.get(deployment ?? "")?.manifest.signalsToNewest === true;
   return isKnown ? { toNewest: true } : {};
 }
 
-/** Whether it ends at once or decides for itself how. */
+/** Cancels an invocation. The result is `pending` unless the invocation completes immediately. */
 export function cancelOne(state: ModelState, id: string) {
   const invocation = state.live(id);
   cancel(state, invocation);
