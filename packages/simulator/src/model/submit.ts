@@ -1,7 +1,7 @@
 /**
- * New invocations (docs/errors.md "Calling handlers"). Rules: a deployment must serve the name, and the key must fit the service. A
- * workflow runs once for each key. An idempotency key stands for one input. A queue has a limit. The engine's tests:
- * `workflow.test.ts` and `locks.test.ts` in `rules/`.
+ * Models the creation of invocations (docs/errors.md "Calling handlers"). A deployment must serve the target, and the key
+ * must be valid for the kind of service. A workflow runs once per key. An idempotency key is bound to one input. Queues have
+ * a size limit. The corresponding engine tests are `workflow.test.ts` and `locks.test.ts` in `rules/`.
  */
 
 import { isHashOf, type Inheritance, type InvocationSource, type RecordBody } from "@holdfast/engine";
@@ -19,7 +19,7 @@ import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
 type Invoke = Extract<RecordBody, { readonly kind: "invoke" }>;
 type Address = ObjectAddress & { readonly handler: string; readonly limitKey?: string };
 
-/** Of a scope, and of each part of a limit key. */
+/** The format of a scope and of each part of a limit key. */
 const FLOW_PART = /^[\w.-]{1,36}$/;
 
 export type Submission = {
@@ -40,7 +40,7 @@ export type Submission = {
   readonly prepare?: (invocation: ModelInvocation) => void;
 };
 
-/** Checks that something can be called, and returns the kind of its handler. */
+/** Validates a call target and returns the kind of its handler. */
 export function resolve(state: ModelState, { service, handler, key, scope, limitKey }: Address) {
   const manifest = serviceOf(state, service)?.manifest;
   if (manifest === undefined) throw new Refused("service-not-found");
@@ -55,7 +55,10 @@ export function resolve(state: ModelState, { service, handler, key, scope, limit
   return found.kind;
 }
 
-/** The invocation that a submission would repeat. One that ended before it began has done nothing, and its key is free. */
+/**
+ * Returns the invocation that a submission would duplicate. An invocation that completed without starting had no effect, so
+ * its key can be reused.
+ */
 export function existing(
   state: ModelState,
   id: string,
@@ -73,7 +76,7 @@ function withKeyOf(state: ModelState, id: string, target: Invoke["target"]): Mod
 export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   const { id, idempotencyKey, inputHash, startAt, source } = record;
   const kind = resolve(state, record.target);
-  // What was resolved as a run and is none any more (or the reverse) has a wrong id.
+  // The id is invalid if the handler became, or stopped being, a workflow run after the target was resolved.
   if ((kind === "run") !== (record.target.kind === "run")) throw new Refused("handler-not-found");
   const target = { ...record.target, kind };
   const known = existing(state, id, target);
@@ -98,7 +101,7 @@ export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   return { id, existed: false };
 }
 
-/** Creates an invocation, which starts now or at its time. */
+/** Creates an invocation, which starts immediately or at its scheduled time. */
 export function submit(state: ModelState, submission: Submission): ModelInvocation {
   const { id, target, idempotencyKey, inputHash, source, journal } = submission;
   const invocation: ModelInvocation = {
@@ -112,7 +115,7 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
     dueAt: 0,
     status: "scheduled",
     createdAt: state.now,
-    // A restart is asked for by an operator, whom no option of the call holds back.
+    // A restart is an operator action, so the call's queueing options do not apply.
     queueing: source.kind === "restart" ? {} : queueingFor(state, target, submission.queueing),
     attempt: 0,
     deployment: submission.deployment,
@@ -152,8 +155,8 @@ export function schedule(state: ModelState, invocation: ModelInvocation, startAt
 }
 
 /**
- * A full inbox refuses new callers, also for a delayed call. Accepted and restarted invocations are queued all the same. So are
- * calls by the lock holder, and by invocations that it waits for.
+ * Rejects a new call, even a delayed one, if the inbox is full. Invocations that were already accepted or are restarted are
+ * still queued. So are calls from the lock holder and from the invocations that it waits for.
  */
 export function requirePlace(
   state: ModelState,

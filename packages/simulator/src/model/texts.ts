@@ -1,13 +1,13 @@
-/** Converts values to text, to compare them and to describe differences. */
+/** Converts values to strings, for comparison and for describing differences. */
 
 import { messageTypeName, type Message, type NotificationResult } from "@holdfast/protocol";
 
-/** Stands for what the product says in its own words. */
+/** A placeholder for message text whose wording the model does not predict. */
 export const ANY_WORDS = "…";
 
 const decoder = new TextDecoder();
 
-/** Bytes as the text they hold, maps as lists, fields by name and without what is undefined. */
+/** Formats a value. Bytes are decoded as text, maps become lists, and fields are sorted by name with undefined ones omitted. */
 export function textOf(value: unknown): string {
   if (value instanceof Uint8Array) return `bytes:${decoder.decode(value)}`;
   if (value instanceof Map || value instanceof Set) return textOf([...value]);
@@ -20,7 +20,7 @@ export function textOf(value: unknown): string {
   return `{${fields.map(([name, field]) => `${name}=${textOf(field)}`).join(" ")}}`;
 }
 
-/** Equal as JSON says it, whatever the order of fields. */
+/** Returns true if two values have the same JSON representation, ignoring field order. */
 export function sameText(a: unknown, b: unknown): boolean {
   return canonical(a) === canonical(b);
 }
@@ -41,7 +41,10 @@ function isResult(value: object): value is NotificationResult {
 
 const ENGINE_CODE = "holdfast.code";
 
-/** A failure that the engine made is known by its code: what it says beyond that may be improved in any release. */
+/**
+ * Formats a result. An engine-generated failure is identified only by its code, because its wording may change in any
+ * release.
+ */
 export function resultText(result: NotificationResult): string {
   switch (result.kind) {
     case "void":
@@ -61,7 +64,7 @@ export function resultText(result: NotificationResult): string {
   }
 }
 
-/** A failure as the engine makes it. */
+/** Creates a failure in the engine's format. */
 export function engineFailure(code: number, engineCode: string): NotificationResult & { kind: "failure" } {
   return {
     kind: "failure",

@@ -1,6 +1,6 @@
 /**
- * Promises that were settled before their workflow has begun. They are kept for its retention (docs/http.md), each from the time
- * when it was settled.
+ * Models promises that are settled before their workflow starts. Each is kept for the workflow's retention period
+ * (docs/http.md), measured from when it was settled.
  */
 
 import { objectName } from "../object-name.ts";
@@ -13,13 +13,16 @@ export function settledOf({ promises }: ModelObject) {
 
 const DAY_MS = 86_400_000;
 
-/** When what was settled for a workflow that has not begun is to go: its retention later, or a day where it has none. */
+/**
+ * Returns the expiry time of a promise whose workflow has not started: after the retention period, or after a day if the
+ * retention is 0.
+ */
 function expiresAt(state: ModelState, { address }: ModelObject, { settledAt }: ModelPromise): number {
   const retention = workflowRetention(state, address.service);
   return latest(settledAt + (retention === 0 ? DAY_MS : retention));
 }
 
-/** Looks again when the first of it is to go. */
+/** Sets a timer for the earliest expiry among the unclaimed promises. */
 export function limitUnclaimed(state: ModelState, object: ModelObject): void {
   const dues = settledOf(object).map(([, promise]) => expiresAt(state, object, promise));
   if (object.runId !== undefined || dues.length === 0) return;

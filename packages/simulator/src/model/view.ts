@@ -1,6 +1,6 @@
 /**
- * The visible state of a partition as names and values, for both the model and the product's tables, so that they can be compared
- * field by field. A value is a text; a window is a time that the model knows only within bounds.
+ * Converts the observable state of the model and of the product's tables to named fields, so that they can be compared field
+ * by field. A value is either a string or a window, which is a time that the model knows only within bounds.
  */
 
 import {
@@ -34,11 +34,11 @@ import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { liveOn } from "./services.ts";
 import { messageText, resultText, textOf } from "./texts.ts";
 
-/** More than any run has. */
+/** More buckets than any run creates. */
 const BUCKETS_MAX = 100_000;
 
 export type Fields = ReadonlyMap<string, string | Window>;
-/** Fields by the name of what they belong to, e.g. "invocation inv_1…". */
+/** Maps the name of an entity, such as "invocation inv_1…", to its fields. */
 export type View = ReadonlyMap<string, Fields>;
 
 type Parts = Readonly<Record<string, string | number | Window | undefined>>;
@@ -58,7 +58,7 @@ function sorted(texts: readonly string[]): string {
 
 // -- invocations -----------------------------------------------------------------------------------------------------
 
-/** Names of what is open, as the product calls them. */
+/** The product's names for the kinds of open operation. */
 const KINDS: ReadonlyMap<number, string> = new Map([
   [MessageType.Run, "run"],
   [MessageType.Sleep, "sleep"],
@@ -91,7 +91,7 @@ export function viewInvocation(state: ModelState, invocation: ModelInvocation): 
   });
 }
 
-/** When retention must look next. It may look earlier, for a journal that someone has purged since. */
+/** Returns the window for the next retention check. The check may come early if the journal was purged in the meantime. */
 function nextExpiry({ journal, journalUntil, keptUntil }: ModelInvocation): Window {
   const first = Math.min(journalUntil, keptUntil);
   return [first, journal.length === 0 ? keptUntil : first];
@@ -124,7 +124,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
   });
 }
 
-/** What both know under the same name. */
+/** The fields that have the same name in the model and in the product. */
 type Common = Pick<
   ModelInvocation,
   | "target"
@@ -224,7 +224,8 @@ function timerView({
   completionId,
   due,
 }: Omit<ModelTimer, "kind"> & { readonly kind: string }): [string, Fields] {
-  // A workflow that begins, is forgotten, and is settled anew may have one of each time.
+  // A workflow that starts, is removed and has promises settled again can have several of these timers, so include the due
+  // time.
   const which = kind === "sleep" ? ` under ${completionId}` : kind === "promises" ? ` due at ${due[0]}` : "";
   return [`${kind} timer of ${id}${which}`, fields({ due })];
 }
@@ -245,7 +246,7 @@ export function viewModel(state: ModelState): View {
   view.set("documents", fields(Object.fromEntries(state.documents)));
   for (const [id, { due }] of state.debts)
     view.set(...timerView({ kind: "rate", id, completionId: 0, due: [due, due] }));
-  // A claim in front at its handler is counted there with its own ticket.
+  // A claim at the front of its handler's queue is already counted there through the invocation's own ticket.
   const tickets = ticketsIn(state).filter(
     ({ line, invocation }) => line !== "claims" || !invocation.claim?.holdsSlots,
   );

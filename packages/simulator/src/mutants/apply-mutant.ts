@@ -1,6 +1,6 @@
 /**
- * Inserts a seeded bug into the product while its module is loaded, for this process only. The sources stay unchanged. Call it
- * before any module of the product is loaded.
+ * Injects a seeded bug into a product module as it loads, for this process only. The source files are not modified. Call
+ * this before any product module is loaded.
  */
 
 import { registerHooks } from "node:module";
@@ -24,7 +24,10 @@ function textOf(source: unknown): string {
   return typeof source === "string" ? source : Buffer.from(source as Uint8Array).toString();
 }
 
-/** Throws unless the text occurs exactly once in the file: a mutant that changes nothing could never be found. */
+/**
+ * Applies a mutant to a source text. Throws unless `find` occurs exactly once, because a mutant that changes nothing could
+ * never be detected.
+ */
 export function mutate(source: string, { name, file, find, replace }: Mutant): string {
   const places = source.split(find).length - 1;
   if (places !== 1)

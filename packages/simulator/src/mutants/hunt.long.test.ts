@@ -5,7 +5,7 @@ import { SHARD, SHARDS } from "../testing/shard.ts";
 import { hunt, isRare } from "./hunt.ts";
 import { mutants } from "./mutants.ts";
 
-// `npm run sim:mutants` also hunts the rare ones.
+// Rare bugs are skipped here. `npm run sim:mutants` includes them.
 for (const [index, mutant] of mutants.filter((each) => !isRare(each)).entries()) {
   if (index % SHARDS !== SHARD - 1) continue;
   it(`the simulator finds the seeded bug ${mutant.name}`, async () => {

@@ -1,9 +1,10 @@
 /**
- * `npm run sim:mutants`: puts each seeded bug into the product, one at a time, and runs seeds until one fails.
+ * Implements `npm run sim:mutants`, which injects each seeded bug into the product in turn and runs seeds until one fails.
  *
- * A bug's hunt begins with its plan in `regressions/`, or else with the seed that found it last time (`first-seeds.json`). So it
- * usually takes one run. When the product or the generators have changed and that run passes, the hunt goes on with the next seeds.
- * A bug of the fold that has neither is first looked for in random histories, which cost far less than seeds.
+ * The search starts with the bug's plan in `regressions/`, or else with the seed that last detected it (`first-seeds.json`),
+ * so it usually takes one run. If that run passes because the product or the generators have changed, the search continues
+ * with the following seeds. A state machine bug that has neither a plan nor a seed is first tested against random histories,
+ * which are much cheaper than seeds.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -20,7 +21,7 @@ import type { Mutant } from "./mutant.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
 import { mutants } from "./mutants.ts";
 
-/** A bug that passes so many seeds has escaped. */
+/** A bug counts as undetected after this many seeds have passed. */
 const SEEDS_MAX = 500;
 /** A bug that needed more seeds than this is rare. */
 const SEEDS_OF_COMMON_MAX = 20;
@@ -31,16 +32,16 @@ const FIRST_SEEDS = new URL("first-seeds.json", import.meta.url);
 const REGRESSIONS = new URL("../../regressions/", import.meta.url);
 
 export type HuntOptions = {
-  /** Only the bugs whose name contains it. */
+  /** Selects only the bugs whose name contains this string. */
   readonly only?: string | undefined;
-  /** Notes in `first-seeds.json` which seed found each. */
+  /** If true, records the seed that detected each bug in `first-seeds.json`. */
   readonly write?: boolean;
 };
 
 export type Found = {
-  /** Number of the seed; `undefined` if it was a plan or a history. */
+  /** The number of the seed, or `undefined` if a plan or a history detected the bug. */
   readonly number: number | undefined;
-  /** The run that failed, and the first line of its message. */
+  /** The failing run and the first line of its message. */
   readonly text: string;
 };
 
@@ -62,7 +63,10 @@ export async function hunt(mutant: Mutant): Promise<Found | undefined> {
   return (await byPlan(mutant)) ?? (await byHistories(mutant)) ?? (await bySeeds(mutant));
 }
 
-/** When the draws have shifted, the search for a rare bug takes minutes, and can fail by bad luck. */
+/**
+ * Returns true for a rare bug. If the random draws have shifted, the search for such a bug takes minutes and can fail by
+ * chance.
+ */
 export function isRare({ name }: Mutant): boolean {
   return (firstSeeds()[name] ?? 0) > SEEDS_OF_COMMON_MAX;
 }
@@ -86,7 +90,7 @@ async function byHistories({ name, file, theme }: Mutant): Promise<Found | undef
   return { number: undefined, text };
 }
 
-/** Runs the simulator's command with a bug. Returns the first line of its failure, if it fails. */
+/** Runs the simulator with a bug injected. Returns the first line of the failure, or undefined if the run passes. */
 async function failureWith(name: string, options: readonly string[]): Promise<string | undefined> {
   await using run = new Child({ command: process.execPath, args: [MAIN, "--mutant", name, ...options] });
   const [, message] = await run.line("its verdict", (line) => VERDICT.exec(line) ?? undefined, Infinity);
@@ -94,7 +98,7 @@ async function failureWith(name: string, options: readonly string[]): Promise<st
 }
 
 async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
-  // A single server cannot make the mistakes of several.
+  // Cluster bugs can be detected only by seeds with several servers.
   const themed = mutant.theme === undefined ? "mutants" : `${mutant.theme}-mutants`;
   const base = clusterMutants.includes(mutant) ? `${CLUSTER}mutants` : themed;
   const first = firstSeeds()[mutant.name] ?? 0;
@@ -114,7 +118,10 @@ async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
 
 const passing = new Set<string>();
 
-/** A seed that fails without the bug says nothing about the bug, and shows another. */
+/**
+ * Checks that a seed passes without the bug. Otherwise its failure points to a real bug and proves nothing about the seeded
+ * one.
+ */
 async function requirePassing(seed: string): Promise<void> {
   if (passing.has(seed)) return;
   const { failure } = await runTrapped(seed);

@@ -1,13 +1,13 @@
-/** A seeded bug: a plausible mistake in one place of the product. */
+/** A seeded bug: a plausible mistake at one location in the product. */
 export type Mutant = {
   readonly name: string;
-  /** What the line protects, in one sentence. */
+  /** A one-sentence description of the resulting misbehavior. */
   readonly breaks: string;
-  /** From the root of the repository. */
+  /** The path relative to the repository root. */
   readonly file: string;
-  /** Text that is in the file once. */
+  /** The text to replace, which must occur exactly once in the file. */
   readonly find: string;
   readonly replace: string;
-  /** Only the seeds and histories of this theme (`themes.ts`) can find it. */
+  /** If set, only the seeds and histories of this theme (`themes.ts`) can detect the bug. */
   readonly theme?: string;
 };

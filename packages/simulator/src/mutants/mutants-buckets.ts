@@ -1,4 +1,4 @@
-/** Seeded bugs of scopes and the limits on how many of them run at once. */
+/** Seeded bugs in scopes and their concurrency limits. */
 
 import type { Mutant } from "./mutant.ts";
 

@@ -1,4 +1,4 @@
-/** Seeded bugs of cancellation: handlers that fail, and `ctx.cancelSignal`. */
+/** Seeded bugs in cancellation, involving failing handlers and `ctx.cancelSignal`. */
 
 import type { Mutant } from "./mutant.ts";
 

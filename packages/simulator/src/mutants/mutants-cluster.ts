@@ -1,4 +1,4 @@
-/** Seeded bugs in the log that several servers share, and in how they take over from each other. Seeds with several servers find them. */
+/** Seeded bugs in the shared log and in failover. They are detected by seeds with several servers. */
 
 import type { Mutant } from "./mutant.ts";
 

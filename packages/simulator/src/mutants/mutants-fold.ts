@@ -1,4 +1,7 @@
-/** Seeded bugs of the fold, which applies records to the tables. Recovery and live run then agree on the wrong result. */
+/**
+ * Seeded bugs in the state machine, which applies records to the tables. With these bugs, recovery and the live run agree on
+ * the same wrong result.
+ */
 
 import type { Mutant } from "./mutant.ts";
 

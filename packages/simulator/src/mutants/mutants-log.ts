@@ -1,4 +1,4 @@
-/** Seeded bugs of the log and of its checkpoints. */
+/** Seeded bugs in the log and checkpoints. */
 
 import type { Mutant } from "./mutant.ts";
 

@@ -1,4 +1,4 @@
-/** Seeded bugs of rates, shares, pauses and the options of calls. */
+/** Seeded bugs in rate limits, weighted shares, pauses and call options. */
 
 import type { Mutant } from "./mutant.ts";
 

@@ -1,4 +1,4 @@
-/** Seeded bugs of schedules, one for each of their rules: in the fold, and in the server that works out their times. */
+/** Seeded bugs in schedules, one per rule. They are in the state machine and in the server code that computes occurrences. */
 
 import type { Mutant } from "./mutant.ts";
 

@@ -1,4 +1,4 @@
-/** Seeded bugs of the SDK: what a handler does with its journal. */
+/** Seeded bugs in the SDK's handling of the journal. */
 
 import type { Mutant } from "./mutant.ts";
 

@@ -1,4 +1,4 @@
-/** Seeded bugs of the parts that act: batches, timers, attempts, the wire, the ingress. */
+/** Seeded bugs in the server components with side effects: batching, timers, attempts, the transport and the ingress. */
 
 import type { Mutant } from "./mutant.ts";
 

@@ -9,13 +9,13 @@ const ROOT = new URL("../../../../", import.meta.url);
 
 describe("the seeded bugs", () => {
   for (const mutant of mutants) {
-    it(`${mutant.name} has its one place in the product`, () => {
+    it(`${mutant.name} matches exactly one location in the product`, () => {
       const source = readFileSync(new URL(mutant.file, ROOT), "utf8");
       assert.notEqual(mutate(source, mutant), source);
     });
   }
 
-  it("are refused when their place is gone or not the only one", () => {
+  it("are rejected if they match no location or more than one", () => {
     const mutant = { name: "m", breaks: "", file: "f", find: "x", replace: "y" };
     assert.throws(() => mutate("no place", mutant), /belongs to one place/);
     assert.throws(() => mutate("x and x", mutant), /there are 2/);

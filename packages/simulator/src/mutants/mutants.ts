@@ -1,4 +1,4 @@
-/** The seeded bugs with which the simulator itself is tested. Each is a mistake that a developer could make. */
+/** The seeded bugs that test the simulator itself. Each is a mistake that a developer could plausibly make. */
 
 import type { Mutant } from "./mutant.ts";
 import { bucketMutants } from "./mutants-buckets.ts";

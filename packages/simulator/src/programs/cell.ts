@@ -1,6 +1,6 @@
 /**
- * An object whose behaviour clients can check: a number to add to, set and read. Every handler is exclusive, so concurrent
- * operations must have happened in some order, and each answer must fit it (EXT-3).
+ * An object with behavior that clients can verify: a number with add, set and get operations. All handlers are exclusive, so
+ * concurrent operations must have executed in some order, and every response must be consistent with that order (EXT-3).
  */
 
 import { object, type ExecutionOptions, type ObjectContext, type Servable } from "@holdfast/sdk";

@@ -10,7 +10,7 @@ function isSeen(coverage: VerbCoverage, first: Verb, second: Verb): boolean {
   return !coverage.report().missingPairs.some((pair) => pair.first === first && pair.second === second);
 }
 
-describe("coverage of verbs", () => {
+describe("verb coverage", () => {
   it("counts ordered pairs within one invocation", () => {
     const coverage = new VerbCoverage();
     coverage.note("one", 1, "date");
@@ -24,7 +24,7 @@ describe("coverage of verbs", () => {
     assert.equal(coverage.report().pairsSeen, 1);
   });
 
-  it("does not take the replay of an attempt for something later", () => {
+  it("does not pair the verbs of a replay with those of an earlier attempt", () => {
     const coverage = new VerbCoverage();
     for (const attempt of [1, 2]) {
       coverage.note("one", attempt, "date");
@@ -34,7 +34,7 @@ describe("coverage of verbs", () => {
     assert.equal(coverage.report().pairsSeen, 1);
   });
 
-  it("adds up over runs", () => {
+  it("accumulates across runs", () => {
     const whole = new VerbCoverage();
     const part = new VerbCoverage();
     part.note("one", 1, "date");
@@ -46,7 +46,7 @@ describe("coverage of verbs", () => {
     assert.ok(whole.report().messagesMissing.includes("Sleep"));
   });
 
-  it("leaves out pairs that cannot be, each for a written reason, and verbs that were forbidden", () => {
+  it("excludes forbidden verbs, and unreachable pairs that each have a stated reason", () => {
     const { pairs } = new VerbCoverage().report();
     const unreachable = VERBS.length ** 2 - pairs;
     assert.ok(unreachable > 0 && unreachable < VERBS.length * 2, String(unreachable));

@@ -1,10 +1,10 @@
-/** Which verbs ran, which pairs of them in one invocation, and which messages were recorded. */
+/** Tracks which verbs ran, which pairs of verbs ran in the same invocation, and which message types were recorded. */
 
 import { isCommandType, isNotificationType, MessageType, messageTypeName } from "@holdfast/protocol";
 
 import { VERBS, type Verb } from "./verbs.ts";
 
-/** `second` is issued later than `first` by the same attempt of an invocation. */
+/** One attempt of an invocation issued `second` after `first`. */
 export type VerbPair = { readonly first: Verb; readonly second: Verb };
 
 type Unreachable = {
@@ -12,7 +12,7 @@ type Unreachable = {
   readonly covers: (pair: VerbPair) => boolean;
 };
 
-/** The pairs that no program can reach, each with why. Everything else counts. */
+/** The pairs that no program can produce, with the reason for each. All other pairs count toward coverage. */
 export const UNREACHABLE_PAIRS: readonly Unreachable[] = [
   {
     reason: "Steps are undone after the handler has ended: only undoing others can follow.",
@@ -26,7 +26,7 @@ export const UNREACHABLE_PAIRS: readonly Unreachable[] = [
   },
 ];
 
-/** Shared handlers of a workflow are called with its own key, by its main handler: they count as its own. */
+/** Returns true for workflow-only verbs. These include calls from the main handler to the workflow's own shared handlers. */
 function isOfWorkflow(verb: Verb): boolean {
   return verb.startsWith("promise-") || verb === "call-workflow-shared";
 }
@@ -34,13 +34,13 @@ function isOfWorkflow(verb: Verb): boolean {
 export type CoverageReport = {
   readonly verbsSeen: number;
   readonly verbsMissing: readonly Verb[];
-  /** Pairs that can be reached. */
+  /** The number of reachable pairs. */
   readonly pairs: number;
   readonly pairsSeen: number;
-  /** Of the pairs that can be reached. */
+  /** The percentage of reachable pairs that were seen. */
   readonly percent: number;
   readonly missingPairs: readonly VerbPair[];
-  /** Names of journal messages that were never recorded. */
+  /** The names of the journal messages that were never recorded. */
   readonly messagesMissing: readonly string[];
 };
 
@@ -51,17 +51,17 @@ export type CoverageCounts = {
 };
 
 export class VerbCoverage {
-  /** How often a pair was seen, by "first second". */
+  /** The number of times each pair was seen, keyed by "first second". */
   readonly #pairs = new Map<string, number>();
   readonly #verbs = new Map<Verb, number>();
   readonly #messages = new Map<number, number>();
-  /** What the newest attempt of each invocation has issued. */
+  /** The verbs that the latest attempt of each invocation has issued. */
   readonly #attempts = new Map<string, { readonly attempt: number; readonly issued: Set<Verb> }>();
 
-  /** Notes a verb that an attempt issues. Attempts do the same again, so each is counted by itself. */
+  /** Records a verb that an attempt issues. Pairs are tracked per attempt, because each replay issues the same verbs again. */
   note(invocation: string, attempt: number, verb: Verb): void {
     let known = this.#attempts.get(invocation);
-    // A zombie's verbs do not come after those of the attempt that replaced it.
+    // Ignore a zombie attempt, whose verbs do not follow those of the attempt that replaced it.
     if (known !== undefined && attempt < known.attempt) return;
     if (known === undefined || attempt > known.attempt) {
       known = { attempt, issued: new Set() };
@@ -72,12 +72,12 @@ export class VerbCoverage {
     known.issued.add(verb);
   }
 
-  /** Notes a command or notification that was recorded in a journal. */
+  /** Records a command or notification that was appended to a journal. */
   noteMessage(type: number): void {
     add(this.#messages, type, 1);
   }
 
-  /** What it has counted, as data: `of` makes a coverage of it again, in another process. */
+  /** Returns the counts as plain data, from which `of` can rebuild the coverage in another process. */
   counts(): CoverageCounts {
     return { pairs: [...this.#pairs], verbs: [...this.#verbs], messages: [...this.#messages] };
   }
@@ -90,14 +90,14 @@ export class VerbCoverage {
     return coverage;
   }
 
-  /** Takes in what another has counted, e.g. that of another run. */
+  /** Adds the counts of another instance, such as one from another run. */
   merge(other: VerbCoverage): void {
     for (const [verb, count] of other.#verbs) add(this.#verbs, verb, count);
     for (const [pair, count] of other.#pairs) add(this.#pairs, pair, count);
     for (const [type, count] of other.#messages) add(this.#messages, type, count);
   }
 
-  /** `leftOut`: verbs that the run could not issue, e.g. because its options forbid them. */
+  /** `leftOut` lists the verbs that the run could not issue, for example because its options forbid them. */
   report(leftOut: ReadonlySet<Verb> = new Set()): CoverageReport {
     const verbs = VERBS.filter((verb) => !leftOut.has(verb));
     const pairs = reachablePairs(verbs);
@@ -116,7 +116,7 @@ export class VerbCoverage {
   }
 }
 
-/** Commands and notifications. */
+/** The types of all commands and notifications. */
 const JOURNAL_TYPES: readonly number[] = Object.values(MessageType).filter(
   (type) => isCommandType(type) || isNotificationType(type),
 );

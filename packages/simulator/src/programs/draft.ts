@@ -1,34 +1,34 @@
-/** State of the generation of a program: which nodes may still be drawn, and where they fit. */
+/** The state of program generation: the remaining node budget, and which nodes are allowed where. */
 
 import type { Random } from "../random.ts";
 import { THING_KEYS, type Node, type Program, type Target } from "./program.ts";
 
 export type ProgramOptions = {
-  /** Nodes in all, those of callees included. Default 60. */
+  /** The maximum number of nodes, including those of callees. Defaults to 60. */
   readonly nodesMax?: number;
-  /** How deep calls, branches and blocks may lie in one another. Default 4. */
+  /** The maximum nesting depth of calls, branches and blocks. Defaults to 4. */
   readonly depthMax?: number;
-  /** True if handlers may pause themselves. An operator must then resume them. Default: true. */
+  /** Whether handlers may pause themselves, in which case an operator must resume them. Defaults to true. */
   readonly pauses?: boolean;
-  /** Whether replays may differ from what was recorded. Default false. */
+  /** Whether replays may diverge from the journal. Defaults to false. */
   readonly unstable?: boolean;
-  /** Longest time that a step takes, ms. Keep it below the time after which attempts are cut off. Default 4 minutes. */
+  /** The maximum duration of a step. Keep it below the timeout after which attempts are aborted. Defaults to 4 minutes. */
   readonly stepMsMax?: number;
-  /** Characters of the largest results. Default 100,000. */
+  /** The maximum size of a result, in characters. Defaults to 100,000. */
   readonly resultSizeMax?: number;
 };
 
-/** Where a node is to stand: what it may use there. */
+/** The context of a node, which determines the features that it may use. */
 export type Surroundings = {
   readonly handler: "plain" | "exclusive" | "shared" | "run" | "aside";
-  /** Index of the first key of `THING_KEYS` whose lock may be waited for: locks are taken in order. */
+  /** The index of the first key in `THING_KEYS` whose lock the node may wait for. Locks are acquired in order. */
   readonly firstLock: number;
-  /** Something else of the same invocation goes on at the same time. */
+  /** True if another part of the same invocation runs concurrently. */
   readonly isParallel: boolean;
   readonly depth: number;
 };
 
-/** Recipes that are left out or preferred together. */
+/** Groups of recipes that are disabled or favored together. */
 export const FAMILIES = [
   "steps",
   "sleeps",
@@ -46,9 +46,9 @@ export type Family = (typeof FAMILIES)[number];
 
 export type Recipe = {
   readonly family: Family;
-  /** Where it may stand. Default: anywhere. */
+  /** Returns true if the node is allowed in this context. By default it is allowed anywhere. */
   readonly fits?: (around: Surroundings, options: Required<ProgramOptions>) => boolean;
-  /** Whether other nodes lie in it. */
+  /** Whether the node contains other nodes. */
   readonly nests?: boolean;
   readonly make: (draft: Draft, around: Surroundings) => Node;
 };
@@ -56,7 +56,7 @@ export type Recipe = {
 export class Draft {
   readonly random: Random;
   readonly options: Required<ProgramOptions>;
-  /** Nodes that may still be drawn. */
+  /** The remaining node budget. */
   #left: number;
   readonly #recipes: readonly Recipe[];
   readonly #weights: ReadonlyMap<Family, number>;
@@ -69,7 +69,7 @@ export class Draft {
     this.#recipes = recipes.filter(({ family }) => this.#weight(family) > 0);
   }
 
-  /** At most `length` nodes that fit, one after another. None when no more may be drawn. */
+  /** Generates a sequence of at most `length` nodes for this context. Returns fewer if the budget runs out. */
   body(length: number, around: Surroundings): Node[] {
     const nodes: Node[] = [];
     while (nodes.length < length && this.#left > 0) nodes.push(this.node(around));
@@ -85,16 +85,16 @@ export class Draft {
       drawn -= this.#weight(family);
       if (drawn < 0) return make(this, around);
     }
-    // Nothing that was chosen for this program may stand here.
+    // None of the recipes chosen for this program is allowed here.
     return { kind: "read", what: "log" };
   }
 
-  /** Up to four nodes for an inner block or branch. */
+  /** Generates up to four nodes for a nested block or branch. */
   block(around: Surroundings, changes: Partial<Surroundings> = {}): Node[] {
     return this.body(this.random.between(1, 4), { ...around, ...changes, depth: around.depth + 1 });
   }
 
-  /** The program of a callee. `firstLock`: the first lock that it may wait for. */
+  /** Generates the program of a callee. `firstLock` is the first lock that the callee may wait for. */
   program(target: Target, firstLock: number, depth: number): Program {
     return {
       target,
@@ -112,7 +112,10 @@ export class Draft {
   }
 }
 
-/** What a handler may use that is asked so. While it waits for others it holds its own lock. */
+/**
+ * Returns the context of a handler that is called with this target. An exclusive handler holds its own lock while it waits
+ * for others.
+ */
 export function surroundingsIn(target: Target, firstLock: number, depth: number): Surroundings {
   const common = { isParallel: false, depth };
   switch (target.service) {
@@ -128,12 +131,15 @@ export function surroundingsIn(target: Target, firstLock: number, depth: number)
   }
 }
 
-/** How many programs are made of one or two families alone, and how many of the families the others use. */
+/**
+ * `NARROW` is the fraction of programs that use only one or two families. `USED` is the probability that any other program
+ * uses a given family.
+ */
 const NARROW = 0.1;
 const USED = 0.9;
 const WEIGHT_MAX = 4;
 
-/** Swarm: what is left out of one program is drawn the more often in it for being there in another. */
+/** Draws the family weights of one program. This is swarm testing: omitting some families makes the others more frequent. */
 function drawWeights(random: Random): ReadonlyMap<Family, number> {
   const isNarrow = random.chance(NARROW);
   const chosen = isNarrow ? [random.pick(FAMILIES), random.pick(FAMILIES)] : FAMILIES;

@@ -1,4 +1,4 @@
-/** The part of a world that schemas draw their defaults from, and that steps tell them to. */
+/** Generates the default values of schemas, and records which values steps report to the outside world. */
 export class DrawnDefaults {
   readonly #told = new Map<object | string, Map<string, string>>();
   #count = 0;
@@ -8,7 +8,10 @@ export class DrawnDefaults {
     return `default-${this.#count}`;
   }
 
-  /** `invocation`: its account where ids can come again, or else its id. */
+  /**
+   * Returns the first value that was reported at this place. `invocation` is the invocation's account if ids can be reused,
+   * and otherwise its id.
+   */
   firstTold(invocation: object | string, place: string, told: string): string {
     const byPlace = this.#told.get(invocation) ?? new Map<string, string>();
     const first = byPlace.get(place) ?? told;

@@ -21,14 +21,14 @@ function branches(join: "all" | "race" | "any" | "all-settled", ...bodies: Node[
   return { kind: "branches", join, branches: bodies };
 }
 
-describe("what a program must end with", () => {
-  it("lists what its nodes give, by their places", () => {
+describe("the expected outcome of a program", () => {
+  it("lists the results of its nodes, identified by their positions", () => {
     assert.deepEqual(expectedOutcome(program(value, { kind: "loop", times: 2, body: [value] })), {
       value: ["0", [["1.r0.0"], ["1.r1.0"]]],
     });
   });
 
-  it("leaves open what is up to chance or time", () => {
+  it("uses wildcards for results that depend on randomness or timing", () => {
     assert.deepEqual(expectedOutcome(program(chance, value)), { value: [ANY, "1"] });
     assert.deepEqual(expectedOutcome(program(branches("race", [value], [value]))), { value: [ANY] });
     assert.deepEqual(expectedOutcome(program(branches("race", [value], [thrown]))), {
@@ -37,19 +37,19 @@ describe("what a program must end with", () => {
     });
   });
 
-  it("is the first failure, also that of a callee", () => {
+  it("is the first failure, including a callee's", () => {
     assert.deepEqual(expectedOutcome(program(value, thrown, refused)), { failure: "thrown at 1" });
     assert.deepEqual(expectedOutcome(program(value, call(program(value, refused)))), {
       failure: "refused at 1",
     });
   });
 
-  it("says nothing where nothing is known", () => {
+  it("allows any result for a cancelled call", () => {
     const cancelled = call(program(value), { cancel: true });
     assert.deepEqual(expectedOutcome(program(value, cancelled)), { value: ["0", ANY], failure: ANY });
   });
 
-  it("goes through blocks as a handler does", () => {
+  it("follows the semantics of try, catch and finally", () => {
     const block: Node = { kind: "try", body: [value, thrown], rescue: [value], always: [value] };
     assert.deepEqual(expectedOutcome(program(block)), {
       value: [[["caught thrown at 0.try.1", ["0.catch.0"]], ["0.always.0"]]],
@@ -75,7 +75,7 @@ describe("what a program must end with", () => {
     });
   });
 
-  it("is compared with what came: values by their pattern, failures by their message", () => {
+  it("matches actual values by pattern and actual failures by message", () => {
     assert.ok(isExpected({ value: ["0", ANY] }, { value: ["0", { any: "thing" }] }));
     assert.ok(!isExpected({ value: ["0", ANY] }, { value: ["1", 2] }));
     assert.ok(!isExpected({ value: ["0"] }, { value: ["0", "1"] }));

@@ -1,6 +1,7 @@
 /**
- * Computes the outcome of a program from the program alone, without journal, engine or SDK. Parts that depend on time, other
- * invocations or chance are left open, so the result is a pattern. If even the kind of the end is open, it has both.
+ * Predicts the outcome of a program from the program alone, without a journal, engine or SDK. The result is a pattern, with
+ * wildcards for the parts that depend on timing, other invocations or randomness. If the program can either succeed or fail,
+ * the pattern has both a value and a failure.
  */
 
 import { fault, refusal, stepName } from "./interpret-steps.ts";
@@ -15,27 +16,30 @@ import {
   type TryNode,
 } from "./program.ts";
 
-/** In a pattern: any value. */
+/** A wildcard that matches any value. */
 export const ANY: unique symbol = Symbol("any");
 
 /**
- * How a node or program can end: with a value of this pattern, with a failure of this message, or with either. A field that
- * is absent says that it cannot; without both it never ends.
+ * The possible outcomes of a node or program: a value that matches `value`, a failure with the message `failure`, or either.
+ * An absent field means that this outcome is impossible. If both are absent, it never completes.
  */
 export type Ending = { readonly value?: unknown; readonly failure?: string | typeof ANY };
 
-/** How an invocation ended. */
+/** The actual outcome of an invocation. */
 export type Outcome = { readonly value: unknown } | { readonly failure: string };
 
 const EITHER: Ending = { value: ANY, failure: ANY };
 
-/** The possible endings of a program that no outside client cancels or kills. `undefined` if any ending is possible. */
+/**
+ * Returns the possible outcomes of a program that no external client cancels or kills, or `undefined` if any outcome is
+ * possible.
+ */
 export function expectedOutcome(program: Program): Ending | undefined {
   const ending = endingOfProgram(program);
   return ending.value === ANY && ending.failure === ANY ? undefined : ending;
 }
 
-/** Whether an outcome is one of those that were expected. */
+/** Returns true if the outcome matches the prediction. */
 export function isExpected(ending: Ending, outcome: Outcome): boolean {
   if ("failure" in outcome) return "failure" in ending && matches(ending.failure, outcome.failure);
   return "value" in ending && matches(ending.value, outcome.value);
@@ -47,7 +51,10 @@ function matches(pattern: unknown, value: unknown): boolean {
   return pattern.every((part, index) => matches(part, value[index]));
 }
 
-/** Once a handler has cancelled itself, a failure outside a step ends it as cancelled. No `catch` of the program prevents that. */
+/**
+ * After a handler has cancelled itself, a failure outside a step completes it as cancelled. A `catch` in the program does
+ * not prevent this.
+ */
 function endingOfProgram({ body }: Program): Ending {
   const ending = endingOf(body, "");
   const nodes = ownNodes(body);
@@ -57,7 +64,7 @@ function endingOfProgram({ body }: Program): Ending {
   return { ...ending, failure: eitherFailure(ending.failure, "Cancelled") ?? ANY };
 }
 
-/** The nodes that one invocation runs, without those of its callees. */
+/** Returns the nodes that one invocation runs, excluding those of its callees. */
 function ownNodes(body: readonly Node[]): Node[] {
   return body.flatMap((node) => {
     if (node.kind === "branches") return ownNodes(node.branches.flat());
@@ -72,7 +79,7 @@ function endingOf(body: readonly Node[], place: string): Ending {
   return inSequence(body.map((node, index) => endingOfNode(node, within(place, index))));
 }
 
-/** One after another: all values, or the first failure. */
+/** Combines sequential nodes. The result is either the list of all values or the first failure. */
 function inSequence(endings: readonly Ending[]): Ending {
   const values: unknown[] = [];
   let failure: Ending["failure"];
@@ -96,7 +103,7 @@ function endingOfNode(node: Node, place: string): Ending {
     case "sleep":
       return { value: SLEPT };
     case "call":
-      // Others may share its callee, or have started its workflow.
+      // The callee may be shared with other callers, or another caller may have started the workflow.
       if (node.cancel || node.idempotencyKey !== undefined || isPool(node.program)) return EITHER;
       return endingOfProgram(node.program);
     case "send":
@@ -161,7 +168,7 @@ function endingOfRun(node: RunNode, place: string): Ending {
   };
 }
 
-/** A workflow's key that callers share. The first caller starts it. */
+/** Returns true for a workflow key that several callers share. The first caller starts the workflow. */
 function isPool({ target }: Program): boolean {
   return target.service === "flow" && target.handler === "run" && target.key.startsWith("pool");
 }
@@ -182,7 +189,7 @@ function endingOfBranches({ join, branches }: BranchesNode, place: string): Endi
   const failures = endings.filter((ending) => "failure" in ending);
   switch (join) {
     case "all":
-      // Which of several fails first is a matter of time.
+      // Which branch fails first depends on timing.
       return failures.length > 1 ? { ...inSequence(endings), failure: ANY } : inSequence(endings);
     case "race":
       return oneOf(endings);
@@ -218,7 +225,7 @@ function endingOfTry({ body, rescue, always }: TryNode, place: string): Ending {
   const result = rescue === undefined ? tried : rescued(tried, endingOf(rescue, within(place, "catch")));
   if (always === undefined) return inSequence([result]);
   const after = endingOf(always, within(place, "always"));
-  // A failure of what always runs takes the place of what was before.
+  // A failure in the `always` block replaces the earlier outcome.
   const whole = inSequence([result, after]);
   return "failure" in after && "failure" in result ? { ...whole, failure: ANY } : whole;
 }

@@ -14,7 +14,7 @@ function generate(seed: number, options?: ProgramOptions): Program {
   return generateProgram(createRandom(`generate ${seed}`), options);
 }
 
-/** The nodes inside a node that the same invocation runs. */
+/** Returns the child nodes that run in the same invocation. */
 function innerOf(node: Node): readonly Node[] {
   switch (node.kind) {
     case "branches":
@@ -34,7 +34,7 @@ function all(nodes: readonly Node[]): Node[] {
   return nodes.flatMap((node) => [node, ...all(innerOf(node))]);
 }
 
-/** The program itself and all that it asks others to run. */
+/** Returns the program and the programs of all its callees. */
 function withCallees(program: Program): Program[] {
   const callees = all(program.body).flatMap((node) => ("program" in node ? withCallees(node.program) : []));
   return [program, ...callees];
@@ -58,14 +58,14 @@ describe("a generated program", () => {
     for (let seed = 0; seed < PROGRAMS; seed++)
       for (const { body } of withCallees(generate(seed, { unstable: true })))
         for (const node of all(body)) for (const verb of verbsOf(node)) seen.add(verb);
-    // The functions that take back what was done are called when the handler has ended.
+    // Undo functions are not nodes. They run after the handler has finished.
     assert.deepEqual(
       VERBS.filter((verb) => !seen.has(verb)),
       ["undo"],
     );
   });
 
-  it("stays within its bounds, and leaves out what it was told to", () => {
+  it("stays within its limits and omits disabled features", () => {
     for (let seed = 0; seed < PROGRAMS; seed++) {
       const program = generate(seed, { nodesMax: 12, pauses: false, stepMsMax: 500, resultSizeMax: 2_000 });
       // A recipe may wrap its node in a block, and two throws may be added around the body.
@@ -79,11 +79,11 @@ describe("a generated program", () => {
     }
   });
 
-  it("waits for locks in their order only, so that there is no deadlock", () => {
+  it("acquires locks in order, so that it cannot deadlock", () => {
     for (let seed = 0; seed < PROGRAMS; seed++) checkLocks(generate(seed), -1, seed);
   });
 
-  it("has a time limit on each wait that may never be settled", () => {
+  it("has a timeout on every wait that may never be settled", () => {
     for (let seed = 0; seed < PROGRAMS; seed++) {
       for (const { body } of withCallees(generate(seed))) {
         for (const node of all(body)) {
@@ -95,7 +95,7 @@ describe("a generated program", () => {
     }
   });
 
-  it("counts and throws only where nothing else of its handler goes on", () => {
+  it("increments counters and throws only where no other part of its handler runs concurrently", () => {
     for (let seed = 0; seed < PROGRAMS; seed++) {
       for (const { body } of withCallees(generate(seed))) {
         for (const node of all(body)) {
@@ -111,7 +111,7 @@ describe("a generated program", () => {
   });
 });
 
-/** `held`: index of the last lock held by an invocation that waits for this program; -1: none. */
+/** `held` is the index of the last lock held by an invocation that waits for this program, or -1 if there is none. */
 function checkLocks(program: Program, held: number, seed: number): void {
   const { target } = program;
   const isExclusive = target.service === "thing" && target.handler !== "look";

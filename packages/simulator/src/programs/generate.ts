@@ -1,6 +1,6 @@
 /**
- * Generates random programs. Each ends once faults end: no invocation waits in a cycle, or without limit for an event that may
- * not come.
+ * Generates random programs. Every program completes once the faults stop: no invocation deadlocks or waits indefinitely for
+ * an event that may never arrive.
  */
 
 import type { Random } from "../random.ts";
@@ -21,14 +21,14 @@ const DEFAULTS: Required<ProgramOptions> = {
   resultSizeMax: 100_000,
 };
 
-/** Part of the programs that end in a failure, which takes back the steps before it. */
+/** The fraction of programs that end in a failure, which undoes the preceding steps. */
 const FAILING = 0.25;
-/** Part of those whose first attempts end before they do anything. */
+/** The fraction of programs whose first attempts fail before doing anything. */
 const FAILING_FIRST = 0.05;
 
 /**
- * Draws a program. The same generator state and options give the same program. Its target may be a workflow with the key
- * `FRESH_KEY`: a client starts it under a key of its own.
+ * Generates a program. The same generator state and options produce the same program. If the target is a workflow with the
+ * key `FRESH_KEY`, the client substitutes its own key.
  */
 export function generateProgram(random: Random, options: ProgramOptions = {}, given?: Target): Program {
   const draft = new Draft(random, { ...DEFAULTS, ...options }, RECIPES);
@@ -40,7 +40,7 @@ export function generateProgram(random: Random, options: ProgramOptions = {}, gi
   return { target, body };
 }
 
-/** Workflows most often: their main handlers can do nearly everything that the others can. */
+/** Favors workflows, because their main handlers can do nearly everything that other handlers can. */
 function drawTarget(random: Random): Target {
   if (random.chance(0.5)) return { service: "flow", key: FRESH_KEY, handler: "run" };
   if (random.chance(0.4)) return { service: "plain" };

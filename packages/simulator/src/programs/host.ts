@@ -1,4 +1,4 @@
-/** Interface between the interpreters of programs and their world. */
+/** The interface between the program interpreters and the simulated world. */
 
 import type { Verb } from "./verbs.ts";
 
@@ -6,51 +6,54 @@ import type { Verb } from "./verbs.ts";
 export type StepExecution = StepLimits & {
   readonly invocation: string;
   readonly attempt: number;
-  /** Name of the step. */
+  /** The name of the step. */
   readonly name: string;
-  /** The idempotency key that the SDK gave it. */
+  /** The idempotency key that the SDK assigned to the step. */
   readonly key: string;
   readonly idempotencyKey: string;
   readonly fencingToken: number;
 };
 
-/** What the step's options say, ms. */
+/** The timeouts from the step's options. */
 export type StepLimits = {
-  /** How long the function may go on once it was stopped. */
+  /** How long the function may keep running after it is told to stop. */
   readonly stopTimeoutMs: number;
-  /** How long one execution may take. */
+  /** The timeout of one execution. */
   readonly timeoutMs: number | undefined;
 };
 
 export interface ExecutionObserver {
-  /** Its signal has aborted. */
+  /** Called when the execution's abort signal fires. */
   stopped(reason: unknown): void;
-  /** `ok`: it did what it does to the outside. */
+  /** Called when the execution ends. `ok` is true if it performed its side effect. */
   ended(ok: boolean): void;
 }
 
 /**
- * The world outside of the handlers: it survives their crashes, as other people's services do. Every call may come from an
- * attempt that the engine has given up.
+ * The world outside the handlers. Like a third-party service, it survives their crashes. Any call may come from an attempt
+ * that the engine has abandoned.
  */
 export interface ProgramHost {
-  /** A verb was issued, on a replay again. */
+  /** Called whenever a verb is issued, including during a replay. */
   verb(invocation: string, attempt: number, verb: Verb): void;
-  /** A step's function has begun. Returns the observer of this execution. */
+  /** Called when a step's function starts. Returns the observer for this execution. */
   stepBegan(execution: StepExecution): ExecutionObserver;
-  /** Takes time in a step, ms of the world's clock. Settles early, either way, when `signal` aborts. */
+  /** Waits inside a step for `ms` of simulated time. If `signal` aborts, the promise resolves or rejects early. */
   sleepInStep(ms: number, signal?: AbortSignal): Promise<void>;
-  /** Counts a failure of this place and returns true, until it was counted `times` times. */
+  /** Returns true for the first `times` calls for this place, and false afterward. */
   fails(invocation: string, place: string, times: number): boolean;
-  /** Another text with every call, as from a clock or from chance. */
+  /** Returns a different string on every call, like a clock or a random number generator. */
   draw(): string;
-  /** What the first execution of this step told the outside. */
+  /** Returns the value that the first execution of this step reported to the outside world. */
   firstTold(invocation: string, place: string, told: string): string;
-  /** A handler saw what cannot be: other state than it had written itself, signals in another order than they were sent, or another default than before. */
+  /**
+   * Reports that a handler observed an invariant violation: state that differs from its own writes, signals out of order, or
+   * a changed default.
+   */
   violated(id: "KEY-3" | "SIG-3" | "SDK-1", invocation: string, problem: string): void;
   /**
-   * Asks an outside client to settle something. A step calls this, so it may be called several times for the same thing: settling
-   * it twice is harmless. The client may never do it, so the handler waits with a time limit.
+   * Asks an external client to settle an awakeable or promise. This is called from a step, so it may be repeated, and
+   * settling twice is harmless. The client may never respond, so the handler waits with a timeout.
    */
   handOver(what: HandedOver): void;
 }

@@ -1,4 +1,4 @@
-/** Interprets calls, sends and questions about other invocations. */
+/** Interprets calls, sends and queries about other invocations. */
 
 import { flowOf } from "@holdfast/protocol";
 import type { SendHandle } from "@holdfast/sdk";
@@ -6,7 +6,7 @@ import type { SendHandle } from "@holdfast/sdk";
 import type { AfterSend, CallNode, DeadlockNode, ForeignNode, SendNode } from "./program.ts";
 import { addressOf, cut, duration, type Address, type Scope } from "./scope.ts";
 
-/** An id of the right form that no invocation has. */
+/** A well-formed id that belongs to no invocation. */
 const NOBODY = "inv_11111111111111111111111111111111";
 const HEADERS = { "x-program": cut("call") } as const;
 const RESCHEDULED = "90s";
@@ -24,12 +24,12 @@ export async function interpretCall(scope: Scope, node: CallNode, place: string)
   const told = outcome.invocationId.then((id) => {
     if (node.cancel) ctx.cancel(id);
   });
-  // Await both: a branch that awaited only the id would leave the call itself without an await.
+  // Await both promises. Otherwise a branch that awaited only the id would leave the call itself unawaited.
   const [value] = await Promise.all([outcome, told]);
   return value;
 }
 
-/** The result lists what each of the later uses of the invocation gave. */
+/** Sends a call, and returns the results of the follow-up operations in `node.after`. */
 export async function interpretSend(scope: Scope, node: SendNode, place: string): Promise<unknown[]> {
   const address = addressOf(scope, node.program.target, place);
   const options = {

@@ -1,4 +1,4 @@
-/** Interprets code that stands between a handler and its steps, as libraries do, and code that always fails. */
+/** Interprets nodes that simulate library code between a handler and its steps, and nodes that always fail. */
 
 import { PauseError } from "@holdfast/sdk";
 
@@ -8,7 +8,7 @@ import { ledgerStep, note, type Scope } from "./scope.ts";
 /** Part of the message of every error that a `broken` node throws. */
 export const ALWAYS_THROWN = "always thrown at ";
 
-/** Runs steps with a timer of its own before each. It never lets a CancelledError through. */
+/** Runs steps separated by non-durable timers. Like some libraries, it never lets a `CancelledError` propagate. */
 export async function interpretLibrary(scope: Scope, node: LibraryNode, place: string): Promise<string> {
   const { ctx, host } = scope;
   const signal = node.errors === "swallows" ? ctx.cancelSignal : undefined;
@@ -34,7 +34,7 @@ export async function interpretLateWait(
   place: string,
 ): Promise<string> {
   const awakeable = node.leaves === "awakeable" ? [ctx.awakeable().promise] : [];
-  // The attempt may suspend on the loser during the timer, so the loser has to end eventually.
+  // The attempt may suspend on the losing sleep during the timer, so that sleep has to complete eventually.
   const loser = node.leaves === "race-loser" ? [ctx.sleep("1m")] : [];
   await Promise.race([...loser, ctx.sleep("1ms")]);
   const deadline = node.leaves === "awakeable" ? ctx.sleep("6s") : undefined;

@@ -1,4 +1,4 @@
-/** Interprets reads and writes of state. Every read is compared with the earlier writes of the same invocation. */
+/** Interprets state reads and writes. Every read is checked against the earlier writes of the same invocation. */
 
 import { COUNTER, type StateNode } from "./program.ts";
 import { needed, type Scope } from "./scope.ts";
@@ -34,7 +34,7 @@ export async function increment(scope: Scope): Promise<number> {
 }
 
 async function read<Value>(scope: Scope, key: string): Promise<Value | undefined> {
-  // As of now: what a branch beside this one writes while the read is under way comes behind it in the journal.
+  // Capture the expected value now. A write from a concurrent branch during the read comes after the read in the journal.
   const own = scope.writes?.read(key);
   const value = await needed(scope, "view").get<Value>(key);
   if (own !== undefined && own.json !== JSON.stringify(value))
