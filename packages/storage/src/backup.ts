@@ -1,4 +1,4 @@
-/** Backups of data directories, and their restoration. */
+/** Creates and restores backups of data directories. */
 export {
   BackupDamagedError,
   type BackupManifest,

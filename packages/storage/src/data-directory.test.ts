@@ -19,7 +19,7 @@ import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 
-/** Files in the directory that this process has open, where the system tells. */
+/** Returns the files in the directory that this process has open, on systems that expose them. */
 function openFiles(directory: string): readonly string[] {
   if (!existsSync("/proc/self/fd")) return [];
   return readdirSync("/proc/self/fd")
@@ -31,12 +31,12 @@ function fileBehind(descriptor: string): string {
   try {
     return readlinkSync(`/proc/self/fd/${descriptor}`);
   } catch {
-    // The one that listed them is closed by now.
+    // The descriptor that was used to list them is already closed.
     return "";
   }
 }
 
-test("a directory whose log cannot be opened is let go of as a whole: lock and store", async (t) => {
+test("the lock and the store are released if the log cannot be opened", async (t) => {
   const dir = temporaryDirectory(t);
   const first = await openDataDirectory(dir);
   await first.log.append({ position: 1, payload: new Uint8Array(100) }, 0);
@@ -51,7 +51,7 @@ test("a directory whose log cannot be opened is let go of as a whole: lock and s
   await again.close();
 });
 
-test("the name of a new data directory is durable before anything is written into it", async (t) => {
+test("a new data directory's entry is durable before anything is written into it", async (t) => {
   const parent = temporaryDirectory(t);
   const dir = join(parent, "new", "data");
   const synced: string[] = [];
@@ -63,9 +63,9 @@ test("the name of a new data directory is durable before anything is written int
   assert.deepEqual(synced, [join(parent, "new"), parent]);
 });
 
-test("a mark that cannot be written at the start is a warning, and the work goes on", async (t) => {
+test("a marker file that cannot be written at startup causes only a warning", async (t) => {
   const dir = temporaryDirectory(t);
-  // Leads nowhere, so that writing it fails whoever we are.
+  // Use a dangling link, so that the write fails even for root.
   symlinkSync(join(dir, "missing", "file"), join(dir, "running"));
   const warnings: string[] = [];
   const directory = await openDataDirectory(dir, { onWarning: (message) => warnings.push(message) });
@@ -77,7 +77,7 @@ test("a mark that cannot be written at the start is a warning, and the work goes
   await directory.close();
 });
 
-test("a mark that cannot be removed at the end is a warning, and the directory is let go of", async (t) => {
+test("a marker file that cannot be removed at shutdown causes a warning, and the directory is released", async (t) => {
   const dir = temporaryDirectory(t);
   const warnings: string[] = [];
   const onWarning = (message: string): number => warnings.push(message);
@@ -94,7 +94,7 @@ test("a mark that cannot be removed at the end is a warning, and the directory i
   await again.close();
 });
 
-test("an inspection leaves no files, and keeps what a server has committed that was killed meanwhile", async (t) => {
+test("an inspection leaves no files behind, and keeps the commits of a server that was killed meanwhile", async (t) => {
   const dir = temporaryDirectory(t);
   await (await openDataDirectory(dir)).close();
   const files = readdirSync(dir);

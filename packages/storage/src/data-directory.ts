@@ -1,6 +1,6 @@
 /**
- * Opens a data directory: first its lock, which makes this process the only user, then the checkpoint store, then the log. The
- * log is given the store's position, so that a log that ends before it is recognised as damaged.
+ * Opens a data directory: first its lock, which gives this process exclusive use, then the checkpoint store, then the log.
+ * The log is given the store's position, so that a log that ends before that position is recognized as damaged.
  */
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
@@ -19,8 +19,8 @@ export { DirectoryObstructedError, requireNoObstacle } from "./directory-obstacl
 
 const FILE_MODE = 0o600;
 /**
- * This file exists while an engine uses the directory, so that the next start can tell a crash from a clean stop. It only helps
- * to find invocations that crash the process, so the engine also runs if the disk refuses the file.
+ * This file exists while an engine is using the directory, so that the next start can distinguish a crash from a clean stop.
+ * It only helps to identify invocations that crash the process, so the engine still runs if the file cannot be written.
  */
 const RUNNING_FILE = "running";
 
@@ -28,7 +28,7 @@ export type DataDirectory = {
   readonly lock: DirectoryLock;
   readonly store: SqliteStore;
   readonly log: EmbeddedLog;
-  /** The previous process did not stop cleanly. If the mark is lost, one crash is not counted. */
+  /** True if the previous process did not stop cleanly. If the marker file is lost, one crash goes uncounted. */
   readonly wasCrash: boolean;
   /** Records that the engine was closed. It counts as a clean stop unless the engine had failed. Does not throw. */
   noteEnd(health: { readonly status: string }): void;
@@ -45,10 +45,10 @@ export async function openDataDirectory(
   options: DataDirectoryOptions = {},
 ): Promise<DataDirectory> {
   requireNoObstacle(dir);
-  // The directory's own name must be durable before anything in it is acknowledged. Otherwise a power cut could remove the whole
-  // directory.
+  // The directory's own entry must be durable before anything in it is acknowledged. Otherwise a power cut could remove the
+  // whole directory.
   new NodeDisk().makeDirectory(dir);
-  // Closes in reverse order what was opened: when the directory is closed, and when a later part cannot be opened.
+  // Closes the opened parts in reverse order, either when the directory is closed or when a later part fails to open.
   await using opened = new AsyncDisposableStack();
   const lock = await lockDirectory(dir);
   opened.defer(() => lock.release());

@@ -7,7 +7,7 @@ import { Child, temporaryDirectory } from "@holdfast/testkit";
 
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 
-/** A process that takes the lock, collects its garbage, says so, and keeps it until it is killed. */
+/** Starts a process that takes the lock, runs the garbage collector, prints "locked", and holds the lock until it is killed. */
 async function holder(directory: string): Promise<Child> {
   const program = `
     import { lockDirectory } from ${JSON.stringify(new URL("directory-lock.ts", import.meta.url).href)};
@@ -25,7 +25,7 @@ async function holder(directory: string): Promise<Child> {
   return child;
 }
 
-test("a second process is refused and told who has the directory, until that one is killed", async (t) => {
+test("a second process is rejected with the holder's pid until the holder is killed", async (t) => {
   const directory = temporaryDirectory(t);
   await using first = await holder(directory);
   await assert.rejects(lockDirectory(directory), {
@@ -37,7 +37,7 @@ test("a second process is refused and told who has the directory, until that one
   await (await lockDirectory(directory)).release();
 });
 
-test("the same process cannot take it twice, and can after releasing it", async (t) => {
+test("the same process cannot take the lock twice, but can take it again after releasing it", async (t) => {
   const directory = temporaryDirectory(t);
   const lock = await lockDirectory(directory);
   await assert.rejects(lockDirectory(directory), {
@@ -50,7 +50,7 @@ test("the same process cannot take it twice, and can after releasing it", async 
   await again.release();
 });
 
-test("files of a dead holder that name a living process do not keep anyone out", async (t) => {
+test("a dead holder's files do not block the lock, even if they name a live process", async (t) => {
   const directory = temporaryDirectory(t);
   const first = await holder(directory);
   await first.kill();
@@ -61,7 +61,7 @@ test("files of a dead holder that name a living process do not keep anyone out",
   await lock.release();
 });
 
-test("the refusal stands when the owner's file cannot be read", async (t) => {
+test("the lock is still enforced when the owner file cannot be read", async (t) => {
   const directory = temporaryDirectory(t);
   const lock = await lockDirectory(directory);
   for (const content of ["not json", "null", '{"pid":"x"}']) {

@@ -1,13 +1,13 @@
 /**
- * Allows one process per data directory. Two engines on one directory would write two histories into one log. The commonest cause
- * is a container that starts before the old one has stopped.
+ * Allows only one process per data directory. Two engines on one directory would write two histories into one log. The most
+ * common cause is a container that starts before the old one has stopped.
  *
- * Node has no file locks, but SQLite does: an exclusive transaction that is never committed holds a lock of the operating system
- * on a file. The kernel releases it when the process dies, so a `kill -9` leaves nothing to clean up, and no pid can be mistaken
- * for that of another process after a restart. The lock also works between containers that share a volume. On network file
- * systems it is as reliable as their locks.
+ * Node has no file locks, but SQLite does: an exclusive transaction that is never committed holds an operating system lock
+ * on a file. The kernel releases it when the process dies, so `kill -9` leaves nothing to clean up, and a reused pid cannot
+ * be mistaken for the holder. The lock also works between containers that share a volume. On network file systems, it is as
+ * reliable as their locks.
  *
- * Nothing else in this process may open the lock file: closing it would release the lock.
+ * Nothing else in this process may open the lock file, because closing it would release the lock.
  */
 
 import { chownSync, closeSync, openSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -26,7 +26,7 @@ const SQLITE_NOT_A_DATABASE = 26;
 export class DirectoryLockedError extends Error {
   override readonly name = "DirectoryLockedError";
   readonly directory: string;
-  /** Process that holds the lock. Undefined if unknown. */
+  /** The id of the process that holds the lock, if known. */
   readonly pid: number | undefined;
 
   constructor(directory: string, owner: Owner | undefined) {
@@ -50,7 +50,7 @@ export interface DirectoryLock {
   release(): Promise<void>;
 }
 
-/** Takes the lock on an existing directory. Fails at once with `DirectoryLockedError` when another process has it. */
+/** Locks an existing directory. Fails immediately with `DirectoryLockedError` if the directory is already locked. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const path = join(directory, LOCK_FILE);
   makeFile(path);
@@ -84,7 +84,10 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   return { release: async () => release() };
 }
 
-/** Creates the file, because SQLite would make it readable for other users. An existing file is not opened: see above. */
+/**
+ * Creates the file, because SQLite would make it readable by other users. An existing file is not opened, because closing it
+ * would release the lock.
+ */
 function makeFile(path: string): void {
   try {
     closeSync(openSync(path, "wx", FILE_MODE));
@@ -93,7 +96,10 @@ function makeFile(path: string): void {
   }
 }
 
-/** A server that runs as another user must be able to start after root has made files in its directory, with `holdfast doctor` for example. */
+/**
+ * When running as root, gives a file to the directory's owner. A server that runs as another user must still be able to
+ * start after root has created files in its directory, for example with `holdfast doctor`.
+ */
 export function giveToOwner(path: string, directory: string): void {
   if (process.getuid?.() !== 0) return;
   const { uid, gid } = statSync(directory);
@@ -111,7 +117,7 @@ function readOwner(directory: string): Owner | undefined {
     if (typeof pid !== "number" || typeof host !== "string" || typeof since !== "string") return undefined;
     return { pid, host, since };
   } catch {
-    // The holder may be writing it at this moment.
+    // The holder may be in the middle of writing the file.
     return undefined;
   }
 }

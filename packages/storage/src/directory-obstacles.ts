@@ -1,4 +1,7 @@
-/** Names what is in the way in a data directory. The system and SQLite would only say "file already exists" or "disk I/O error". */
+/**
+ * Reports entries of the wrong type in a data directory. The operating system and SQLite would only report "file already
+ * exists" or "disk I/O error".
+ */
 
 import { lstatSync, readlinkSync, statSync, type Stats } from "node:fs";
 import { dirname, join } from "node:path";
@@ -9,7 +12,7 @@ export class DirectoryObstructedError extends Error {
   override readonly name = "DirectoryObstructedError";
 }
 
-/** Throws if the directory, a folder above it, or one of its parts exists as something else. What is missing is no obstacle. */
+/** Throws if the directory, one of its parents or one of its parts exists with the wrong file type. Missing entries are fine. */
 export function requireNoObstacle(directory: string): void {
   requireFolders(join(directory, "log"));
   for (const name of FILES) requireKind(join(directory, name), "a file");
@@ -25,7 +28,7 @@ function requireKind(path: string, needed: "a file" | "a folder"): void {
   if (entry === undefined) return;
   const target = entry.isSymbolicLink() ? followed(path) : entry;
   if (target === undefined) {
-    // The system makes a file at the end of a link, but no folder.
+    // The operating system creates a file through a dangling link, but not a directory.
     if (needed === "a file") return;
     throw new DirectoryObstructedError(
       `${path} is a link to ${readlinkSync(path)}, which is no folder. Mount or make that, or correct the link`,

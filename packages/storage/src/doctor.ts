@@ -1,8 +1,8 @@
 /**
  * Checks a data directory and reports what is damaged or lost. Writes nothing.
  *
- * It checks in this order, because each check needs the one before: can the checkpoint be read, can the log behind it be read,
- * and do the resulting tables account for every invocation.
+ * Each check depends on the previous one, so they run in this order: the checkpoint is readable, the log after it is
+ * readable, and the resulting tables account for every invocation.
  */
 
 import {
@@ -46,14 +46,14 @@ import { damageIn, type FoundDamage } from "./store/store-verification.ts";
 import { StoreFormatError } from "./store/store.ts";
 
 const CHECKPOINT_FILE = "checkpoint.db";
-/** One damaged page can hold many rows. */
+/** The maximum number of findings reported. One damaged page can hold many rows. */
 const DAMAGE_SHOWN = 20;
 
 export type StoreInspection = {
   /** False before the first checkpoint. The log then holds everything. */
   readonly exists: boolean;
   readonly format: number;
-  /** The next start brings it to the present format. Older versions can then no longer open it. */
+  /** True if the next start will migrate the store to the current format, after which older versions cannot open it. */
   readonly isOlder: boolean;
   readonly appliedPosition: number;
   /** Findings of SQLite's integrity check and of the row checksums. Empty if the file is intact. */
@@ -62,7 +62,7 @@ export type StoreInspection = {
 
 export type DataDirectoryReport = {
   readonly directory: string;
-  /** Process that has the directory open. The report then shows some recent state. */
+  /** The process that has the directory open, if any. The report then reflects some recent state. */
   readonly inUseBy: string | undefined;
   readonly store: StoreInspection;
   readonly log: LogInspection | undefined;
@@ -80,7 +80,10 @@ const NO_STORE: OpenedStore = {
   close: () => undefined,
 };
 
-/** Fails only if there is no data directory at `directory`, or something else is in its place. All other problems are in the report. */
+/**
+ * Inspects a data directory. Throws only if there is no data directory at `directory`, or if something else is in its place.
+ * All other problems are listed in the report.
+ */
 export async function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
   requireNoObstacle(directory);
   const logDirectory = join(directory, "log");
@@ -123,8 +126,8 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
     return { directory, inUseBy: lock.inUseBy, store: inspection, log, tables, problems };
   } finally {
     store.close();
-    // A connection that only reads leaves SQLite's files behind. Its log is empty: one with contents is that of a server which was
-    // started while the store was checked, and killed.
+    // A read-only connection leaves SQLite's auxiliary files behind, with an empty write-ahead log. A non-empty one belongs
+    // to a server that was started and killed during the check, and must be kept.
     const [log, index] = [`${CHECKPOINT_FILE}-wal`, `${CHECKPOINT_FILE}-shm`];
     const isLeftBehind = (statSync(join(directory, log), { throwIfNoEntry: false })?.size ?? 0) === 0;
     for (const name of [log, index]) {
@@ -135,7 +138,7 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
   }
 }
 
-/** False on a read-only file system, which backups lie on. */
+/** Returns false on a read-only file system, which is common for backups. */
 function isWritable(directory: string): boolean {
   try {
     accessSync(directory, constants.W_OK);
@@ -148,7 +151,7 @@ function isWritable(directory: string): boolean {
 
 type Lock = { readonly inUseBy: string | undefined; release(): Promise<void> };
 
-/** Where nobody can write there is no lock, and no need for one. */
+/** A read-only directory cannot be locked, and does not need to be. */
 const NO_LOCK: Lock = { inUseBy: undefined, release: async () => undefined };
 
 async function tryLock(directory: string): Promise<Lock> {
@@ -173,7 +176,10 @@ type OpenedStore = {
   close(): void;
 };
 
-/** Reads one commit, because an engine may be writing, and a store of any known format as it is. */
+/**
+ * Opens the store in a single read transaction, because an engine may be writing to it. Reads any known format without
+ * migrating it.
+ */
 function openStore(path: string, canWrite: boolean): OpenedStore {
   const damage: string[] = [];
   const { location, remove } = canWrite ? { location: path, remove: () => undefined } : whereReadOnly(path);
@@ -200,15 +206,16 @@ function openStore(path: string, canWrite: boolean): OpenedStore {
     };
   } catch (error) {
     close();
-    // A store of another version is not damaged.
+    // A store in an unsupported format is not damaged.
     if (error instanceof StoreFormatError) throw error;
     return { ...NO_STORE, rows: undefined, damage: [messageOf(error)] };
   }
 }
 
 /**
- * SQLite needs files of its own beside a database, unless it is told that nobody can change that. It then passes over the
- * write-ahead log, so a store that has one is read from a copy.
+ * Returns a location from which a store on a read-only file system can be opened. SQLite needs auxiliary files next to a
+ * database unless it is opened as immutable. Immutable mode ignores the write-ahead log, so a store that has one is read
+ * from a copy.
  */
 function whereReadOnly(path: string): { readonly location: URL | string; remove(): void } {
   const log = statSync(`${path}-wal`, { throwIfNoEntry: false });

@@ -1,10 +1,11 @@
 /**
- * Data directories as the first version of each format of the store wrote them are kept in `fixtures/data-format-N`: a
- * checkpoint, and a log behind it that was not closed. Every later version must read them and go on with what is in them. Those
- * that end with `-busy` have invocations that sleep, that wait in a queue, and whose journals were stored in several parts.
+ * `fixtures/data-format-N` holds a data directory written by the first version that used store format N: a checkpoint,
+ * followed by a log that was not closed. Every later version must read these directories and resume their work. The `-busy`
+ * directories contain invocations that are sleeping, invocations that are queued, and journals that were stored in several
+ * parts.
  *
- * `UPDATE=1` makes those of the present format if they are missing. What counts is what was committed, not what that would
- * make today.
+ * `UPDATE=1` creates the fixtures for the current format if they are missing. The committed fixtures are authoritative, even
+ * if the current code would produce something different.
  */
 
 import assert from "node:assert/strict";
@@ -31,7 +32,7 @@ import { StoreCorruptError } from "./store/store.ts";
 const FORMATS = [3, 4, 5, 6, 7];
 const SEGMENT_BYTES = 16 * 1024;
 
-// The commands of these handlers are recorded in the fixture: they must stay as they are.
+// Do not change these handlers. Their commands are recorded in the fixtures.
 const greeter = service("greeter", {
   greet: async (ctx, name: string) => {
     const greeting = await ctx.run("greeting", () => `hello ${name}`);
@@ -133,7 +134,7 @@ async function makeBusyFixture(path: string): Promise<void> {
     await client.send(gate.pass, "north", "Grace");
     await until(() => statuses().includes("suspended"));
     await engine.checkpoint();
-    // Ada has slept, and waits for the word.
+    // Ada's invocation has finished sleeping and is waiting for the word.
     await until(() =>
       [...engine.tables.invocations.all()].some(
         ([, row]) => row.status === "suspended" && row.journalLength >= 5,
@@ -174,7 +175,7 @@ function copyOfFixture(t: TestContext, name: number | string): string {
 }
 
 for (const format of FORMATS) {
-  test(`the doctor finds everything in a directory of format ${format}, and nothing wrong`, async (t) => {
+  test(`doctor finds all data and no problems in a format ${format} directory`, async (t) => {
     const directory = copyOfFixture(t, format);
     const { problems, tables, store, log } = await inspectDataDirectory(directory);
     assert.deepEqual([store.format, store.isOlder], [format, format < STORE_VERSION]);
@@ -184,7 +185,7 @@ for (const format of FORMATS) {
     assert.ok((log?.lastPosition ?? 0) > store.appliedPosition, "there is a log behind the checkpoint");
   });
 
-  test(`an engine goes on with what a directory of format ${format} holds`, async (t) => {
+  test(`an engine resumes the work in a format ${format} directory`, async (t) => {
     const engine = await Holdfast.open({ dir: copyOfFixture(t, format), services });
     try {
       assert.equal(await engine.call(counter.add, "visits", 5), 12);
@@ -203,7 +204,7 @@ for (const format of FORMATS) {
     }
   });
 
-  test(`an engine wakes, serves and queues what waits in a directory of format ${format}`, async (t) => {
+  test(`an engine resumes the sleeping and queued invocations in a format ${format} directory`, async (t) => {
     const directory = copyOfFixture(t, `${format}-busy`);
     const { problems, tables } = await inspectDataDirectory(directory);
     assert.deepEqual([problems, tables?.byStatus], [[], { queued: 2, suspended: 2 }]);
@@ -249,7 +250,7 @@ test("a flipped bit in the middle of the log stops the engine with a report, and
   assert.equal(problems.length > 0, true);
 });
 
-test("a changed row of the checkpoint ends an engine that reads it, and is what the doctor names", async (t) => {
+test("a corrupted checkpoint row stops an engine that reads it, and doctor reports that row", async (t) => {
   const directory = copyOfFixture(t, STORE_VERSION);
   const failures: Error[] = [];
   const engine = await Holdfast.open({
@@ -277,7 +278,7 @@ test("a changed row of the checkpoint ends an engine that reads it, and is what 
   await assert.rejects(Holdfast.open({ dir: directory, services }), StoreCorruptError);
 });
 
-test("a store of a newer version is called that by the doctor, and not damaged", async (t) => {
+test("doctor reports a store from a newer version as newer, not as damaged", async (t) => {
   const directory = copyOfFixture(t, 3);
   const database = new DatabaseSync(join(directory, "checkpoint.db"));
   database.exec("ALTER TABLE invocations ADD COLUMN later INTEGER; PRAGMA user_version = 1000");
@@ -288,7 +289,7 @@ test("a store of a newer version is called that by the doctor, and not damaged",
   });
 });
 
-test("the newest directory has the newest edition, so no edition comes without a format", async (t) => {
+test("the newest fixture has the newest edition, so every new edition needs a new format", async (t) => {
   const directory = await openDataDirectory(copyOfFixture(t, STORE_VERSION));
   const { edition } = new Tables(rowSource(directory.store)).settings;
   await directory.close();
@@ -296,7 +297,7 @@ test("the newest directory has the newest edition, so no edition comes without a
 });
 
 for (const place of ["log", "checkpoint"]) {
-  test(`a newer edition in the ${place} is refused by an engine and by the doctor`, async (t) => {
+  test(`a newer edition in the ${place} is rejected by the engine and by doctor`, async (t) => {
     const dir = copyOfFixture(t, STORE_VERSION);
     const newer = { ...defaultFoldSettings, edition: defaultFoldSettings.edition + 1 };
     await withEngine(

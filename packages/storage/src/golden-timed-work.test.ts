@@ -1,4 +1,7 @@
-/** Schedules, queued calls and cancellations that the last release of format 6 left in flight. `testing/timed-work.ts` wrote them. */
+/**
+ * Tests schedules, queued calls and cancellations that the last release of format 6 left in flight. `testing/timed-work.ts`
+ * wrote the fixture.
+ */
 
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
@@ -16,7 +19,7 @@ function copyOfFixture(): TemporaryDirectory {
   return directory;
 }
 
-/** The steps that start with this prefix, without it. */
+/** Returns the steps that start with this prefix, with the prefix removed. */
 function stepsOf(steps: readonly string[], prefix: string): string[] {
   return steps.filter((step) => step.startsWith(`${prefix} `)).map((step) => step.slice(prefix.length + 1));
 }

@@ -20,7 +20,7 @@ async function append(dir) {
   return opened;
 }
 
-/** A closed directory with six batches in two segments. */
+/** Creates a closed directory with six batches in two segments. */
 async function written(t) {
   const dir = temporaryDirectory(t);
   for (let start = 0; start < 2; start++) await (await append(dir)).close();

@@ -1,9 +1,10 @@
 /**
- * The file `log-position` states a position up to which the log has been durable. It exposes damage that takes the end of the log
- * together with its seal, such as one bad page or a missing segment, which would otherwise look like an interrupted write.
+ * The `log-position` file records a position up to which the log is known to have been durable. It exposes damage that
+ * destroys the end of the log together with its seal, such as a bad page or a missing segment. Such damage would otherwise
+ * look like an interrupted write.
  *
- * The file is written after the log's sync and is never synced itself. A crash can leave it old, torn or missing, and it then only
- * proves less. It can never be ahead of an intact log.
+ * The file is written after the log's sync and is never synced itself. A crash can leave it stale, torn or missing, in which
+ * case it merely proves less. It can never be ahead of an intact log.
  */
 import { constants, existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -16,7 +17,7 @@ import type { TailWitness } from "./log/recover.ts";
 
 export const LOG_POSITION_FILE = "log-position";
 const FILE_MODE = 0o600;
-/** Time between an append and the write that covers it, ms. */
+/** The delay between an append and the write that records it, in milliseconds. */
 const DELAY_MS = 100;
 
 /** Every line has the same length, so a write replaces the previous one in place. */
@@ -25,7 +26,7 @@ function lineOf(position: number): string {
   return `${digits} ${crc32(digits).toString(16).padStart(8, "0")}\n`;
 }
 
-/** Undefined if the file is missing or damaged. */
+/** Returns the recorded position, or undefined if the file is missing or damaged. */
 export function readLogPosition(directory: string): TailWitness | undefined {
   const file = join(directory, LOG_POSITION_FILE);
   let text: string;
@@ -38,7 +39,10 @@ export function readLogPosition(directory: string): TailWitness | undefined {
   return text.startsWith(lineOf(position)) ? { file, position } : undefined;
 }
 
-/** Call before the store is opened, because opening it creates an empty checkpoint. */
+/**
+ * Throws if both the log and the checkpoint are missing. Call this before opening the store, because opening it creates an
+ * empty checkpoint.
+ */
 export function requireLogOrCheckpoint(directory: string, { file, position }: TailWitness): void {
   if (["log", "checkpoint.db"].some((name) => existsSync(join(directory, name)))) return;
   const witness = `${file} states that the log had reached position ${position}`;
@@ -59,7 +63,7 @@ export class LogPositionWriter {
     this.#file = join(directory, LOG_POSITION_FILE);
   }
 
-  /** Call when the log is durable up to `position`. */
+  /** Records that the log is durable up to `position`. */
   note(position: number): void {
     this.#position = position;
     this.#timer ??= setTimeout(() => this.#write(), DELAY_MS).unref();

@@ -1,6 +1,6 @@
 /**
- * A simulated world: one engine, the processes that serve handlers, clients, and all faults. Everything is the product's own
- * code, except clock, disk, network and randomness, and everything follows from one seed.
+ * A simulated world: one engine, the handler processes, the clients, and all faults. Only the clock, disk, network and
+ * randomness are simulated. Everything else is the product's own code, and the whole run is determined by one seed.
  */
 
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
@@ -27,15 +27,15 @@ import { Scheduler } from "./scheduler.ts";
 import { DRAIN_MS, type ClusterTuning, type Tuning } from "./tuning.ts";
 import type { WorldMarker } from "./world-markers.ts";
 
-/** A process that could not start tries again after at least so long, ms. */
+/** The minimum delay before a process that failed to start is started again, in milliseconds. */
 const START_AGAIN_MS = 5_000;
-/** As the log has it. */
+/** Must match the log's frame alignment. */
 const FRAME_ALIGNMENT = 512;
-/** Probability that a sector which was being written when power was lost holds neither what was there nor what was written. */
+/** The probability that a sector being written during a power cut contains neither its old nor its new data. */
 const GARBAGE = 0.1;
 const LOG_DIRECTORY = "/data/log";
 
-/** Errors with which a process ends after a fault of the disk, with the faults that cause them. */
+/** The errors with which a process may exit after a disk fault, and the faults that cause each one. */
 const ENDS: ReadonlyArray<{ readonly text: RegExp; readonly faults: readonly InjectedFault[] }> = [
   { text: /STOPPED/, faults: ["stop"] },
   { text: /EIO/, faults: ["sync", "read"] },
@@ -47,14 +47,14 @@ export type WorldOptions = {
   readonly random: Random;
   readonly tuning: Tuning;
   readonly services: (host: ProgramHost, version: ServicesVersion) => readonly Servable[];
-  /** Hears of everything, in order. What it throws ends the run. */
+  /** Receives every event, in order. If it throws, the run ends. */
   readonly observe: (event: WorldEvent, at: number) => void;
   readonly onVerb: (invocation: string, attempt: number, verb: string) => void;
-  /** Tells invocations with one id apart: an idempotency key leads to the same id again after a purge. */
+  /** Distinguishes invocations that share an id. After a purge, an idempotency key produces the same id again. */
   readonly accountOf?: (invocation: string) => object | undefined;
 };
 
-/** Bits that are others than those that were written. */
+/** Bit rot in a file: the bits that differ from what was written. */
 type Rot = { readonly path: string; readonly offset: number; readonly masks: readonly number[] };
 
 export class World {
@@ -65,33 +65,33 @@ export class World {
   readonly clients: Clients;
   readonly clientsLifetime: Lifetime;
   readonly seen = new Set<WorldMarker>();
-  /** The first thing that was wrong. */
+  /** The first failure of the run. */
   failure: Error | undefined;
-  /** Of several servers. Absent if there is one engine with a log of its own. */
+  /** The cluster of servers. Undefined if there is a single engine with its own log. */
   readonly cluster: Cluster | undefined;
-  /** How much slower than usual the disk is. */
+  /** The factor by which the disk is slower than usual. */
   slowness = 1;
   commitsFail = false;
-  /** Operations of the disk that were slower than usual, and commits that failed. */
+  /** The number of slowed disk operations, and the number of failed commits. */
   slowed = 0;
   failedCommits = 0;
-  /** What a crash that begins inside the disk is, and how long the process then stays away, ms. */
+  /** The kind of crash that a disk fault triggers, and the downtime that follows, in milliseconds. */
   crashHow: "kill" | "power" = "kill";
   downMs = 1;
   readonly #options: WorldOptions;
   readonly #storeMemory = new StoreMemory();
-  /** Those that are alive, behind one address for each version. What was started last comes last. */
+  /** The live handler processes, behind one address per version, in the order in which they started. */
   readonly #handlers: Readonly<Record<ServicesVersion, HandlerProcess[]>> = { 1: [], 2: [] };
   readonly #defaults = new DrawnDefaults();
   readonly #failures = new Map<string, number>();
   readonly #rot: Rot[] = [];
   #process: EngineProcess | undefined;
   #lives = 0;
-  /** Processes of handlers that were started. */
+  /** The number of handler processes started so far. */
   #handlerProcesses = 0;
-  /** Steps that were executed. */
+  /** The number of step executions so far. */
   #executions = 0;
-  /** What the disk had done to the processes before the present one. */
+  /** The counts of disk faults that were injected before the current process started. */
   #injectedBefore: ReadonlyMap<InjectedFault, number> = new Map();
 
   constructor(options: WorldOptions) {
@@ -134,13 +134,13 @@ export class World {
     });
   }
 
-  /** The process whose engine acts. */
+  /** The process that runs the active engine. */
   get engine(): Pick<EngineProcess, "engine" | "isQuiet" | "lifetime"> | undefined {
     return this.cluster === undefined ? this.#process : this.cluster.leading;
   }
 
   emit(event: WorldEvent): void {
-    // What a log has forgotten was promised to somebody.
+    // Stop reporting events once the shared log has lost acknowledged entries, because the guarantees no longer hold.
     if (this.failure !== undefined || this.cluster?.hasForgotten === true) return;
     try {
       this.#options.observe(event, this.wall.now());
@@ -149,7 +149,7 @@ export class World {
     }
   }
 
-  /** Ends the run. The first reason counts. */
+  /** Ends the run. Only the first failure is recorded. */
   fail(error: unknown): void {
     this.failure ??= error instanceof Error ? error : new Error(String(error));
     this.scheduler.stop();
@@ -209,9 +209,12 @@ export class World {
     return ms;
   }
 
-  /** The engine's process ended by itself. A real server exits with the error then, and its supervisor starts it again. */
+  /**
+   * Handles an engine process that failed on its own. A real server would exit with the error, and its supervisor would
+   * restart it.
+   */
   #engineEnded(process: EngineProcess, reason: Error): void {
-    // What cannot be read counts as damage, and is there again when it can.
+    // A read error is reported as damage, but the data is intact once it can be read again.
     if (reason instanceof LogCorruptError && reason.message.includes("the disk cannot read it")) {
       this.crashEngine("kill", START_AGAIN_MS);
     } else if (reason instanceof LogCorruptError) {
@@ -232,7 +235,7 @@ export class World {
     }
   }
 
-  /** Only what was done to this very process may end it. */
+  /** Returns true if the error is explained by a fault that was injected into this particular process. */
   #isExpected({ message }: Error): boolean {
     const { injected } = this.disk;
     return ENDS.some(
@@ -250,7 +253,7 @@ export class World {
       this.seen.add("log: too little room to start");
   }
 
-  /** Ends the process, if there is one, and starts another one after `downMs`. */
+  /** Crashes the engine process, if there is one, and starts a new one after `downMs`. */
   crashEngine(how: "kill" | "power", downMs: number): void {
     const process = this.#process;
     if (process === undefined) return;
@@ -258,8 +261,8 @@ export class World {
     if (process.isCommitting) this.seen.add("store: a checkpoint was lost in a crash");
     process.lifetime.end();
     this.network.processEnded(process.lifetime, how === "power");
-    // Frames begin at multiples of 512. A larger sector holds acknowledged ones too: the log takes for granted that it is
-    // written as a whole or not at all.
+    // Frames start at multiples of 512. A larger sector also holds acknowledged frames, so the log assumes that such a
+    // sector is written atomically.
     const garbage = this.#options.tuning.sectorBytes === FRAME_ALIGNMENT ? GARBAGE : 0;
     if (how === "power") this.disk.cutPower({ garbage });
     else this.disk.killProcess();
@@ -281,7 +284,10 @@ export class World {
     return true;
   }
 
-  /** Changes a part of a log segment for which something vouches: others follow it, or a seal is in it. False when there is none. */
+  /**
+   * Corrupts part of a log segment that is provably durable, because it has a later segment or a seal. Returns false if
+   * there is no such segment.
+   */
   rot(where: number, what: (Fault & { readonly kind: "rot" })["what"]): boolean {
     if (this.#process === undefined || this.#rot.length > 0) return false;
     const segments = this.disk
@@ -292,7 +298,7 @@ export class World {
     const name = vouched[where % Math.max(1, vouched.length)];
     if (name === undefined) return false;
     const path = `${LOG_DIRECTORY}/${name}`;
-    // Segments are files of zeros, most of which nothing was written to yet.
+    // Segments are zero-filled, and most of a file has not been written yet.
     const contents = this.disk.contents(path);
     const written = contents.subarray(0, contents.findLastIndex((byte) => byte !== 0) + 1);
     if (written.length === 0) return false;
@@ -304,12 +310,12 @@ export class World {
     return true;
   }
 
-  /** Twice is not at all. */
+  /** Flips the bits. Applying it twice restores the original data. */
   #flip({ path, offset, masks }: Rot): void {
     for (const [index, mask] of masks.entries()) this.disk.corrupt(path, offset + index, mask);
   }
 
-  /** From a copy, as an operator would. */
+  /** Restores the corrupted bytes, as an operator would from a copy. */
   #restoreRotten(): void {
     for (const rot of this.#rot.splice(0)) this.#flip(rot);
   }
@@ -350,7 +356,7 @@ export class World {
     this.#handlers[version].push(process);
   }
 
-  /** The process that has lived longest. */
+  /** Crashes the oldest handler process of this version. */
   crashHandlers(version: ServicesVersion, downMs: number): boolean {
     const process = this.#handlers[version].shift();
     if (process === undefined) return false;
@@ -381,7 +387,7 @@ export class World {
       : Promise.resolve(parseManifest(url, JSON.stringify(process.manifest)));
   }
 
-  /** What handlers of one process reach. A process that is dead reaches nothing. */
+  /** Returns the host interface for the handlers of one process. A dead process emits no events. */
   #host(lifetime: Lifetime, process: number): ProgramHost {
     const tell = (event: WorldEvent): void => {
       if (lifetime.isAlive) this.emit(event);
@@ -421,7 +427,7 @@ export class World {
       firstTold: (invocation, place, told) =>
         this.#defaults.firstTold(this.#options.accountOf?.(invocation) ?? invocation, place, told),
       violated: (id, invocation, problem) => {
-        // An operator who changes the state of an object changes what its handlers read.
+        // An operator's change to an object's state legitimately changes what its handlers read.
         if (id === "KEY-3" && this.clients.hasPatchedState) return;
         this.fail(new Error(`${id}: ${invocation}: ${problem}`));
       },
@@ -429,7 +435,7 @@ export class World {
         const { tuning, random } = this.#options;
         const soon = 1 + tuning.networkMs;
         this.clientsLifetime.after(soon, () => this.clients.settle(what));
-        // People click twice.
+        // Simulate a user who clicks twice.
         const isRepeated = random.fork(`again ${JSON.stringify(what)}`).chance(0.3);
         if (isRepeated) this.clientsLifetime.after(20 * soon, () => this.clients.settle(what));
       },
@@ -437,7 +443,7 @@ export class World {
   }
 }
 
-/** What is different in a file, as bits by place. */
+/** Returns the corruption to apply to a file, as an offset and one bit mask per byte. */
 function rotIn(
   written: Uint8Array,
   where: number,
@@ -451,7 +457,8 @@ function rotIn(
   const sector = where % sectors;
   const sectorOf = (number: number): Uint8Array =>
     written.subarray(number * FRAME_ALIGNMENT, (number + 1) * FRAME_ALIGNMENT);
-  // Segments are zeros before they are written. What lands in a wrong place was meant for one nearby.
+  // A stale sector contains zeros, because segments are zero-filled. A misdirected write contains the data of a neighboring
+  // sector.
   const instead = what === "stale" ? new Uint8Array(0) : sectorOf((sector + 1) % sectors);
   const masks = Array.from(sectorOf(sector), (byte, index) => byte ^ (instead[index] ?? 0));
   return { offset: sector * FRAME_ALIGNMENT, masks };

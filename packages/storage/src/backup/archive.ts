@@ -1,13 +1,14 @@
 /**
- * A backup is one stream: a tar of the files of a data directory.
+ * A backup is a single stream: a tar archive of the files in a data directory.
  *
- *     backup.json            what it is: `BackupManifest`
- *     identity.pem           the key of the engine, if it is kept in the directory
+ *     backup.json            the `BackupManifest`
+ *     identity.pem           the engine's key, if it is kept in the directory
  *     checkpoint.db          the checkpoint store, as of one commit
- *     checkpoint.db-wal, log/*.segment   of a directory that no server has open: what the store does not have yet
- *     SHA256SUMS             hashes of all files before it, as `sha256sum --check` reads them
+ *     checkpoint.db-wal, log/*.segment   only from a stopped directory: the data that is not yet in the store
+ *     SHA256SUMS             the hashes of all preceding files, in the format of `sha256sum --check`
  *
- * The hashes come last, so that nothing has to be known before it is sent, and a stream that was cut has none.
+ * The hashes come last, so that files can be streamed before their hashes are known, and so that a truncated stream has no
+ * hashes.
  */
 
 import { createHash, type Hash } from "node:crypto";
@@ -17,46 +18,46 @@ import { readTarHeader, TAR_BLOCK_BYTES, tarHeader, tarPadding, type TarEntry } 
 export const BACKUP_FORMAT = 1;
 const MANIFEST_FILE = "backup.json";
 const HASHES_FILE = "SHA256SUMS";
-/** These two are kept in memory while they are read. */
+/** The maximum size of the manifest and the hashes file, which are read into memory. */
 const TEXT_BYTES_MAX = 1024 * 1024;
 const HASH_LENGTH = 64;
-/** Two blocks of zeros are the end of a tar. */
+/** A tar archive ends with two zero blocks. */
 const TAR_END_BYTES = 2 * TAR_BLOCK_BYTES;
 const NAMES = /^(?:identity\.pem|checkpoint\.db|checkpoint\.db-wal|log\/\d{16}-\d{8,16}\.segment)$/;
 
 export type BackupManifest = {
   readonly format: number;
-  /** Version of the program that made it. */
+  /** The version of Holdfast that created the backup. */
   readonly version: string;
-  /** Everything that was acknowledged until then is in the backup. ISO 8601. */
+  /** The backup contains everything that was acknowledged up to this time, given in ISO 8601 format. */
   readonly time: string;
-  /** Position of the log that it reflects. */
+  /** The log position that the backup reflects. */
   readonly position: number;
-  /** Of all files together. */
+  /** The total size of all files, in bytes. */
   readonly bytes: number;
 };
 
 export type BackupFile = TarEntry & {
   readonly contents: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-  /** Hash of the contents in hex, once they are read. Without it, it is computed in this thread. */
+  /** Returns the hex hash of the contents after they have been read. If absent, the hash is computed in this thread. */
   readonly sha256?: () => string;
 };
 
-/** The stream is not a backup, is cut short, or was changed. */
+/** The stream is not a backup, is truncated, or was modified. */
 export class BackupDamagedError extends Error {
   override readonly name = "BackupDamagedError";
 }
 
-/** A newer version of the program made the backup. */
+/** The backup was created by a newer version of Holdfast. */
 export class BackupVersionError extends Error {
   override readonly name = "BackupVersionError";
 }
 
 export type PackedBackup = {
-  /** Length of the stream. */
+  /** The length of the stream, in bytes. */
   readonly bytes: number;
   readonly contents: AsyncIterable<Uint8Array>;
-  /** Releases what it is made from. Needed also if `contents` were read to their end. */
+  /** Releases the backup's source. This is required even if `contents` was read to the end. */
   [Symbol.asyncDispose](): Promise<void>;
 };
 
@@ -114,13 +115,13 @@ function textFile(name: string, text: string): TarEntry & { readonly contents: r
 }
 
 export type BackupSink = {
-  /** Is told before the first file. May throw to refuse the backup. */
+  /** Called before the first file. May throw to reject the backup. */
   readonly onManifest: (manifest: BackupManifest) => void;
-  /** The returned function gets the contents in pieces, and undefined at their end. */
+  /** Called for each file. The returned function receives the contents in chunks, followed by undefined. */
   readonly onFile: (file: TarEntry) => (piece: Uint8Array | undefined) => void;
 };
 
-/** Reads a backup to its end. If this rejects, what the sink has got is worth nothing. */
+/** Reads and verifies a whole backup. If this rejects, everything that the sink has received must be discarded. */
 export async function unpackBackup(
   stream: AsyncIterable<Uint8Array>,
   sink: BackupSink,
@@ -139,7 +140,7 @@ export async function unpackBackup(
       requireHashes(await textOf(reader, entry, new Map()), hashes);
       return manifest;
     }
-    // A name from elsewhere could lead out of the directory.
+    // An unexpected name could escape the target directory.
     if (!NAMES.test(entry.name) || hashes.has(entry.name))
       throw new BackupDamagedError(
         `The backup is damaged: ${JSON.stringify(entry.name)} does not belong into it`,
@@ -211,7 +212,7 @@ function manifestOf(text: string): BackupManifest {
   return manifest as BackupManifest;
 }
 
-/** Takes as many bytes from a stream as are asked for. */
+/** Reads exact numbers of bytes from a stream. */
 class Reader {
   readonly #pieces: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = new Uint8Array(0);
@@ -220,7 +221,7 @@ class Reader {
     this.#pieces = stream[Symbol.asyncIterator]();
   }
 
-  /** Passes on the next `bytes` bytes in pieces. */
+  /** Passes the next `bytes` bytes to `give` in chunks. */
   async pass(bytes: number, give: (piece: Uint8Array) => void): Promise<void> {
     let missing = bytes;
     while (missing > 0) {

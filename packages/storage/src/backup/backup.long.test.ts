@@ -1,4 +1,4 @@
-/** Backups of directories that no server has open, and what can be wrong with a backup. */
+/** Tests backups of stopped directories, and the ways in which a backup can be invalid. */
 
 import assert from "node:assert/strict";
 import {
@@ -49,7 +49,7 @@ async function* streamOf(...pieces: readonly Bytes[]): AsyncGenerator<Bytes> {
 
 type Cleaning = { after(run: () => void): void };
 
-/** A copy, because whoever looks at a directory locks it. */
+/** Returns a copy of a fixture, because inspecting a directory locks it. */
 function directoryOf(t: Cleaning, fixture: string): string {
   const directory = join(temporaryDirectory(t), "data");
   const source = fileURLToPath(new URL(`../fixtures/data-format-${fixture}`, import.meta.url));
@@ -75,7 +75,7 @@ for (const fixture of ["3", "3-busy", "4", "4-busy", "5", "5-busy", "6", "6-busy
     assert.deepEqual(after.problems, []);
     assert.deepEqual(after.tables, before.tables);
     assert.equal(after.store.isOlder, false);
-    // Fencing tokens are made from positions.
+    // Fencing tokens are derived from positions.
     assert.ok(after.store.appliedPosition >= 1_000_000_000);
     assert.ok(
       (after.log?.lastPosition ?? 0) > after.store.appliedPosition,
@@ -86,7 +86,7 @@ for (const fixture of ["3", "3-busy", "4", "4-busy", "5", "5-busy", "6", "6-busy
   });
 }
 
-test("a damaged or cut backup is refused, and leaves nothing behind", async (t) => {
+test("a damaged or truncated backup is rejected and leaves no files behind", async (t) => {
   const backup = await backupOf(t, "4");
   const parent = temporaryDirectory(t);
   const random = seededRandom(Number(process.env["HOLDFAST_SEED"] ?? 1));
@@ -95,7 +95,7 @@ test("a damaged or cut backup is refused, and leaves nothing behind", async (t) 
     await assert.rejects(restoreBackup(streamOf(changed), directory), BackupDamagedError, what);
     assert.deepEqual(readdirSync(parent), [], what);
   };
-  // The last kilobyte is the padding that ends a tar.
+  // The last kilobyte is the tar end-of-archive padding.
   const length = backup.lastIndexOf("\n") + 1;
   for (let round = 0; round < 30; round++) {
     const at = Math.floor(random() * length);
@@ -109,7 +109,7 @@ test("a damaged or cut backup is refused, and leaves nothing behind", async (t) 
   await refused(Buffer.alloc(0), "nothing");
 });
 
-/** True for the zeros behind a file, which carry nothing. */
+/** Returns true if the offset is in the zero padding after a file, which carries no data. */
 function isPadding(backup: Buffer, at: number): boolean {
   for (let header = 0; header < backup.length;) {
     const entry = readTarHeader(backup.subarray(header, header + 512));
@@ -122,7 +122,7 @@ function isPadding(backup: Buffer, at: number): boolean {
   return true;
 }
 
-test("a restore replaces nothing", async (t) => {
+test("a restore does not overwrite existing files", async (t) => {
   const backup = await backupOf(t, "4");
   const directory = temporaryDirectory(t);
   writeFileSync(join(directory, "notes.txt"), "mine");
@@ -130,7 +130,7 @@ test("a restore replaces nothing", async (t) => {
   assert.deepEqual(readdirSync(directory), ["notes.txt"]);
 });
 
-test("a restore that was killed is begun again in the same directory", async (t) => {
+test("a killed restore can be repeated in the same directory", async (t) => {
   const backup = await backupOf(t, "4");
   const directory = temporaryDirectory(t);
   mkdirSync(join(directory, "restoring"));
@@ -142,7 +142,7 @@ test("a restore that was killed is begun again in the same directory", async (t)
 });
 
 test(
-  "a restore by root gives the files to the user that the directory belongs to",
+  "a restore by root gives the files to the directory's owner",
   {
     skip: process.getuid?.() !== 0 && "needs root",
   },
@@ -165,9 +165,9 @@ test("a restore keeps what SQLite could not move out of its write-ahead log", as
   const backup = await backupOf(t, "4");
   const directory = join(temporaryDirectory(t), "restored");
   const restoring = restoreBackup(streamOf(backup), directory);
-  // Like a full disk, a second connection keeps SQLite from emptying the log.
+  // A second connection keeps SQLite from emptying its write-ahead log, as a full disk would.
   const work = join(directory, "restoring");
-  // The log is made before the store's thread has anything to do.
+  // The new log is created before the store's thread has any work to do.
   const begun = until(() => existsSync(join(work, "log-moved")), undefined, { pauseMs: 0 });
   await Promise.race([begun, restoring]);
   const reader = new DatabaseSync(join(work, "checkpoint.db"), { readOnly: true });
@@ -180,7 +180,7 @@ test("a restore keeps what SQLite could not move out of its write-ahead log", as
   assert.ok(found.appliedPosition >= 1_000_000_000);
 });
 
-test("a directory that is in use is not read as files", async (t) => {
+test("a directory that is in use cannot be backed up from its files", async (t) => {
   const directory = directoryOf(t, "4");
   const lock = await lockDirectory(directory);
   t.after(() => lock.release());
@@ -208,14 +208,14 @@ for (const [what, damage] of Object.entries({
 const about = { version: "9.9.9", time: "2030-01-01T00:00:00.000Z", position: 1 };
 const ignore = { onManifest: (): void => undefined, onFile: () => (): void => undefined };
 
-test("a backup cannot write outside of its directory", async () => {
+test("a backup cannot write outside its directory", async () => {
   for (const name of ["../checkpoint.db", "/etc/passwd", "log/../../x", "lock.db"]) {
     const file: BackupFile = { name, bytes: 1, contents: [new Uint8Array(1)] };
     await assert.rejects(unpackBackup(packBackup(about, [file]).contents, ignore), BackupDamagedError);
   }
 });
 
-test("a backup of a newer format names the version that made it", async () => {
+test("the error for a backup in a newer format names the version that created it", async () => {
   const packed = (await all(packBackup(about, []))).toString("latin1").replace('"format": 1', '"format": 2');
   await assert.rejects(unpackBackup(streamOf(Buffer.from(packed, "latin1")), ignore), (error) => {
     assert.ok(error instanceof BackupVersionError);
@@ -224,7 +224,7 @@ test("a backup of a newer format names the version that made it", async () => {
   });
 });
 
-test("a tar has files of any size", () => {
+test("a tar header encodes files of any size", () => {
   for (const bytes of [0, 1, 0o777_7777_7777, 0o1_0000_0000_0000, 2 ** 45]) {
     const entry = { name: "checkpoint.db", bytes };
     assert.deepEqual(readTarHeader(tarHeader(entry, 1_900_000_000)), entry);

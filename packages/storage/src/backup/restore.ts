@@ -1,9 +1,9 @@
 /**
- * Makes a data directory from a backup.
+ * Restores a data directory from a backup.
  *
- * Everything is written into the folder `restoring` of the new directory, and checked there. Only then do the files get their places, the
- * checkpoint last. A log without its checkpoint is refused by every start, so a crash at any moment leaves either nothing that a server would
- * take for data, or all of it.
+ * Everything is first written to the `restoring` subdirectory and verified there. The files are then moved into place, with
+ * the checkpoint last. A server always rejects a log without its checkpoint, so a crash at any point leaves either the
+ * complete data or nothing that a server would accept.
  */
 
 import { randomBytes } from "node:crypto";
@@ -37,35 +37,36 @@ const DIRECTORY_MODE = 0o700;
 const WORK = "restoring";
 const STORE_FILE = "checkpoint.db";
 /**
- * In the order in which they get their places. SQLite removes its write-ahead log when the store is closed, but not on a full disk: then the
- * newest pages are only there.
+ * The parts of a data directory, in the order in which they are moved into place. SQLite removes its write-ahead log when
+ * the store is closed, except on a full disk. In that case, the newest pages exist only in the write-ahead log.
  */
 const PARTS = ["log", "identity.pem", `${STORE_FILE}-wal`, STORE_FILE];
-/** Left by an interrupted restore, or made by the file system. */
+/** Entries that do not count as data, because an interrupted restore or the file system created them. */
 const LOCK_FILES = ["lock.db", "lock.json"];
 const NO_DATA = new Set([WORK, ...LOCK_FILES, "lost+found"]);
-/** Written data is synced in steps of this size, so that a server on the same disk never waits for much of it. */
+/** Written data is synced in chunks of this size, so that a server on the same disk never waits for a large sync. */
 export const SYNCED_BYTES = 8 * 1024 * 1024;
 
 /**
- * Positions that the log skips after a restore: as many as the server can have used since the backup, with a reserve for clocks. Fencing
- * tokens are made from positions, so what handlers do from now on counts as newer than all that they did before.
+ * After a restore, the log skips as many positions as the server could have used since the backup, plus a margin for clock
+ * error. Fencing tokens are derived from positions, so every token issued after the restore is greater than all earlier
+ * ones.
  */
 const SKIPPED_PER_SECOND = 10_000;
 const SKIPPED_MIN = 1_000_000_000;
-/** Batches of the log that are appended together. */
+/** The number of log batches that are appended together. */
 const APPENDED = 256;
 
 export type RestoreOptions = {
-  /** For a look at the backup only: the directory must never be used by a server. */
+  /** Does not skip positions. This is only for inspecting a backup. A server must never use the resulting directory. */
   readonly keepPositions?: boolean;
-  /** Is told what will be restored, before anything is written. */
+  /** Called with the manifest before anything is written. */
   readonly onManifest?: (manifest: BackupManifest) => void;
-  /** Is told when a store of an older format is brought to the present one. */
+  /** Called when a store in an older format is migrated to the current one. */
   readonly onNotice?: (message: string) => void;
 };
 
-/** There is something in the directory, and a restore replaces nothing. */
+/** The target directory is not empty, and a restore never overwrites files. */
 export class DirectoryNotEmptyError extends Error {
   override readonly name = "DirectoryNotEmptyError";
 }
@@ -99,7 +100,7 @@ export async function restoreBackup(
     return manifest;
   } finally {
     rmSync(work, { recursive: true, force: true });
-    // Before the lock is released: a file that another process has locked by then must stay.
+    // Remove the lock files before releasing the lock. Afterwards, another process may have locked them.
     if (!isDone && process.platform !== "win32")
       for (const name of LOCK_FILES) if (before?.includes(name) !== true) rmSync(join(directory, name));
     await lock.release();
@@ -108,8 +109,8 @@ export async function restoreBackup(
 }
 
 /**
- * Puts the checkpoint store of a backup in the place of the one in `directory`, which this process has locked. A crash in between leaves
- * no store, so this is only for directories whose data is elsewhere, too.
+ * Replaces the checkpoint store in `directory` with the one from a backup. This process must hold the directory's lock. A
+ * crash during the replacement leaves no store, so use this only for directories whose data also exists elsewhere.
  */
 export async function replaceStore(stream: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
   const work = join(directory, WORK);
@@ -146,7 +147,10 @@ function unpackInto(
   });
 }
 
-/** Throws if less than this is free on the disk with a directory. Not every file system tells: then it has no blocks. */
+/**
+ * Throws if the directory's disk has fewer than `bytes` free. A file system that does not report its space shows zero blocks
+ * and is not checked.
+ */
 export function requireSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
   const free = bavail * bsize;
@@ -154,7 +158,7 @@ export function requireSpace(directory: string, bytes: number): void {
     throw new Error(`Cannot write into ${directory}: that takes ${bytes} bytes, and ${free} are free`);
 }
 
-/** Writes a new file. Call it with undefined at the end, when the file is synced and closed. */
+/** Returns a function that writes to a new file. Calling it with undefined syncs and closes the file. */
 function fileWriter(path: string): (piece: Uint8Array | undefined) => void {
   const file = openSync(path, "wx", FILE_MODE);
   let unsynced = 0;
@@ -172,7 +176,7 @@ function skippedSince(time: number): number {
   return SKIPPED_MIN + Math.ceil(Math.max(0, Date.now() - time) / 1_000) * SKIPPED_PER_SECOND;
 }
 
-/** Moves the store and the log behind it to later positions. Brings a store of an older format to the present one. */
+/** Shifts the store and the log after it to later positions. Also migrates a store in an older format to the current one. */
 async function skipPositions(work: string, skipped: number, { onNotice }: RestoreOptions): Promise<void> {
   await using store = await SqliteStore.open({ dir: work, ...(onNotice === undefined ? {} : { onNotice }) });
   const from = store.appliedPosition();
@@ -200,7 +204,7 @@ async function skipPositions(work: string, skipped: number, { onNotice }: Restor
   renameSync(moved, old);
 }
 
-/** Makes a log that is empty and continues at `firstPosition`. */
+/** Creates an empty log that starts at `firstPosition`. */
 export function beginLog(directory: string, firstPosition: number): void {
   mkdirSync(directory, { mode: DIRECTORY_MODE });
   const header = {

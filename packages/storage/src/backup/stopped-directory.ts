@@ -1,4 +1,7 @@
-/** Makes a backup of a data directory that no server has open: its files as they are, so that a store of an older format is not migrated. */
+/**
+ * Backs up a data directory that no server has open. The files are copied as they are, so a store in an older format is not
+ * migrated.
+ */
 
 import { createReadStream, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -17,8 +20,9 @@ export class DirectoryDamagedError extends Error {
 }
 
 /**
- * Holds the directory's lock until the backup is disposed of, so that no server starts on it. Fails with `DirectoryLockedError` if
- * one has, and with the reason if the log or the checkpoint is damaged.
+ * Backs up a stopped directory. Holds the directory's lock until the backup is disposed of, so that no server can start on
+ * it. Throws `DirectoryLockedError` if a server is using the directory, and `DirectoryDamagedError` if the log or checkpoint
+ * is damaged.
  */
 export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
   const log = join(directory, "log");
@@ -54,7 +58,7 @@ function fileOf(directory: string, name: string): BackupFile[] {
   return [{ name, bytes, contents: piecesOf(path) }];
 }
 
-/** Opens the file when its turn comes. */
+/** Streams a file. The file is not opened until its first chunk is requested. */
 async function* piecesOf(path: string): AsyncGenerator<Uint8Array, void, undefined> {
   yield* createReadStream(path, { highWaterMark: PIECE_BYTES }) as AsyncIterable<Buffer>;
 }

@@ -1,11 +1,11 @@
 /**
- * Headers of tar, in the form that every tar reads (POSIX ustar). Sizes from 8 GiB on are written in binary, as GNU tar does. Only
- * plain files with short names are written, and only those are read.
+ * Encodes and decodes tar headers in the POSIX ustar format, which every tar implementation reads. Sizes of 8 GiB or more
+ * are written in binary, as GNU tar does. Only regular files with short names are supported.
  */
 
 export const TAR_BLOCK_BYTES = 512;
 
-/** Files hold what callers sent: only the user who unpacks them may read them. */
+/** The files contain caller data, so only the user who unpacks them may read them. */
 const MODE = "0000600\0";
 const TYPE_AT = 156;
 const CHECKSUM_AT = 148;
@@ -39,7 +39,10 @@ export function tarHeader({ name, bytes }: TarEntry, modifiedAtS: number): Uint8
   return header;
 }
 
-/** Returns "end" for the block of zeros behind the last file, and undefined for anything that `tarHeader` does not write. */
+/**
+ * Parses a header. Returns "end" for the zero block after the last file, and undefined for anything that `tarHeader` does
+ * not write.
+ */
 export function readTarHeader(block: Uint8Array): TarEntry | "end" | undefined {
   const header = Buffer.from(block.buffer, block.byteOffset, block.length);
   if (header.every((byte) => byte === 0)) return "end";
@@ -54,7 +57,7 @@ export function readTarHeader(block: Uint8Array): TarEntry | "end" | undefined {
   return Number.isSafeInteger(bytes) ? { name, bytes } : undefined;
 }
 
-/** Bytes of zeros behind a file of this size. */
+/** Returns the number of zero bytes that follow a file of this size. */
 export function tarPadding(bytes: number): number {
   return (TAR_BLOCK_BYTES - (bytes % TAR_BLOCK_BYTES)) % TAR_BLOCK_BYTES;
 }
@@ -64,7 +67,7 @@ function octal(header: Buffer, at: number, length: number): number {
   return /^[0-7]+$/.test(text) ? Number.parseInt(text, 8) : Number.NaN;
 }
 
-/** The sum of all bytes, with spaces in place of the checksum itself. */
+/** Returns the sum of all header bytes, counting the checksum field itself as spaces. */
 function checksumOf(header: Uint8Array): number {
   let sum = CHECKSUM_BYTES * 0x20;
   for (const [at, byte] of header.entries())

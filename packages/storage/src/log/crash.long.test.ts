@@ -13,15 +13,18 @@ import { FaultDisk, STOPPED } from "./testing/fault-disk.ts";
 import { newLab, readLog } from "./testing/log-lab.ts";
 
 /**
- * What may be in the log. Every payload that was ever handed over is unique, so one that comes back from an abandoned try
- * is noticed.
+ * Tracks what the log is allowed to contain. Every submitted payload is unique, so a payload that reappears from an
+ * abandoned append is detected.
  */
 class Ledger {
-  /** By position: acknowledged, or found by a recovery, which promises as much. */
+  /**
+   * The payloads that must be in the log, by position. Each was either acknowledged or found by a recovery, which gives the
+   * same guarantee.
+   */
   readonly certain = new Map<number, Uint8Array>();
   /** The group whose append did not return. */
   pending: LogBatch[] = [];
-  /** Appends that ended "full". */
+  /** The number of appends that returned "full". */
   fulls = 0;
   trimmed = 0;
   #serial = 0;
@@ -44,7 +47,10 @@ class Ledger {
     this.pending = [];
   }
 
-  /** LOG-1, LOG-2, LOG-3: everything certain, then some beginning of the pending group, nothing else. */
+  /**
+   * Checks LOG-1, LOG-2 and LOG-3: the log contains all certain batches, then a prefix of the pending group, and nothing
+   * else.
+   */
   meet(found: readonly LogBatch[], head: number, what: string): void {
     const byPosition = new Map(found.map(({ position, payload }) => [position, payload]));
     for (const [position, payload] of this.certain) {
@@ -91,7 +97,7 @@ function work(writer: LogWriter, ledger: Ledger, random: () => number, steps: nu
       writer.giveBack();
     } else {
       const upTo = ledger.trimmed + Math.floor(random() * (ledger.tail - ledger.trimmed));
-      // Before the call: if it is cut short, the batches may be gone.
+      // Update the ledger before the call, because the batches may be gone even if the trim is interrupted.
       for (const position of sequence(ledger.trimmed + 1, upTo)) ledger.certain.delete(position);
       ledger.trimmed = upTo;
       writer.trim(upTo);
@@ -109,7 +115,7 @@ function untilStopped(step: () => void): void {
 }
 
 describe("a log whose machine stops", () => {
-  it("keeps every acknowledged batch and brings nothing back, over many power cuts at random moments", () => {
+  it("keeps every acknowledged batch and resurrects none, across many power cuts at random moments", () => {
     let cutInOpen = 0;
     let cutInWork = 0;
     for (let seed = 1; seed <= 80; seed++) {
@@ -133,7 +139,7 @@ describe("a log whose machine stops", () => {
     assert.ok(cutInOpen > 60 && cutInWork > 300, `${cutInOpen} ${cutInWork}`);
   });
 
-  it("keeps its promises when it stops within any one call to the disk, while working or while opening", () => {
+  it("keeps its guarantees when it stops inside any single disk call, while working or while opening", () => {
     const script = (writer: LogWriter, ledger: Ledger): void => work(writer, ledger, seededRandom(9), 25);
     const rehearsal = newLab(1, 4096);
     script(openAndCheck(rehearsal.disk, rehearsal.options, new Ledger(), "rehearsal"), new Ledger());
@@ -147,7 +153,7 @@ describe("a log whose machine stops", () => {
         disk.stopAfter(stop);
         untilStopped(() => script(openAndCheck(disk, options, ledger, "first life"), ledger));
         disk.cutPower({ garbage: random() < 0.5 ? 0.1 : 0 });
-        // The second start is cut short as well.
+        // The second start is interrupted as well.
         disk.stopAfter(again);
         const what = `stopped at ${stop}, then at ${again}`;
         untilStopped(() => openAndCheck(disk, options, ledger, what));
@@ -157,7 +163,7 @@ describe("a log whose machine stops", () => {
     }
   });
 
-  it("keeps its promises when the disk also fills up and syncs fail", () => {
+  it("keeps its guarantees when the disk also fills up and syncs fail", () => {
     let fulls = 0;
     for (let seed = 1; seed <= 80; seed++) {
       const { disk, options, random } = newLab(seed, 4096);
