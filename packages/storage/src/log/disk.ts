@@ -1,32 +1,33 @@
 /**
- * The port to the disk as the log sees it: files as ranges of bytes, and directories as sets of names. Small enough to be
- * modelled exactly, so that a simulated disk can take its place.
+ * The disk interface that the log uses: files are byte ranges, and directories are sets of names. It is small enough to be
+ * modeled exactly, so that a simulated disk can replace it.
  *
- * All calls are synchronous: the log's writer owns a thread. All failures are thrown with the `code` of the system call
- * ("ENOSPC", "EMFILE", "EIO", "ENOENT", "EEXIST").
+ * All calls are synchronous, because the log's writer has its own thread. Every failure is thrown with the `code` of the
+ * system call ("ENOSPC", "EMFILE", "EIO", "ENOENT", "EEXIST").
  *
- * What survives a power cut, and nothing else:
- * - the bytes and the size of a file as of its last `datasync` that returned,
- * - the names of a directory as of its last `syncDirectory` that returned.
- * Of what came later any part may survive, in any order, sector by sector.
+ * Only the following is guaranteed to survive a power cut:
+ * - the bytes and size of a file as of its last completed `datasync`,
+ * - the names in a directory as of its last completed `syncDirectory`.
+ *
+ * Any subset of later changes may survive, in any order, sector by sector.
  */
 export interface Disk {
-  /** "create" makes a new file and fails if the name exists. "write" and "read" fail if it does not. */
+  /** Opens a file. "create" creates a new file and fails if the name exists. "write" and "read" fail if it does not exist. */
   open(path: string, mode: "create" | "write" | "read"): DiskFile;
-  /** Names in a directory, in no particular order. */
+  /** Returns the names in a directory, in no particular order. */
   list(directory: string): string[];
-  /** Replaces `to` atomically. Both are in the same directory. */
+  /** Replaces `to` atomically. Both paths must be in the same directory. */
   rename(from: string, to: string): void;
   unlink(path: string): void;
-  /** Makes the directory and its parents durable; does nothing when it exists. */
+  /** Durably creates the directory and its parents. Does nothing if the directory exists. */
   makeDirectory(directory: string): void;
   syncDirectory(directory: string): void;
 }
 
 export interface DiskFile {
-  /** Returns the number of bytes written. If it is less than asked for, the caller writes the rest. */
+  /** Returns the number of bytes written. After a short write, the caller must write the rest. */
   pwrite(bytes: Uint8Array, offset: number): number;
-  /** Returns the number of bytes read, which may be less than asked for; 0 at the end of the file. */
+  /** Returns the number of bytes read, which may be fewer than requested, or 0 at the end of the file. */
   pread(into: Uint8Array, offset: number): number;
   datasync(): void;
   truncate(size: number): void;
@@ -36,7 +37,7 @@ export interface DiskFile {
 
 const NO_ROOM: ReadonlySet<string> = new Set(["ENOSPC", "EDQUOT", "EFBIG", "EMFILE", "ENFILE"]);
 
-/** Writes all of `bytes`. When it throws, some prefix of them may have been written. */
+/** Writes all of `bytes`. If it throws, a prefix of them may have been written. */
 export function pwriteAll(file: DiskFile, bytes: Uint8Array, offset: number): void {
   let done = 0;
   while (done < bytes.length) {
@@ -47,7 +48,7 @@ export function pwriteAll(file: DiskFile, bytes: Uint8Array, offset: number): vo
   }
 }
 
-/** Reads until `into` is full or the file ends. Returns how much was read. */
+/** Reads until `into` is full or the file ends. Returns the number of bytes read. */
 export function preadAll(file: DiskFile, into: Uint8Array, offset: number): number {
   let done = 0;
   while (done < into.length) {
@@ -59,8 +60,8 @@ export function preadAll(file: DiskFile, into: Uint8Array, offset: number): numb
 }
 
 /**
- * True if there is no space on the disk, in the quota or below the file size limit, or no free file descriptor. The call then
- * changed nothing, or its change can be undone. The log can go on only after these failures.
+ * Returns true if the disk, the quota, the file size limit or the file descriptors are exhausted. In these cases, the call
+ * either changed nothing or can be undone. These are the only failures after which the log can continue.
  */
 export function isOutOfSpace(error: unknown): boolean {
   return NO_ROOM.has(errorCode(error) ?? "");

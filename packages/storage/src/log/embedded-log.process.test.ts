@@ -10,7 +10,7 @@ const KILLS = 4;
 
 const IMPORTS = ["./embedded-log.ts", "./log.contract.ts"].map((path) => new URL(path, import.meta.url).href);
 
-/** Appends without end, up to 16 in flight, and prints each position when it is acknowledged. */
+/** A program that appends forever, with up to 16 appends in flight, and prints each position when it is acknowledged. */
 const WRITER = `
   const { EmbeddedLog } = await import(${JSON.stringify(IMPORTS[0])});
   const { batchOf } = await import(${JSON.stringify(IMPORTS[1])});
@@ -26,7 +26,7 @@ const WRITER = `
   for (let index = 0; index < 16; index++) void appendForEver();
 `;
 
-/** Opens, appends, and neither closes nor exits. */
+/** A program that opens the log and appends, but neither closes the log nor calls exit. */
 const LEAVER = `
   const { EmbeddedLog } = await import(${JSON.stringify(IMPORTS[0])});
   const log = await EmbeddedLog.open({ dir: process.argv[1] });
@@ -34,8 +34,8 @@ const LEAVER = `
 `;
 
 /**
- * Runs where no file may become larger than 2 MiB. The first append, too large to share a write with the second, finds that
- * out while that one is on its way. Then both are made anew, smaller.
+ * A program that runs with a file size limit of 2 MiB. The first append is too large to share a write with the second, and
+ * hits the limit while the second is in flight. Both are then retried with smaller payloads.
  */
 const FILLER = `
   const { EmbeddedLog } = await import(${JSON.stringify(IMPORTS[0])});
@@ -51,8 +51,8 @@ const FILLER = `
 `;
 
 /**
- * Runs where few files may be open, and lets others take all of them: once while the log appends on and on, and once while it
- * gives up what is not needed any more.
+ * A program that runs with a low limit on open files and uses up all descriptors twice: once while the log keeps appending,
+ * and once while the log is being trimmed.
  */
 const STARVED = `
   import { closeSync, openSync } from "node:fs";
@@ -83,7 +83,7 @@ const STARVED = `
 `;
 
 describe("the embedded log in a process", () => {
-  it("keeps every acknowledged batch over kill -9 at random moments", async () => {
+  it("keeps every acknowledged batch across kill -9 at random moments", async () => {
     const dir = new TemporaryDirectory().path;
     let acknowledged = 0;
     for (let kill = 1; kill <= KILLS; kill++) {
@@ -103,27 +103,27 @@ describe("the embedded log in a process", () => {
 
   const isLimited = { skip: process.platform === "win32" };
 
-  it("goes on after a full disk, whatever was on its way", isLimited, async () => {
+  it("continues after a full disk, regardless of the appends in flight", isLimited, async () => {
     assert.equal(await outputOf(FILLER, 'trap "" XFSZ; ulimit -f 4096'), "full,full,ok,ok,2");
   });
 
-  it("goes on after others had taken every file descriptor", isLimited, async () => {
+  it("continues after all file descriptors were in use", isLimited, async () => {
     assert.equal(await outputOf(STARVED, "ulimit -n 64"), "full,ok,true,ok");
   });
 
-  it("does not keep a process alive that has nothing else to do", async () => {
+  it("does not keep an otherwise idle process alive", async () => {
     assert.equal(await outputOf(LEAVER), "ok");
   });
 });
 
-/** What the program prints. Fails when it ends otherwise than it should. */
+/** Runs the program and returns its stdout. Fails if it does not exit with code 0. */
 async function outputOf(program: string, limit?: string): Promise<string> {
   const { code, stdout, stderr } = await start(program, new TemporaryDirectory().path, limit).ended;
   assert.equal(code, 0, stderr);
   return stdout;
 }
 
-/** Returns the last position that the child was told is durable, as far as it could say so. */
+/** Runs the writer and kills it. Returns the last acknowledged position that it managed to print. */
 async function writeUntilKilled(dir: string, lines: number): Promise<number> {
   const child = start(WRITER, dir);
   for (let seen = 0; seen < lines; seen++) await child.line("an append", String);
@@ -133,7 +133,7 @@ async function writeUntilKilled(dir: string, lines: number): Promise<number> {
   return Math.max(...Array.from(stdout.matchAll(/^ok (\d+)$/gm), (match) => Number(match[1])));
 }
 
-/** `limit`: a command of the shell that runs before the program. */
+/** Starts a program. `limit` is a shell command to run before it. */
 function start(program: string, dir: string, limit?: string): Child {
   const args = ["--input-type=module", "-e", program, dir];
   if (limit === undefined) return new Child({ command: process.execPath, args });

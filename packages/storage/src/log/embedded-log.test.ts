@@ -26,14 +26,14 @@ logContract(
     const dir = await mkdtemp(join(tmpdir(), "holdfast-log-"));
     return {
       open: () => EmbeddedLog.open({ dir, segmentBytes: 8192 }),
-      // A process that dies closes its files, and nothing else: closing writes nothing.
+      // Closing is equivalent to a crash here, because it only closes the files and writes nothing.
       crash: (log) => log.close(),
       fill: () => assert.fail("the disk under the temporary directory is not ours to fill"),
       free: () => undefined,
       dispose: () => rm(dir, { recursive: true, force: true }),
     };
   },
-  // The disk under the temporary directory is not ours to fill; a child process with a limited file size does that.
+  // The test must not fill the real disk. A child process with a file size limit covers that case.
   { cannotFill: true },
 );
 
@@ -64,7 +64,7 @@ function newDisk(seed = 1): FaultDisk {
 }
 
 describe("the embedded log", () => {
-  it("stores what was appended in one turn with one write and one sync", async () => {
+  it("stores the appends of one tick with one write and one sync", async () => {
     const disk = newDisk();
     await using log = await EmbeddedLog.open({ dir: "/log", disk });
     const [writes, syncs] = [disk.writes, disk.syncs];
@@ -84,7 +84,7 @@ describe("the embedded log", () => {
     assert.deepEqual([reply.groups, reply.outcome], [3, "ok"]);
   });
 
-  it("rejects the append whose sync failed and everything behind it, and is finished", async () => {
+  it("rejects the append whose sync failed and all later ones, and then stays failed", async () => {
     const disk = newDisk();
     const log = await EmbeddedLog.open({ dir: "/log", disk });
     assert.equal(await log.append(batchOf(1, 10), 0), "ok");
@@ -100,7 +100,7 @@ describe("the embedded log", () => {
     await log.close();
   });
 
-  it("tells that it failed although nobody waits for anything", async () => {
+  it("reports a failure even if no append is pending", async () => {
     const disk = newDisk();
     const log = await EmbeddedLog.open({ dir: "/log", disk });
     const told: Error[] = [];
@@ -116,10 +116,10 @@ describe("the embedded log", () => {
     await log.close();
   });
 
-  it("refuses requests that were on their way while one before them found the disk full", async () => {
+  it("rejects requests that were in flight when an earlier one found the disk full", async () => {
     const disk = newDisk();
     await using log = await EmbeddedLog.open({ dir: "/log", disk });
-    // Too much for one request and for one write: the second write must not happen.
+    // This is too much for one request or one write. The second write must not happen.
     const appendAll = (): Promise<AppendOutcome[]> =>
       Promise.all([1, 2, 3, 4].map((position) => log.append(batchOf(position, 3_000_000), position - 1)));
     disk.fillAtWrite(1);
@@ -129,7 +129,7 @@ describe("the embedded log", () => {
     assert.equal((await readAll(log, 1)).length, 4);
   });
 
-  it("gives every payload that is read a buffer of its own", async () => {
+  it("returns each payload in its own buffer", async () => {
     await using log = await EmbeddedLog.open({ dir: "/log", disk: newDisk() });
     const batches = sequence(1, 30).map((position) => batchOf(position, 100_000));
     await Promise.all(batches.map((batch) => log.append(batch, batch.position - 1)));
@@ -138,7 +138,7 @@ describe("the embedded log", () => {
     }
   });
 
-  it("goes on when a file cannot be removed, and removes it with the next trim", async () => {
+  it("continues when a file cannot be removed, and removes it on the next trim", async () => {
     const disk = newDisk();
     await using log = await EmbeddedLog.open({ dir: "/log", segmentBytes: 2048, disk });
     for (const position of sequence(1, 9)) await log.append(batchOf(position, 400), position - 1);
@@ -153,7 +153,7 @@ describe("the embedded log", () => {
     assert.ok(log.head() > 1);
   });
 
-  it("makes room when it is told that a checkpoint needs it", async () => {
+  it("frees its spare space when a checkpoint needs it", async () => {
     const disk = newDisk();
     await using log = await EmbeddedLog.open({ dir: "/log", segmentBytes: 2048, disk });
     for (const position of sequence(1, 9)) await log.append(batchOf(position, 400), position - 1);
@@ -164,7 +164,7 @@ describe("the embedded log", () => {
     assert.equal(disk.usedBytes(), 2048);
   });
 
-  it("ends a read by name when the batches are trimmed under it", async () => {
+  it("fails a read with LogTrimmedError when its batches are trimmed concurrently", async () => {
     await using log = await EmbeddedLog.open({ dir: "/log", segmentBytes: 2048, disk: newDisk() });
     for (const position of sequence(1, 20)) await log.append(batchOf(position, 400), position - 1);
     const reading = log.read(1)[Symbol.asyncIterator]();
@@ -175,7 +175,7 @@ describe("the embedded log", () => {
     }, LogTrimmedError);
   });
 
-  it("refuses segments that could not hold a frame", async () => {
+  it("rejects a segment size that cannot hold a frame", async () => {
     await assert.rejects(
       EmbeddedLog.open({ dir: "/log", segmentBytes: 512, disk: newDisk() }),
       /at least 1536/,
@@ -190,7 +190,7 @@ describe("the embedded log's thread", () => {
   });
   afterEach(() => rm(dir, { recursive: true }));
 
-  it("seals the last batch when nothing follows, again and again", async () => {
+  it("seals the last batch every time the log becomes idle", async () => {
     await using log = await EmbeddedLog.open({ dir });
     const durable = (): number => {
       const [segment] = surveyLog(new NodeDisk(), dir, crc32).segments;
@@ -203,7 +203,7 @@ describe("the embedded log's thread", () => {
     assert.equal(durable(), 3);
   });
 
-  it("prepares the next segment while batches arrive, and rolls into it", async () => {
+  it("prepares the next segment while batches arrive, and rolls over to it", async () => {
     await using log = await EmbeddedLog.open({ dir, segmentBytes: 4 * 1024 * 1024 });
     const prepared = (): number => {
       const spare = readdirSync(dir).find((name) => name.endsWith(".spare"));
@@ -216,7 +216,7 @@ describe("the embedded log's thread", () => {
     assert.equal((await readAll(log, 1)).length, 8);
   });
 
-  it("reports damage with its place, and leaves no thread behind", async () => {
+  it("reports damage with its location, and leaves no thread behind", async () => {
     const log = await EmbeddedLog.open({ dir });
     await log.append(batchOf(1, 10), 0);
     await log.close();
@@ -230,7 +230,7 @@ describe("the embedded log's thread", () => {
     assert.equal(again.tail(), 1);
   });
 
-  it("keeps every batch in order under many appends in flight", async () => {
+  it("keeps every batch in order with many appends in flight", async () => {
     await using log = await EmbeddedLog.open({ dir, segmentBytes: 65_536 });
     let next = 1;
     const appendSome = async (): Promise<void> => {

@@ -19,23 +19,26 @@ import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from "./segment.ts";
 import { failureToError, type WriterReply } from "./writer-host.ts";
 import { LocalLink, ThreadLink, type Defer, type WriterLink } from "./writer-link.ts";
 
-/** Payload bytes in one request. A larger batch travels alone. */
+/** The maximum payload bytes in one request. A larger batch is sent in a request of its own. */
 const REQUEST_BYTES_MAX = 1024 * 1024;
 
 export type EmbeddedLogOptions = {
-  /** Directory of the log alone; made when it is not there. */
+  /** A directory that contains only the log. It is created if it does not exist. */
   readonly dir: string;
   readonly segmentBytes?: number;
-  /** Position that the newest checkpoint reflects. If the log does not reach from there on, it is damaged. */
+  /** The position that the newest checkpoint reflects. The log is damaged if it cannot continue from this position. */
   readonly minimumTail?: number;
   readonly tailWitness?: TailWitness | undefined;
   /** Receives each new tail once it is durable. */
   readonly onDurable?: (tail: number) => void;
-  /** Another disk, for tests. The writer then runs in this thread, because a disk object cannot be sent to another one. */
+  /**
+   * A substitute disk, for tests. The writer then runs in this thread, because a disk object cannot be sent to another
+   * thread.
+   */
   readonly disk?: Disk;
-  /** 8 bytes at each call; for reproducible files. Only together with `disk`. */
+  /** Returns an 8-byte nonce on each call, to make files reproducible. Used only with `disk`. */
   readonly nonce?: () => Uint8Array;
-  /** Schedules the writer's work and its replies. Default: a microtask. Only together with `disk`. */
+  /** Schedules the writer's work and its replies. Defaults to a microtask. Used only with `disk`. */
   readonly defer?: Defer;
 };
 
@@ -47,10 +50,10 @@ type Outstanding = {
 
 type Waiting = { readonly resolve: () => void; readonly reject: (reason: Error) => void };
 
-/** The log in a directory of segment files, written by a thread of its own. */
+/** A log stored as a directory of segment files and written by a dedicated thread. */
 export class EmbeddedLog implements PartitionLog {
   readonly epoch: number;
-  /** What recovery found. */
+  /** The findings of recovery. */
   readonly report: LogOpenReport;
   readonly #disk: Disk;
   readonly #directory: string;
@@ -59,25 +62,28 @@ export class EmbeddedLog implements PartitionLog {
   #segments: readonly SegmentEntry[];
   #tail: number;
 
-  /** Position that the next append must have. */
+  /** The position that the next append must have. */
   #next: number;
-  /** Appends that were not sent to the writer yet. */
+  /** Appends that have not yet been sent to the writer. */
   #gathered: Outstanding[] = [];
   /** Appends sent to the writer, one element per request. */
   #posted: Outstanding[][] = [];
-  /** Requests under way when an earlier one found the disk full. The writer answers them with "full", too. */
+  /**
+   * The number of requests that were in flight when an earlier one found the disk full. The writer responds to them with
+   * "full" as well.
+   */
   #refused = 0;
   #flushScheduled = false;
-  /** Called when no request is under way any more. Set while closing. */
+  /** Called once no request is in flight. Set only while closing. */
   #whenIdle: (() => void) | undefined;
 
-  /** Trims and seals, answered in their order. */
+  /** Pending trim and seal requests. The writer responds to them in order. */
   readonly #waiting: Waiting[] = [];
   #failure: Error | undefined;
   #failureListener: ((reason: Error) => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  /** Recovers the log and begins a new epoch. Fails with `LogCorruptError` or `LogVersionError`. */
+  /** Recovers the log and starts a new epoch. Fails with `LogCorruptError` or `LogVersionError`. */
   static async open(options: EmbeddedLogOptions): Promise<EmbeddedLog> {
     const opened = Promise.withResolvers<EmbeddedLog>();
     let log: EmbeddedLog | undefined;
@@ -170,12 +176,12 @@ export class EmbeddedLog implements PartitionLog {
     if (this.#failure !== undefined) listener(this.#failure);
   }
 
-  /** Writes the idle seal now. The log's thread does this by itself; without a thread, the caller must. */
+  /** Writes the idle seal now. The log's thread does this automatically. Without a thread, the caller must do it. */
   seal(): Promise<void> {
     return this.#request({ kind: "seal" });
   }
 
-  /** Appends made before this call are still carried out. */
+  /** Closes the log. Appends that were made before this call still complete. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -228,7 +234,7 @@ export class EmbeddedLog implements PartitionLog {
     return promise;
   }
 
-  /** Flushes in a microtask, so that all appends of one turn go into one request. */
+  /** Flushes in a microtask, so that all appends of one tick go into one request. */
   #scheduleFlush(): void {
     if (this.#flushScheduled || !this.#link.canAppend) return;
     this.#flushScheduled = true;
@@ -238,7 +244,10 @@ export class EmbeddedLog implements PartitionLog {
     });
   }
 
-  /** While the link accepts no request, batches gather here, and the next request carries more of them. */
+  /**
+   * Sends the gathered appends. While the link is not accepting requests, batches accumulate here, and the next request
+   * carries more of them.
+   */
   #flush(): void {
     while (this.#gathered.length > 0 && this.#link.canAppend) {
       const appends = this.#takeGathered();
@@ -310,7 +319,10 @@ export class EmbeddedLog implements PartitionLog {
     else waiting?.reject(failureToError(reply.failure));
   }
 
-  /** Appends behind a refused one cannot be stored either. The caller starts again at the next position. */
+  /**
+   * Handles a full disk. Appends after the rejected one cannot be stored either, so the caller restarts at the position
+   * after the tail.
+   */
   #onFull(groups: number): void {
     this.#refused = this.#posted.length - groups;
     this.#next = this.#tail + 1;
@@ -333,7 +345,7 @@ export class EmbeddedLog implements PartitionLog {
     return all;
   }
 
-  /** Keeps the process alive while an answer is outstanding, but not while the log is idle. */
+  /** Keeps the process alive while a response is outstanding, but not while the log is idle. */
   #holdWhileBusy(): void {
     if (this.#closing !== undefined) {
       if (this.#isIdle) this.#whenIdle?.();

@@ -18,7 +18,7 @@ import {
 } from "./testing/make-format-1.ts";
 
 describe("a log directory of format 1", () => {
-  it("is understood: segments, epochs, trim point, seal and torn tail", () => {
+  it("is parsed correctly: segments, epochs, trim point, seal and torn tail", () => {
     const { segments, ...rest } = inspectLog({ dir: FORMAT_1_DIRECTORY, minimumTail: FORMAT_1_TAIL });
     const last = segments.at(-1)?.fileName ?? "";
     assert.ok(segments.length >= 3);
@@ -50,7 +50,7 @@ describe("a log directory of format 1", () => {
     await log.close();
   });
 
-  it("is what this program writes, to the byte", () => {
+  it("matches what the current code writes, byte for byte", () => {
     const written = writeFormat1();
     assert.deepEqual(readdirSync(FORMAT_1_DIRECTORY).toSorted(), [...written.keys()].toSorted());
     for (const [name, bytes] of written) {

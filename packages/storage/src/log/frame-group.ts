@@ -2,13 +2,13 @@ import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import type { LogBatch } from "./log.ts";
 
 /**
- * Consecutive batches in the layout of the file, with space for the headers. This is what is sent to the writer's thread.
- * Payloads are copied once, into `bytes`; the writer completes the frames in place.
+ * Consecutive batches in their on-disk layout, with space left for the headers. This is the unit that is sent to the
+ * writer's thread. Payloads are copied once, into `bytes`, and the writer completes the frames in place.
  */
 export type FrameGroup = {
   readonly firstPosition: number;
   readonly payloadBytes: readonly number[];
-  /** May be longer than the frames. The group owns it until its request is answered. */
+  /** The buffer, which may be longer than the frames. The group owns it until the writer responds to its request. */
   readonly bytes: Uint8Array;
 };
 
@@ -18,7 +18,7 @@ export function groupBytes(payloadBytes: readonly number[]): number {
   return total;
 }
 
-/** Uses the memory of `reuse` if it is large enough. */
+/** Packs batches into a group. Uses the memory of `reuse` if it is large enough. */
 export function packGroup(batches: readonly LogBatch[], reuse?: Uint8Array): FrameGroup {
   const [first] = batches;
   if (first === undefined) throw new Error("Cannot write a group without batches");

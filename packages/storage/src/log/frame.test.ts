@@ -36,7 +36,7 @@ function encode(values: FrameHeader, content: Uint8Array): Uint8Array {
 }
 
 describe("a frame", () => {
-  it("is read as it was written, wherever it lies", () => {
+  it("round-trips at any aligned offset", () => {
     fc.assert(
       fc.property(header, payload, fc.nat(5), (values, content, slot) => {
         const frame = encode(values, content);
@@ -50,7 +50,7 @@ describe("a frame", () => {
     );
   });
 
-  it("takes a multiple of the sector, padding included", () => {
+  it("occupies a multiple of the sector size, including padding", () => {
     assert.equal(frameBytes(0), 512);
     assert.equal(frameBytes(444), 512);
     assert.equal(frameBytes(445), 1024);
@@ -58,7 +58,7 @@ describe("a frame", () => {
     assert.equal(alignUp(513), 1024);
   });
 
-  it("gives a result for any bytes, at any offset, and does not throw", () => {
+  it("decodes arbitrary bytes at any offset without throwing", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(400), (bytes, offset) => {
         assert.equal(decodeFrame(bytes, offset, NONCE, crc32).kind, "torn");
@@ -66,7 +66,7 @@ describe("a frame", () => {
     );
   });
 
-  it("gives a result for bytes that look like a frame", () => {
+  it("decodes bytes that resemble a frame without throwing", () => {
     fc.assert(
       fc.property(
         header,
@@ -85,7 +85,7 @@ describe("a frame", () => {
     );
   });
 
-  it("with one changed byte is never taken for a frame with other contents", () => {
+  it("with one changed byte is never decoded as a frame with different contents", () => {
     fc.assert(
       fc.property(header, payload, fc.integer({ min: 1, max: 255 }), (values, content, mask) => {
         const bytes = encode(values, content);
@@ -93,7 +93,7 @@ describe("a frame", () => {
         for (let at = 0; at < bytes.length; at++) {
           bytes[at] = (bytes[at] ?? 0) ^ mask;
           const kind = decodeFrame(bytes, 0, NONCE, crc32).kind;
-          // Behind the frame lies padding, which means nothing.
+          // The padding after the frame is ignored.
           assert.equal(kind, at < end ? "torn" : "frame", `byte ${at}`);
           bytes[at] = (bytes[at] ?? 0) ^ mask;
         }
@@ -102,19 +102,19 @@ describe("a frame", () => {
     );
   });
 
-  it("cut off anywhere is torn", () => {
+  it("truncated at any point is torn", () => {
     const bytes = encode(THIRD, new Uint8Array(700));
     for (let length = 0; length < FRAME_HEADER_BYTES + 700 + 4; length++) {
       assert.equal(decodeFrame(bytes.subarray(0, length), 0, NONCE, crc32).kind, "torn");
     }
   });
 
-  it("of another segment is foreign, however intact", () => {
+  it("from another segment is foreign, even if it is intact", () => {
     const bytes = encode(THIRD, new Uint8Array(7));
     assert.equal(decodeFrame(bytes, 0, NONCE.toReversed(), crc32).kind, "foreign");
   });
 
-  it("of another version or kind is reported as such, not as damage", () => {
+  it("of another version or kind is reported as unsupported, not as damage", () => {
     for (const [at, value] of [
       [4, 2],
       [5, 9],
@@ -127,7 +127,7 @@ describe("a frame", () => {
     }
   });
 
-  it("that claims to be longer than what is there is torn before anything is allocated for it", () => {
+  it("that claims to be longer than the available bytes is torn, without an allocation", () => {
     const bytes = encode(THIRD, new Uint8Array(7));
     const view = new DataView(bytes.buffer);
     for (const length of [8, 444, 445, 0x4000_0000, 0xffff_ffff]) {
@@ -137,7 +137,7 @@ describe("a frame", () => {
     }
   });
 
-  it("with a number that JavaScript cannot hold is torn", () => {
+  it("with a number that JavaScript cannot represent is torn", () => {
     for (const field of [16, 24, 32]) {
       const bytes = encode(THIRD, new Uint8Array(7));
       new DataView(bytes.buffer).setUint32(field + 4, 0x0020_0000, true);

@@ -1,5 +1,5 @@
 /**
- * The frame: how one batch lies in a segment file. Format 1, all numbers little-endian.
+ * A frame is the layout of one batch in a segment file. This is format 1. All numbers are little-endian.
  *
  *     0  magic "HFFR"            24  epoch, 8 bytes
  *     4  version, 1 byte         32  durable position known when written, 8 bytes
@@ -9,13 +9,14 @@
  *    12  zero, 4 bytes           60  crc32 of the header up to here
  *    16  position, 8 bytes       64  payload, crc32 of header and payload, zeros up to the next multiple of 512
  *
- * Magic, version, kind, header length, nonce and a checksum in the header's last four bytes stay so in every later version.
+ * Every later version must keep the magic, version, kind, header length and nonce at these offsets, and a checksum in the
+ * last four bytes of the header.
  *
- * The header has a checksum of its own so that a damaged length is noticed before anything is done with it. The nonce ties
- * a frame to its segment file, so no byte of an older file can pass for one of this, also if a caller chose it. The durable
- * position is what tells an unfinished write from damage (recover.ts). A frame begins at a multiple of 512 so that a sector
- * holding an acknowledged frame is never written again: whatever a power cut does to the write in flight, it does to other
- * sectors.
+ * The header has its own checksum so that a damaged length is detected before it is used. The nonce ties a frame to its
+ * segment file, so that leftover bytes from an older file cannot pass as a frame of this one, even if a caller chose those
+ * bytes. The durable position distinguishes an unfinished write from damage (recover.ts). A frame starts at a multiple of
+ * 512 so that a sector that holds an acknowledged frame is never written again. A power cut during a write can therefore
+ * affect only other sectors.
  *
  * History: 1 = first version.
  */
@@ -37,11 +38,11 @@ const NONCE_AT = 40;
 const HEADER_BYTES_MIN = NONCE_AT + NONCE_BYTES + 4;
 const HEADER_BYTES_MAX = 512;
 
-/** Injected: zlib's in production. */
+/** The checksum function, which is injected. Production uses zlib's. */
 export type Crc32 = (bytes: Uint8Array, value?: number) => number;
 
 export type FrameHeader = {
-  /** A seal has no payload and no position of its own: it repeats the position of the batch before it. */
+  /** A seal has no payload and no position of its own. It repeats the position of the preceding batch. */
   readonly kind: "batch" | "seal";
   readonly position: number;
   readonly epoch: number;
@@ -52,18 +53,18 @@ export type FrameHeader = {
 
 export type HeaderResult =
   | { readonly kind: "header"; readonly header: FrameHeader }
-  /** Not a frame: never written, half written or damaged. */
+  /** Not a frame: never written, partially written or damaged. */
   | { readonly kind: "torn" }
-  /** Intact, but of another segment file. */
+  /** Intact, but it belongs to another segment file. */
   | { readonly kind: "foreign" }
-  /** Intact, but of a format this program does not know. */
+  /** Intact, but in a format that this version does not support. */
   | { readonly kind: "unsupported"; readonly version: number };
 
 export type FrameResult =
   | { readonly kind: "frame"; readonly header: FrameHeader; readonly payload: Uint8Array }
   | Exclude<HeaderResult, { kind: "header" }>;
 
-/** Bytes a frame takes in the file, padding included. */
+/** Returns the size of a frame in the file, including padding. */
 export function frameBytes(payloadBytes: number): number {
   return alignUp(FRAME_HEADER_BYTES + payloadBytes + FRAME_TRAILER_BYTES);
 }
@@ -75,8 +76,8 @@ export function alignUp(bytes: number): number {
 export const SEAL_BYTES: number = frameBytes(0);
 
 /**
- * Completes a frame in place: the payload is already at `offset + FRAME_HEADER_BYTES` and the padding is already zero; this
- * writes header and checksums around it.
+ * Completes a frame in place by writing the header and checksums. The payload must already be at `offset +
+ * FRAME_HEADER_BYTES`, and the padding must already be zero.
  */
 export function encodeFrame(
   into: Uint8Array,
@@ -107,12 +108,12 @@ export function encodeFrame(
   into[end + 3] = checksum >>> 24;
 }
 
-/** False if no frame begins at `offset`. Quick, for searches. */
+/** A fast check for scans. Returns false if no frame can start at `offset`. */
 export function mayBeFrame(bytes: Uint8Array, offset: number): boolean {
   return bytes[offset] === FIRST_BYTE;
 }
 
-/** Reads the header of the frame that would begin at `offset`. Any bytes give a result; nothing is allocated by a length. */
+/** Decodes the frame header at `offset`. Returns a result for arbitrary bytes, and never allocates based on a length field. */
 export function decodeHeader(
   bytes: Uint8Array,
   offset: number,
@@ -128,7 +129,7 @@ export function decodeHeader(
     return { kind: "torn" };
   const checksum = view.getUint32(headerBytes - 4, true);
   if (crc32(bytes.subarray(offset, offset + headerBytes - 4)) !== checksum) return { kind: "torn" };
-  // Before the version: behind the last frame of a reused file lies what callers once sent.
+  // Check the nonce before the version. In a reused file, the bytes after the last frame are old data that callers sent.
   if (!sameNonce(bytes, offset + NONCE_AT, nonce)) return { kind: "foreign" };
 
   const version = view.getUint8(4);
@@ -149,7 +150,7 @@ export function decodeHeader(
   };
 }
 
-/** Reads the whole frame that would begin at `offset`. The payload is a view into `bytes`. */
+/** Decodes the whole frame at `offset`. The payload is a view into `bytes`. */
 export function decodeFrame(bytes: Uint8Array, offset: number, nonce: Uint8Array, crc32: Crc32): FrameResult {
   const result = decodeHeader(bytes, offset, nonce, crc32);
   if (result.kind !== "header") return result;
@@ -168,7 +169,10 @@ export function setUint53(view: DataView, offset: number, value: number): void {
   view.setUint32(offset + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
-/** `undefined` for a number that JavaScript cannot hold exactly: nothing writes one. */
+/**
+ * Reads a 64-bit integer. Returns `undefined` if JavaScript cannot represent it exactly, because the log never writes such a
+ * number.
+ */
 export function getUint53(view: DataView, offset: number): number | undefined {
   const value = view.getUint32(offset + 4, true) * 0x1_0000_0000 + view.getUint32(offset, true);
   return value <= Number.MAX_SAFE_INTEGER ? value : undefined;

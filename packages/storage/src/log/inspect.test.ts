@@ -19,7 +19,7 @@ async function withLog(body: (dir: string) => void | Promise<void>): Promise<voi
   await body(dir);
 }
 
-/** Names, sizes, times of change and contents of everything. */
+/** Returns a snapshot of the name, modification time and contents of every file. */
 function picture(dir: string): unknown {
   return readdirSync(dir).map((name) => {
     const path = join(dir, name);
@@ -28,7 +28,7 @@ function picture(dir: string): unknown {
 }
 
 describe("inspecting a log", () => {
-  it("tells segments, positions and epoch, and changes nothing", () =>
+  it("reports segments, positions and epoch, and changes nothing", () =>
     withLog((dir) => {
       writeFileSync(join(dir, "readme"), "x");
       writeFileSync(join(dir, "00000009.spare"), "x");
@@ -54,7 +54,7 @@ describe("inspecting a log", () => {
       assert.deepEqual(picture(dir), before);
     }));
 
-  it("tells a torn tail from damage", () =>
+  it("distinguishes a torn tail from damage", () =>
     withLog((dir) => {
       const names = readdirSync(dir).toSorted();
       const last = join(dir, names[2] ?? "");
@@ -71,7 +71,7 @@ describe("inspecting a log", () => {
       assert.equal(damaged.lastPosition, 8);
     }));
 
-  it("names what is wrong with each file", () =>
+  it("reports the problem with each file", () =>
     withLog((dir) => {
       const names = readdirSync(dir).toSorted();
       const second = join(dir, names[1] ?? "");
@@ -86,13 +86,13 @@ describe("inspecting a log", () => {
       writeFileSync(second, readFileSync(second).with(20, 0));
     }));
 
-  it("of an empty directory finds an empty log", () => {
+  it("finds an empty log in an empty directory", () => {
     const dir = new TemporaryDirectory().path;
     const { firstPosition, lastPosition, epoch, segments } = inspectLog({ dir });
     assert.deepEqual([firstPosition, lastPosition, epoch, segments], [1, 0, 0, []]);
   });
 
-  it("stops at a format it does not know", () =>
+  it("fails on an unknown format", () =>
     withLog((dir) => {
       const first = join(dir, readdirSync(dir).toSorted()[0] ?? "");
       const bytes = readFileSync(first).with(4, 9);

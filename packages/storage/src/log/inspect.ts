@@ -14,15 +14,15 @@ import {
 import { parseSegmentFileName } from "./segment.ts";
 
 export type LogInspection = {
-  /** In the order in which they were made. */
+  /** The segments, in creation order. */
   readonly segments: readonly InspectedSegment[];
-  /** Position of the oldest batch; `lastPosition + 1` when there is none. */
+  /** The position of the oldest batch, or `lastPosition + 1` if there is none. */
   readonly firstPosition: number;
-  /** Position of the last readable batch. In a damaged log, that is the one before the damage. */
+  /** The position of the last readable batch. In a damaged log, that is the batch before the damage. */
   readonly lastPosition: number;
-  /** The last epoch that was begun; 0 when there is no log. */
+  /** The last epoch that was started, or 0 if there is no log. */
   readonly epoch: number;
-  /** An unfinished write at the end of the log. The next start cuts it off. It holds nothing that was acknowledged. */
+  /** An unfinished write at the end of the log, which the next start discards. It contains nothing that was acknowledged. */
   readonly tornTail: TornTail | undefined;
   readonly corruption: (LogCorruptionReport & { readonly message: string }) | undefined;
   /** Files that the next start removes. */
@@ -33,11 +33,11 @@ export type LogInspection = {
 export type InspectedSegment = {
   readonly fileName: string;
   readonly firstPosition: number;
-  /** `firstPosition - 1` if no batch is readable. */
+  /** The position of the last readable batch, or `firstPosition - 1` if there is none. */
   readonly lastPosition: number;
   readonly epoch: number | undefined;
   readonly bytes: number | undefined;
-  /** Why the file cannot be used. */
+  /** The reason that the file cannot be used. */
   readonly damage: string | undefined;
 };
 
@@ -50,8 +50,8 @@ export type InspectOptions = {
 };
 
 /**
- * Reads a log directory without changing it. If an engine is writing the log, this shows some recent state, and the write under
- * way as a torn tail. Fails with `LogVersionError`, like an open.
+ * Reads a log directory without changing it. If an engine is writing to the log, the result reflects some recent state, and
+ * an in-flight write appears as a torn tail. Like opening the log, this can fail with `LogVersionError`.
  */
 export function inspectLog(options: InspectOptions): LogInspection {
   const { dir, minimumTail } = options;

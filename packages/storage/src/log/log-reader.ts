@@ -7,23 +7,23 @@ import { corrupt } from "./recover.ts";
 import { SegmentCursor } from "./segment-scan.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 
-/** A segment, for readers. Its last position is the one before the next segment's first. */
+/** A segment as readers see it. Its last position is one less than the next segment's first position. */
 export type SegmentEntry = { readonly fileName: string; readonly firstPosition: number };
 
 export type ReadOptions = {
   readonly disk: Disk;
   readonly directory: string;
   readonly crc32: Crc32;
-  /** Oldest first, as of the start of the read. */
+  /** The segments as of the start of the read, oldest first. */
   readonly segments: readonly SegmentEntry[];
   readonly from: number;
-  /** The last position to read; must be durable. */
+  /** The last position to read. It must be durable. */
   readonly to: number;
-  /** Returns the oldest position that is left. Called when a file has been removed during the read. */
+  /** Returns the oldest remaining position. Called when a file has been removed during the read. */
   readonly head: () => number;
 };
 
-/** Yields the batches `from` to `to`, checked again as they are read. Every payload is a copy of its own. */
+/** Yields the batches `from` to `to`, verifying them again as they are read. Each payload is a separate copy. */
 export function* readBatches(options: ReadOptions): Generator<LogBatch, void, undefined> {
   const { disk, directory, crc32, segments, from, to } = options;
   for (const [index, entry] of segments.entries()) {
@@ -35,7 +35,7 @@ export function* readBatches(options: ReadOptions): Generator<LogBatch, void, un
     try {
       yield* readSegment({ file, path, crc32, from, firstPosition: entry.firstPosition, lastPosition });
     } catch (error) {
-      // A segment loses its name before its file is used for another one.
+      // A segment's file is renamed before it is reused, so a missing name means that the segment was trimmed.
       const isGone = !disk.list(directory).includes(entry.fileName);
       throw isGone ? new LogTrimmedError(from, options.head()) : error;
     } finally {
@@ -65,7 +65,7 @@ type SegmentRead = {
 function* readSegment(read: SegmentRead): Generator<LogBatch, void, undefined> {
   const { file, path, crc32, from, firstPosition, lastPosition } = read;
   const header = readHeader(file, path, crc32, from);
-  // Between its opening and now, the file may have become another segment.
+  // The file may have been reused for another segment since it was opened.
   if (header.firstPosition !== firstPosition) throw damaged(path, 0, from);
   const cursor = new SegmentCursor(file, header.capacity);
   let position = header.firstPosition - 1;

@@ -1,8 +1,8 @@
 /**
- * The log's thread. It takes the requests that have arrived, writes and syncs them, and answers. In between it prepares the next
- * segment and writes seals.
+ * The log's thread. It takes the pending requests, writes and syncs them, and responds. Between requests, it prepares the
+ * next segment and writes seals.
  *
- * It never returns to an event loop: it sleeps until the mailbox wakes it.
+ * The thread never returns to its event loop. It sleeps until the mailbox wakes it.
  */
 
 import { randomBytes } from "node:crypto";
@@ -17,11 +17,11 @@ import { describeFailure, WriterHost, type WriterReply, type WriterRequest } fro
 import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
 
 /**
- * Idle time before a seal, ms. Long enough not to seal between the steps of one handler. Short, because damage to the last batch
- * cannot be recognised before the seal.
+ * The idle time before a seal is written, in milliseconds. It is long enough to avoid sealing between the steps of one
+ * handler. It is otherwise short, because damage to the last batch cannot be detected until the seal is written.
  */
 const SEAL_AFTER_MS = 20;
-/** Idle time after which the disk gets back the space of spare files, ms. */
+/** The idle time after which spare files are deleted to free disk space, in milliseconds. */
 const GIVE_BACK_AFTER_MS = 60_000;
 
 function main(): void {
@@ -64,9 +64,9 @@ function serve(host: WriterHost, port: MessagePort, mailbox: MailboxTaker): void
 }
 
 /**
- * Merges the requests of the mailbox and of the message port. An append that travels as a message is sent before its slot is
- * published. If it arrives too early, it waits here for its turn. Other requests come after the appends: no order between them
- * matters.
+ * Merges the requests from the mailbox and the message port. An append that is sent as a message is posted before its
+ * mailbox slot is published. If the message arrives early, it is held here until its slot is taken. Other requests come
+ * after the appends, because their order relative to appends does not matter.
  */
 class Requests {
   readonly #port: MessagePort;

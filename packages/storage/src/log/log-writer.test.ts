@@ -17,7 +17,7 @@ function openLog(segmentBytes = 8192, seed = 1): Lab & { readonly writer: LogWri
   return { ...lab, writer: LogWriter.open(lab.options) };
 }
 
-/** Headers of the segment files, in the order in which they were made. */
+/** Returns the headers of the segment files, in creation order. */
 function headersOf(disk: FaultDisk): SegmentHeader[] {
   return surveyLog(disk, DIRECTORY, crc32).segments.map(({ fileName }) => {
     const result = decodeSegmentHeader(disk.contents(`${DIRECTORY}/${fileName}`), crc32);
@@ -26,7 +26,7 @@ function headersOf(disk: FaultDisk): SegmentHeader[] {
   });
 }
 
-/** An intact header of the next version, of another segment. */
+/** Returns an intact frame header of the next format version, from another segment. */
 function laterHeader(): Uint8Array {
   const bytes = new Uint8Array(frameBytes(0));
   const header = { kind: "batch", position: 1, epoch: 1, durable: 0, payloadBytes: 0 } as const;
@@ -37,7 +37,7 @@ function laterHeader(): Uint8Array {
 }
 
 describe("the log writer", () => {
-  it("finishes a write that the disk takes in pieces", () => {
+  it("completes a write that the disk accepts only in pieces", () => {
     const { disk, options } = newLab(1, 8192);
     disk.writeBytesMax = 100;
     const writer = LogWriter.open(options);
@@ -48,7 +48,7 @@ describe("the log writer", () => {
     assert.deepEqual(readLog(disk, reopened), [batchOf(1, 10), batchOf(2, 2000), batchOf(3, 3000)]);
   });
 
-  it("begins a new epoch with every start, durably, and binds it into the segments", () => {
+  it("durably starts a new epoch on every open, and records it in the segments", () => {
     const { disk, options } = newLab(1, 8192);
     for (const epoch of sequence(1, 5)) {
       assert.equal(LogWriter.open(options).epoch, epoch);
@@ -60,7 +60,7 @@ describe("the log writer", () => {
     assert.deepEqual(new Set(headersOf(disk).map(({ epoch }) => epoch)), new Set([6]));
   });
 
-  it("writes batches that nothing vouches for again, under a new nonce, before it is open", () => {
+  it("rewrites batches that are not provably durable, under a new nonce, while opening", () => {
     const { disk, options, writer } = openLog();
     append(writer, 10);
     append(writer, 20, 30);
@@ -73,7 +73,7 @@ describe("the log writer", () => {
     assert.equal(after?.firstPosition, 2);
     assert.equal(after?.durable, 3);
     assert.notDeepEqual(after?.nonce, before?.nonce);
-    // Not one byte of theirs depends on the old file any more.
+    // The rewritten batches no longer depend on any byte of the old file.
     disk.cutPower({ survival: 0 });
     const old = `${DIRECTORY}/${disk.list(DIRECTORY).toSorted()[0] ?? ""}`;
     for (let offset = 1024; offset < disk.contents(old).length; offset += 7) disk.corrupt(old, offset, 0xff);
@@ -84,21 +84,22 @@ describe("the log writer", () => {
     ]);
   });
 
-  it("does not believe bytes that a failed sync left in the page cache", () => {
+  it("does not trust bytes that a failed sync left in the page cache", () => {
     const { disk, options, writer } = openLog();
     append(writer, 10);
     disk.failSync(1);
     assert.throws(() => append(writer, 20), LogFailedError);
     disk.killProcess();
 
-    // The next process sees the batch, though it is not on the disk, and syncing the old file again would be a lie.
+    // The next process sees the batch although it is not on disk, and syncing the old file again would falsely report
+    // success.
     const reopened = LogWriter.open(options);
     assert.equal(reopened.tail, 2);
     disk.cutPower({ survival: 0 });
     assert.deepEqual(readLog(disk, LogWriter.open(options)), [batchOf(1, 10), batchOf(2, 20)]);
   });
 
-  it("rewrites nothing when a seal or the checkpoint vouches for the tail", () => {
+  it("rewrites nothing when a seal or the checkpoint proves that the tail is durable", () => {
     const { disk, options, writer } = openLog();
     append(writer, 10, 20);
     writer.seal();
@@ -124,7 +125,7 @@ describe("the log writer", () => {
     assert.deepEqual(readLog(disk, writer), [batchOf(1, 10), batchOf(2, 10)]);
   });
 
-  it("always has room for a seal behind the last frame of a segment", () => {
+  it("always has room for a seal after the last frame of a segment", () => {
     const { writer } = openLog(1536);
     for (const size of [444, 1, 444, 2000, 0]) {
       append(writer, size);
@@ -133,7 +134,7 @@ describe("the log writer", () => {
     assert.equal(writer.tail, 5);
   });
 
-  it("gives a batch that is larger than a segment one of its own size", () => {
+  it("gives an oversized batch a segment sized to fit it", () => {
     const { disk, writer } = openLog(4096);
     append(writer, 10);
     append(writer, 100_000);
@@ -145,7 +146,7 @@ describe("the log writer", () => {
     );
   });
 
-  it("fills the next segment with zeros ahead, at the pace of the active one, and then rolls without writing zeros", () => {
+  it("zero-fills the next segment at the pace of the active one, and then rolls over without writing zeros", () => {
     const { disk, writer } = openLog(4 * 1024 * 1024);
     const filled = (): number => disk.usedBytes() - 1024 * 1024;
     const steps: number[] = [];
@@ -158,12 +159,12 @@ describe("the log writer", () => {
 
     const [writes, syncs] = [disk.writes, disk.syncs];
     append(writer, 200_000);
-    // Header, frames; the header's sync, the frames' sync.
+    // One write and one sync for the header, and one of each for the frames.
     assert.deepEqual([disk.writes - writes, disk.syncs - syncs], [2, 2]);
     assert.equal(headersOf(disk).at(-1)?.capacity, 4 * 1024 * 1024);
   });
 
-  it("of which an idle log does nothing", () => {
+  it("does not prepare the next segment while the log is idle", () => {
     const { disk, writer } = openLog(64 * 1024 * 1024);
     append(writer, 1000);
     const { operations } = disk;
@@ -180,7 +181,7 @@ describe("the log writer", () => {
     assert.ok(disk.usedBytes() <= 1024 * 1024);
   });
 
-  it("removes segments only behind the trim point, the oldest first, each removal durable before the next", () => {
+  it("removes only segments before the trim point, oldest first, each durably before the next", () => {
     const { disk, options, writer } = openLog(2048);
     for (const position of sequence(1, 20)) append(writer, 300 + position);
     writer.trim(6);
@@ -193,7 +194,7 @@ describe("the log writer", () => {
       try {
         other.trim(18);
       } catch {
-        // The machine stopped on the way.
+        // The machine stopped during the trim.
       }
       copy.cutPower({ survival: 0.5 });
       const reopened = LogWriter.open({ ...options, disk: copy, minimumTail: 18 });
@@ -202,7 +203,7 @@ describe("the log writer", () => {
     }
   });
 
-  it("goes round in three files once its segments have their full size, and writes no more zeros", () => {
+  it("cycles through three files once its segments reach full size, and writes no more zeros", () => {
     const { disk, writer } = openLog();
     const names = new Set<number>();
     for (let count = 1; count <= 200; count++) {
@@ -218,12 +219,12 @@ describe("the log writer", () => {
       while (writer.prepare());
       if (count % 6 === 0) writer.trim(writer.tail - 2);
     }
-    // Each batch and each header.
+    // One write per batch and one per header.
     assert.ok(disk.writes - writes <= 60 + 15, `${disk.writes - writes} writes`);
     assert.ok(headersOf(disk).every(({ isReused }) => isReused));
   });
 
-  it("takes nothing in a reused file for its own: no batch, no damage, no torn tail", () => {
+  it("does not mistake old data in a reused file for a batch, damage or a torn tail", () => {
     for (let seed = 1; seed <= 40; seed++) {
       const { disk, options, writer } = openLog(8192, seed);
       while (!headersOf(disk).some(({ isReused }) => isReused)) {
@@ -239,7 +240,7 @@ describe("the log writer", () => {
     }
   });
 
-  it("takes nothing in a reused file for a frame of a later version, whatever callers had sent", () => {
+  it("does not mistake old caller data in a reused file for a frame of a later version", () => {
     const { disk, options, writer } = openLog();
     const payload = new Uint8Array(6000);
     const sectorAt = FRAME_ALIGNMENT - FRAME_HEADER_BYTES;
@@ -257,7 +258,7 @@ describe("the log writer", () => {
     assert.equal(LogWriter.open(options).tail, tail);
   });
 
-  it("tells of a torn tail in a reused file if the header of the frame is there", () => {
+  it("reports a torn tail in a reused file if the frame's header was written", () => {
     const { disk, options, writer } = openLog();
     while (!headersOf(disk).some(({ isReused }) => isReused)) {
       append(writer, 600);
@@ -273,7 +274,7 @@ describe("the log writer", () => {
     assert.equal(report.tail, tail);
   });
 
-  it("tells a reader whose file has become another segment that the batches are gone", () => {
+  it("reports the batches as trimmed to a reader whose file was reused for another segment", () => {
     const { disk, writer } = openLog();
     for (let count = 1; count <= 30; count++) append(writer, 1000);
     const open = disk.open.bind(disk);
@@ -298,7 +299,7 @@ describe("the log writer", () => {
     assert.equal(disk.usedBytes(), 2 * 8192);
   });
 
-  it("goes on when a spare file cannot be deleted, and deletes it when it opens the next time", () => {
+  it("continues when a spare file cannot be deleted, and deletes it on the next open", () => {
     const { disk, options, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
     writer.trim(writer.tail);
@@ -312,10 +313,10 @@ describe("the log writer", () => {
     assert.deepEqual(surveyLog(disk, DIRECTORY, crc32).spares, []);
   });
 
-  it("leaves all space but that of its batches to a checkpoint that needs it", () => {
+  it("frees all space that its batches do not use when a checkpoint needs it", () => {
     const { disk, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
-    // So much of a segment that the next one would be prepared.
+    // Fill enough of the segment that the next one would be prepared.
     append(writer, 6600);
     writer.trim(writer.tail);
     assert.equal(disk.usedBytes(), 3 * 8192);
@@ -325,7 +326,7 @@ describe("the log writer", () => {
     assert.equal(append(writer, 1000), "ok");
   });
 
-  it("refuses a group that is not the next one", () => {
+  it("rejects a group that does not start at the next position", () => {
     const { writer } = openLog();
     assert.throws(() => writer.append(packGroup([batchOf(2, 10)])), /the next one is 1/);
     assert.equal(append(writer, 10), "ok");
@@ -333,7 +334,7 @@ describe("the log writer", () => {
 });
 
 describe("the log writer on a full disk", () => {
-  it("stores nothing of a group when a write is cut short, also not its complete first frames", () => {
+  it("stores none of a group after a partial write, not even its complete first frames", () => {
     for (let seed = 1; seed <= 40; seed++) {
       const { disk, options, writer } = openLog(65_536, seed);
       append(writer, 10);
@@ -345,7 +346,7 @@ describe("the log writer on a full disk", () => {
     }
   });
 
-  it("takes the same group once there is space, over the remains of the first try", () => {
+  it("accepts the same position once there is space, overwriting the remains of the first attempt", () => {
     for (let seed = 1; seed <= 20; seed++) {
       const { disk, options, writer } = openLog(65_536, seed);
       append(writer, 10);
@@ -358,7 +359,7 @@ describe("the log writer on a full disk", () => {
     }
   });
 
-  it("ends full when there is no room for the next segment, leaves what is left to others, and goes on later", () => {
+  it("returns full when the next segment does not fit, frees its spare files, and continues later", () => {
     const { disk, writer } = openLog();
     while (disk.usedBytes() < 3 * 8192) append(writer, 1000);
     disk.setCapacity(disk.usedBytes() + 3000);
@@ -367,14 +368,14 @@ describe("the log writer on a full disk", () => {
     assert.equal(outcome, "full");
     assert.equal(append(writer, 1000), "full");
     assert.ok(disk.list(DIRECTORY).every((name) => name.endsWith(".segment")));
-    // What a checkpoint allows to be trimmed makes room.
+    // Trimming after a checkpoint frees space.
     const full = writer.tail;
     writer.trim(full);
     assert.equal(append(writer, 1000), "ok");
     assert.equal(writer.tail, full + 1);
   });
 
-  it("is full when no descriptor is free for the next segment, and goes on when one is", () => {
+  it("returns full when no descriptor is free for the next segment, and continues when one is", () => {
     const { disk, options, writer } = openLog();
     append(writer, 1000);
     disk.failOpen(1);
@@ -395,7 +396,7 @@ describe("the log writer on a full disk", () => {
     assert.equal(LogWriter.open(options).tail, 2);
   });
 
-  it("can be opened, to checkpoint and trim", () => {
+  it("can still be opened, so that the engine can checkpoint and trim", () => {
     const { disk, options, writer } = openLog(65_536);
     append(writer, 20);
     append(writer, 30);
@@ -411,7 +412,7 @@ describe("the log writer on a full disk", () => {
     assert.ok(disk.list(DIRECTORY).every((name) => name.endsWith(".segment")));
   });
 
-  it("gives up filling ahead without failing, and gives the space back", () => {
+  it("stops preparing the next segment without failing, and frees its space", () => {
     const { disk, writer } = openLog(4 * 1024 * 1024);
     append(writer, 900_000);
     disk.setCapacity(disk.usedBytes() + 1_000_000);
@@ -425,7 +426,7 @@ describe("the log writer on a full disk", () => {
 });
 
 describe("a failed log writer", () => {
-  it("is finished after a failed sync, whichever one fails, and acknowledges nothing more", () => {
+  it("stays failed after any failed sync, and acknowledges nothing more", () => {
     for (let count = 1; ; count++) {
       const { disk, options, writer } = openLog(2048);
       const before = disk.syncs;

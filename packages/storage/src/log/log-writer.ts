@@ -15,32 +15,33 @@ import { OPENING_BYTES, SEGMENT_HEADER_BYTES } from "./segment.ts";
 import { SpareSegment } from "./spare-segment.ts";
 
 /**
- * Each segment may be this many times larger than the one before. The first is small, so that a short-lived process writes
+ * The maximum growth factor from one segment to the next. The first segment is small, so that a short-lived process writes
  * little.
  */
 const GROWTH = 4;
 
 /**
- * The next segment is filled with zeros while the active one fills with frames between these two marks, at the same pace. A batch
- * may have to wait for one slice of zeros, so slices are large and rare: with batches of 4 KiB, fewer than one in a hundred
- * waits.
+ * The next segment is zero-filled while the active segment's fill level is between these two marks, at a proportional pace.
+ * A batch may have to wait for one slice of zeros, so slices are large and rare. With 4 KiB batches, fewer than one in a
+ * hundred waits.
  */
 const FILL_FROM = 1 / 8;
 const FILL_UNTIL = 7 / 8;
 const FILL_SLICE_BYTES = 1024 * 1024;
 
 /**
- * Files kept for the next segments, that of zeros included. With two, one is there whenever a segment is full, if a checkpoint is
- * taken for each segment: the log then goes round in three files, and nothing is written twice.
+ * The maximum number of files kept for future segments, including the zero-filled one. With two spares and one checkpoint
+ * per segment, a spare is always ready when a segment fills up. The log then cycles through three files and writes no more
+ * zeros.
  */
 const SPARES_MAX = 2;
 
 /**
- * The only writer of a log directory. Synchronous: each call returns when its bytes are durable. Runs in the log's thread, or in
- * any thread in tests.
+ * The only writer of a log directory. It is synchronous: each call returns once its bytes are durable. It runs in the log's
+ * thread, or in any thread in tests.
  *
- * After any failure except a lack of space (see `isOutOfSpace`), the writer refuses all further work. A failed sync is never
- * repeated: the kernel may have dropped the bytes and report success the next time.
+ * After any failure other than a lack of space (see `isOutOfSpace`), the writer rejects all further work. A failed sync is
+ * never retried, because the kernel may have dropped the bytes and would then report success.
  */
 export class LogWriter {
   readonly epoch: number;
@@ -50,17 +51,17 @@ export class LogWriter {
   #active: ActiveSegment;
   /** The next segment while it is being filled with zeros. */
   #spare: SpareSegment | undefined;
-  /** Trimmed segments of the usual size, for the next ones. As long as there is one, no zeros are written. */
+  /** Trimmed segments of the standard size, kept for reuse. No zeros are written while one is available. */
   #reusable: SpareSegment[] = [];
   #nextSequence: number;
   #nextSpare: number;
   #tail: number;
   #sealed: number;
-  /** Stops filling the next segment ahead of need: the remaining space belongs to the checkpoint. */
+  /** If true, the next segment is not filled in advance, because the checkpoint needs the remaining space. */
   #spaceIsShort = false;
   #failure: LogFailedError | undefined;
 
-  /** Recovers the log and begins a new epoch, durably. */
+  /** Recovers the log and durably starts a new epoch. */
   static open(options: LogWriterOptions): LogWriter {
     return new LogWriter(options);
   }
@@ -82,17 +83,17 @@ export class LogWriter {
     return this.#tail;
   }
 
-  /** Replaced, not changed, when segments come and go. */
+  /** The current segments. The array is replaced, never mutated, when segments are added or removed. */
   get segments(): readonly SegmentEntry[] {
     return this.#segments;
   }
 
   /**
-   * Makes the group durable, or stores nothing of it ("full").
+   * Makes the group durable, or stores none of it and returns "full".
    *
-   * Crash argument: the group lies in one segment behind everything durable, in sectors of its own. Until phase 4 returns, it was
-   * not acknowledged, so recovery may find all of it, part of it or nothing. After that its frames are intact on the disk, and
-   * the next frame, seal or segment proves it.
+   * Crash argument: the group is written to one segment, after all durable data, in sectors of its own. It is not
+   * acknowledged until phase 4 returns, so until then recovery may find all of it, part of it or none of it. After phase 4,
+   * its frames are intact on disk, and the next frame, seal or segment proves that.
    */
   append(group: FrameGroup): "ok" | "full" {
     this.#requireUsable();
@@ -104,10 +105,10 @@ export class LogWriter {
     }
     const length = groupBytes(group.payloadBytes);
 
-    // 1. Room for the group, and for a seal behind it.
+    // 1. Make room for the group and for a seal after it.
     if (!this.#makeSpace(length)) return "full";
 
-    // 2. Headers and checksums around the payloads.
+    // 2. Write the headers and checksums around the payloads.
     const active = this.#active;
     const durable = this.#tail;
     let position = this.#tail;
@@ -119,10 +120,10 @@ export class LogWriter {
       offset += frameBytes(payloadBytes);
     }
 
-    // 3. One write.
+    // 3. Write the group with one call.
     if (!this.#write(group.bytes.subarray(0, length))) return "full";
 
-    // 4. One sync.
+    // 4. Sync once.
     this.#run("sync", () => active.file.datasync());
     active.offset += length;
     this.#tail = position;
@@ -130,8 +131,8 @@ export class LogWriter {
   }
 
   /**
-   * Writes a seal if no later frame proves yet that the last batch was durable. Called when the log has been idle for a moment.
-   * Without the seal, damage to the very last batch could not be told from an unfinished write.
+   * Writes a seal unless a later frame already proves that the last batch was durable. Called when the log has been idle
+   * briefly. Without the seal, damage to the last batch would be indistinguishable from an unfinished write.
    */
   seal(): void {
     this.#requireUsable();
@@ -147,7 +148,10 @@ export class LogWriter {
     this.#sealed = position;
   }
 
-  /** Fills a slice of the next segment with zeros if one is due. Returns whether another is. Called between batches. */
+  /**
+   * Zero-fills one slice of the next segment if a slice is due. Returns true if another slice is due. Called between
+   * batches.
+   */
   prepare(): boolean {
     this.#requireUsable();
     if (this.#spaceIsShort || this.#reusable.length > 0) return false;
@@ -174,7 +178,7 @@ export class LogWriter {
     for (const spare of this.#reusable.splice(1)) this.#run("trim", () => spare.discard());
   }
 
-  /** Deletes all spare files and prepares no other until the log goes on in a new file or is trimmed. */
+  /** Deletes all spare files, and prepares no new ones until the log rolls over to a new file or is trimmed. */
   makeRoom(): void {
     this.#requireUsable();
     this.#spaceIsShort = true;
@@ -182,11 +186,12 @@ export class LogWriter {
   }
 
   /**
-   * Removes segments that hold only positions up to `upTo`, the oldest first. Each removal is durable before the next, so a crash
-   * never leaves a gap, and before the file is used again, so that no segment's name leads to the contents of another. The active
-   * segment stays.
+   * Removes the segments that hold only positions up to `upTo`, oldest first. The active segment is never removed. Each
+   * removal is made durable before the next one, so that a crash never leaves a gap. It is also made durable before the file
+   * is reused, so that a segment's name never refers to the contents of another segment.
    *
-   * If a file can neither be used again nor removed, it stays part of the log. The log goes on, and the error reports the cause.
+   * If a file can be neither reused nor removed, it stays part of the log. The log remains usable, and the thrown error
+   * reports the cause.
    */
   trim(upTo: number): void {
     this.#requireUsable();
@@ -203,7 +208,7 @@ export class LogWriter {
     }
   }
 
-  /** Makes a segment a spare, if one is wanted and the file has the usual size. */
+  /** Turns a segment into a spare, if a spare is needed and the file has the standard size. */
   #reuse({ fileName }: SegmentEntry): SpareSegment | undefined {
     const spares = this.#reusable.length + (this.#spare === undefined ? 0 : 1);
     if (this.#spaceIsShort || spares >= SPARES_MAX) return undefined;
@@ -211,7 +216,7 @@ export class LogWriter {
     try {
       return SpareSegment.reuse(disk, directory, fileName, this.#nextSpare++, segmentBytes);
     } catch {
-      // For want of a free descriptor, for example. Whether the file can be removed is found out next.
+      // This can fail if no descriptor is free, for example. The caller then tries to remove the file.
       return undefined;
     }
   }
@@ -224,7 +229,7 @@ export class LogWriter {
     for (const spare of this.#reusable) spare.close();
   }
 
-  /** Makes sure that `length` bytes and a seal fit behind the active offset. Returns false if the disk is full. */
+  /** Ensures that `length` bytes and a seal fit after the active offset. Returns false if the disk is full. */
   #makeSpace(length: number): boolean {
     const { capacity } = this.#active.header;
     if (this.#active.offset + length + SEAL_BYTES <= capacity) return true;
@@ -233,17 +238,18 @@ export class LogWriter {
     const needed = SEGMENT_HEADER_BYTES + length + SEAL_BYTES;
     const size = Math.max(this.#spare?.filled ?? 0, needed, Math.min(segmentBytes, OPENING_BYTES));
 
-    // 1. A trimmed segment, or a file of zeros, smaller than wished for when the disk is nearly full.
+    // 1. Use a trimmed segment or a zero-filled file. The file may be smaller than desired if the disk is nearly full.
     const reused = needed <= segmentBytes ? this.#reusable[0] : undefined;
     if (reused === undefined && !this.#fillSpare(size) && (this.#spare?.filled ?? 0) < needed)
       return this.#outOfSpace();
 
-    // 2. It gets header and name. Everything before its first position is durable: groups never span segments.
+    // 2. Give the file its header and name. Everything before its first position is durable, because groups never span
+    //    segments.
     const spare = reused ?? this.#spare;
     if (spare === undefined) throw new Error("Cannot start a segment: no file was made for it");
     const firstPosition = this.#tail + 1;
     const { header: current } = this.#active;
-    // A segment without a batch is superseded by this one, and the next open removes it.
+    // If the current segment has no batch, the new one supersedes it, and the next open removes it.
     const previous = current.firstPosition < firstPosition ? current.sequence : current.previous;
     const header = {
       sequence: this.#nextSequence++,
@@ -258,10 +264,10 @@ export class LogWriter {
     if (reused === undefined) this.#spare = undefined;
     else this.#reusable.shift();
 
-    // 3. The name is durable before anything in the file is acknowledged.
+    // 3. Make the name durable before anything in the file is acknowledged.
     this.#run("roll", () => disk.syncDirectory(directory));
 
-    // 4. Frames go there from now on. The header is the witness for the last batch before it.
+    // 4. Switch to the new segment. Its header proves that the last batch before it was durable.
     this.#active.file.close();
     this.#active = { file: promoted.file, header: promoted.header, offset: SEGMENT_HEADER_BYTES };
     this.#segments = [...this.#segments, { fileName: promoted.fileName, firstPosition }];
@@ -290,7 +296,7 @@ export class LogWriter {
     return filled === true;
   }
 
-  /** Syncs each slice of zeros by itself, so that no later sync has to write them all. Returns false if the disk is full. */
+  /** Syncs each slice of zeros separately, so that no later sync has to write all of them. Returns false if the disk is full. */
   #syncSpare(): boolean {
     const synced = this.#unlessFull("extend", () => {
       this.#spare?.datasync();
@@ -306,10 +312,11 @@ export class LogWriter {
   }
 
   /**
-   * Writes at the active offset. Returns false if the disk was full; the place then holds zeros again.
+   * Writes at the active offset. Returns false if the disk was full, after resetting the range to zeros.
    *
-   * A file system that does not write in place can be full even inside a file. The group's first frames may be complete by then.
-   * If they stayed, a later recovery would restore batches that were reported as not stored.
+   * A file system that does not write in place can run out of space even within an existing file. The group's first frames
+   * may be complete by then. If they were left there, a later recovery would restore batches that were reported as not
+   * stored.
    */
   #write(bytes: Uint8Array): boolean {
     const { file, offset } = this.#active;
@@ -325,7 +332,7 @@ export class LogWriter {
     return false;
   }
 
-  /** Returns undefined if there was no space. Any other failure ends the log. */
+  /** Runs `step`, and returns undefined if it ran out of space. Any other failure is fatal to the log. */
   #unlessFull<T>(what: string, step: () => T): T | undefined {
     try {
       return step();

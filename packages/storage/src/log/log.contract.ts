@@ -4,13 +4,13 @@ import { describe, it } from "node:test";
 import { LogTrimmedError, type AppendOutcome, type LogBatch, type PartitionLog } from "./log.ts";
 
 /**
- * A storage on which a log can be opened repeatedly. Opening a log may add an empty batch, which says who writes from then on. So all
- * positions here count from where the log ended when it was opened.
+ * Storage on which a log can be opened repeatedly. Opening a log may append an empty batch that identifies the new writer,
+ * so the tests count positions from the log's tail at the time it was opened.
  */
 export interface LogUnderTest {
-  /** The log opened before, if any, was closed or crashed. */
+  /** Opens the log. Any previously opened log has been closed or crashed. */
   open(): Promise<PartitionLog>;
-  /** Ends the log like a crash of its process. */
+  /** Stops the log as if its process had crashed. */
   crash(log: PartitionLog): Promise<void>;
   /** Makes the next appends of a few kilobytes run out of space. `free` releases it. */
   fill(): void;
@@ -19,11 +19,11 @@ export interface LogUnderTest {
 }
 
 export type LogContractOptions = {
-  /** The storage cannot be filled on demand. The log's own tests then cover a full disk. */
+  /** True if the storage cannot be filled on demand. The log's own tests must then cover a full disk. */
   readonly cannotFill?: boolean;
 };
 
-/** Tests that every implementation of the port must pass. Each gets its own storage. */
+/** Defines the tests that every log implementation must pass. Each test gets its own storage. */
 export function logContract(
   name: string,
   factory: () => Promise<LogUnderTest>,
@@ -298,14 +298,14 @@ function checkFull(check: Check): void {
   check("whatever is behind a full append ends full, and the same appends succeed later", retried);
 }
 
-/** Payloads that differ by position, so that a mix-up shows. */
+/** Returns a batch whose payload depends on its position, so that mixed-up batches are detected. */
 export function batchOf(position: number, size: number): LogBatch {
   const payload = new Uint8Array(size);
   for (let index = 0; index < size; index++) payload[index] = (position * 31 + index * 7) & 0xff;
   return { position, payload };
 }
 
-/** Without what was only written to open the log. */
+/** Filters out the empty batches that were written only to open the log. */
 function filled(batches: readonly LogBatch[]): LogBatch[] {
   return batches.filter(({ payload }) => payload.length > 0);
 }

@@ -1,64 +1,74 @@
 /**
- * The port to a partition's log: a sequence of batches, numbered 1, 2, 3 ... without gaps ("positions"). The log is the
- * truth; everything else in the engine is a cache of it.
+ * The interface to a partition's log: a sequence of batches, numbered 1, 2, 3 ... without gaps ("positions"). The log is the
+ * source of truth. Everything else in the engine is a cache of it.
  *
- * Contract, proven for every implementation by `log.contract.ts`:
- * - One writer. `append` names the tail it expects to extend; only the exact next position is accepted.
- * - A batch is durable when its append resolved "ok", and never before. Appends resolve in order; after one that is not
- *   "ok", none behind it is stored.
- * - "full": nothing was stored, the same append may be repeated later. "fenced": another writer took over (a later epoch
- *   exists); this log object is finished. "unknown": the outcome cannot be known from here; resolve it by `read`ing past
- *   the barrier. An implementation for which any failure of a sync is fatal (the embedded log) rejects instead; the caller
- *   must then end the process without another effect.
- * - What `read` yields are exactly the durable batches, in order, byte for byte.
- * - `trim(upTo)` may delete batches <= upTo (at the implementation's granularity); reading them then yields a
+ * `log.contract.ts` tests every implementation against this contract:
+ * - There is one writer. `append` names the tail that it expects to extend, and only the next position is accepted.
+ * - A batch is durable once its append resolves with "ok", and not before. Appends resolve in order. After an append
+ *   that is not "ok", no later append is stored.
+ * - "full" means that nothing was stored, and the same append may be retried later.
+ * - "fenced" means that another writer took over (a later epoch exists). This log object can no longer be used.
+ * - "unknown" means that the outcome cannot be determined locally. Resolve it by calling `read` past the barrier.
+ * - If every failed sync is fatal for an implementation (as for the embedded log), `append` rejects instead of
+ *   returning "unknown". The caller must then exit the process without performing another effect.
+ * - `read` yields exactly the durable batches, in order, byte for byte.
+ * - `trim(upTo)` may delete batches <= upTo, at the implementation's granularity. Reading them then throws a
  *   `LogTrimmedError`. Positions never restart.
  */
 export type AppendOutcome = "ok" | "fenced" | "unknown" | "full";
 
 export type LogBatch = {
-  /** 1-based, exactly `tail() + 1` plus the number of appends in flight. */
+  /** The 1-based position. It must equal `tail() + 1` plus the number of appends in flight. */
   readonly position: number;
-  /** Encoded records, opaque to the log. The caller does not write to these bytes until the append has resolved. */
+  /** The encoded records, which are opaque to the log. The caller must not modify these bytes until the append has resolved. */
   readonly payload: Uint8Array;
 };
 
 export interface PartitionLog {
-  /** Number of times that the log was opened, from 1. Written into every batch. */
+  /** The number of times that the log has been opened, starting at 1. It is written into every batch. */
   readonly epoch: number;
-  /** Position of the last durable batch; 0 when the log is empty. */
+  /** Returns the position of the last durable batch, or 0 if the log is empty. */
   tail(): number;
-  /** Position of the oldest batch that can be read; `tail() + 1` when there is none. */
+  /** Returns the position of the oldest readable batch, or `tail() + 1` if there is none. */
   head(): number;
   /**
-   * Appends may be pipelined: the second need not wait for the first. A batch at another position than the next is the caller's
-   * mistake: the promise rejects and nothing changes. After "full", all appends made before the caller could know end with
-   * "full", too. The next position is then `tail() + 1` again.
+   * Appends a batch. Appends may be pipelined, so the second need not wait for the first. A batch at any position other than
+   * the next is a caller error: the promise rejects and nothing changes. After one append resolves with "full", so do all
+   * appends that were made before the caller could see that result. The next position is then `tail() + 1` again.
    */
   append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome>;
   /**
-   * Durable batches from `from` (inclusive) to the tail at the time of the call. The payloads are the reader's own copies.
-   * Fails with a `LogTrimmedError` when `from` lies before the head.
+   * Yields the durable batches from `from` (inclusive) to the tail at the time of the call. The payloads are copies that the
+   * reader owns. Fails with a `LogTrimmedError` if `from` is before the head.
    */
   read(from: number): AsyncIterable<LogBatch>;
   trim(upTo: number): Promise<void>;
   /**
-   * Other processes may take over this log. What only reads has to append something first, because another process may have written
-   * since.
+   * True if other processes may take over this log. A read-only operation must then append something first, because another
+   * process may have written in the meantime.
    */
   readonly isShared?: boolean;
-  /** Why an append waits, in the words of the system that keeps a shared log. */
+  /** The reason that an append is waiting, as reported by the system that stores a shared log. */
   readonly trouble?: string | undefined;
-  /** What a checkpoint at this position keeps, so that it is recognised as one of this log. Undefined if it needs nothing. */
+  /**
+   * Returns the mark that a checkpoint at this position must store to be recognized as belonging to this log. Returns
+   * undefined if no mark is needed.
+   */
   markOf?(position: number): Uint8Array | undefined;
-  /** Frees the space that is kept for later batches. Call it if a checkpoint cannot be written: the disk may be full. */
+  /**
+   * Frees the space that is reserved for later batches. Call this if a checkpoint cannot be written, because the disk may be
+   * full.
+   */
   makeRoom?(): void;
   /**
-   * Calls `listener` once when the log has failed, or at once if it has already. This can happen without an append: a sync may
-   * fail while the log prepares the next file or writes a seal.
+   * Calls `listener` once when the log fails, or immediately if it has already failed. The log can fail without an append,
+   * because a sync may fail while it prepares the next file or writes a seal.
    */
   onFailed?(listener: (reason: Error) => void): void;
-  /** Releases files and threads. Not needed for durability: a process that just dies loses nothing. */
+  /**
+   * Releases files and threads. This is not needed for durability, because a process that dies without closing loses
+   * nothing.
+   */
   close(): Promise<void>;
 }
 
@@ -72,7 +82,10 @@ export class LogTrimmedError extends Error {
   }
 }
 
-/** A durable byte has changed, or a file is missing, where an unfinished write is impossible. Never repaired silently. */
+/**
+ * A durable byte has changed or a file is missing, and an unfinished write cannot explain it. Such damage is never repaired
+ * silently.
+ */
 export class LogCorruptError extends Error {
   override readonly name = "LogCorruptError";
   readonly report: LogCorruptionReport;
@@ -82,26 +95,27 @@ export class LogCorruptError extends Error {
   }
 }
 
-/** Stands in a report for the file, if the log is one that several servers share. */
+/** The value of `file` in a corruption report for a log that several servers share. */
 export const SHARED_LOG = "shared log";
 
 export type LogCorruptionReport = {
   readonly file: string;
   readonly offset: number;
-  /** First position that cannot be read. */
+  /** The first position that cannot be read. */
   readonly position: number;
-  /** Proof that the bytes were durable: a later frame, the seal, or the checkpoint. */
+  /** The proof that the bytes were durable: a later frame, the seal or the checkpoint. */
   readonly witness: string;
 };
 
 /**
- * A write or sync failed, and it is unknown what is durable. The log object cannot be used any more, and the process must end.
+ * A write or sync failed, and it is unknown what is durable. The log object can no longer be used, and the process must
+ * exit.
  */
 export class LogFailedError extends Error {
   override readonly name = "LogFailedError";
 }
 
-/** This program does not know the version of the format, usually because a newer one wrote it. */
+/** The log has a format version that this program does not support, usually because a newer program wrote it. */
 export class LogVersionError extends Error {
   override readonly name = "LogVersionError";
 }
