@@ -13,7 +13,7 @@ import { hostOf, portOf } from "./proxy-choice.ts";
 const TIMEOUT_MS = 20_000;
 const SOCKS = { version: 5, anonymous: 0, password: 2, connect: 1, ipv4: 1, domain: 3, ipv6: 4 };
 
-/** `secureContext` verifies an HTTPS proxy. Errors name the proxy, without its credentials. */
+/** Opens a tunnel to `target`. `secureContext` verifies an HTTPS proxy. Errors name the proxy, without its credentials. */
 export async function openTunnel(
   proxy: URL,
   target: URL,
@@ -93,7 +93,7 @@ async function socksTunnel(proxy: URL, target: URL, signal: AbortSignal): Promis
     socket.write(Buffer.of(SOCKS.version, SOCKS.connect, 0, ...address, port >> 8, port & 0xff));
     const [, reply, , type, first = 0] = await read(5);
     if (reply !== 0) throw new Error(`it could not connect (SOCKS reply ${reply})`);
-    // The rest of the bound address, and its port.
+    // Skip the rest of the bound address and its port.
     await read((type === SOCKS.ipv4 ? 3 : type === SOCKS.ipv6 ? 15 : first) + 2);
     return socket;
   } catch (error) {

@@ -5,7 +5,7 @@ import { deploymentIdPrefix, ID_DIGITS } from "../model/deployment-id.ts";
 import type { Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
-/** Something that a person did. */
+/** An audit log entry for a user's action. */
 export interface DeedView {
   readonly id: string;
   readonly at: number;
@@ -17,7 +17,7 @@ export interface DeedView {
 
 const LIMIT = 100;
 
-/** Actions by what their target is. A limited token does not see actions that are not listed. */
+/** Actions grouped by the kind of their target. A limited token does not see actions that are not listed here. */
 const ON_PROJECT = ["delete", "restore", "postpone"];
 const ON_DEPLOYMENT = ["deploy", "cancel", "promote", "rollback", "wake", "stop"];
 const ON_ENVIRONMENT = [
@@ -30,7 +30,7 @@ const ON_ENVIRONMENT = [
   "domain remove",
 ];
 
-/** What people did, newest first. */
+/** Returns audit log entries, newest first. */
 export async function listDeeds(
   { database }: Pick<Core, "database">,
   {
@@ -46,7 +46,7 @@ export async function listDeeds(
   return rows.map((row) => ({ ...row, detail: JSON.parse(row.detail) as DeedView["detail"] }));
 }
 
-/** Matches by name, because a record outlives its target. Project names contain no wildcards of LIKE. */
+/** Matches entries by target name, because an entry outlives its target. Project names contain no LIKE wildcards. */
 function concerns(where: ExpressionBuilder<Tables, "audit">, projects: readonly string[]) {
   const targetLike = (pattern: (project: string) => string) =>
     where.or(projects.map((project) => where("target", "like", pattern(project))));

@@ -1,4 +1,4 @@
-/** The branches of a project, as far as Slipway knows them. They are rows: an environment names its branch, a deployment its commit. */
+/** A project's known branches are derived from rows: each environment records its branch, and each deployment its commit. */
 
 import type { Change, Reader } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -9,7 +9,7 @@ import { ensurePlace, type Destination } from "./places.ts";
 
 export const MAIN = "main";
 
-/** The deployment that a push has begun. */
+/** The deployment that a push started. */
 export interface Push {
   readonly id: string;
   readonly number: number;
@@ -19,13 +19,16 @@ export interface Push {
 export interface Branch {
   readonly environmentId: string;
   readonly environment: string;
-  /** Where the branch stands: its newest push that is under way or has ended well. */
+  /** The branch's tip: its newest push that is in flight or has succeeded. */
   readonly tip: Push | undefined;
-  /** Its newest push, whatever became of it. */
+  /** The newest push, regardless of its outcome. */
   readonly latest: Push | undefined;
 }
 
-/** By their names. A project that is to be deleted has none, so that every push to it is sent, and refused with the reason. */
+/**
+ * Returns a project's branches by name. A project pending deletion has none, so Git sends every push, which is then rejected
+ * with the reason.
+ */
 export async function branchesOf(reader: Reader, project: string): Promise<ReadonlyMap<string, Branch>> {
   const environments = await environmentsOf(reader, project);
   const branches = new Map<string, Branch>();
@@ -47,7 +50,7 @@ export async function branchesOf(reader: Reader, project: string): Promise<Reado
   return branches;
 }
 
-/** The environment that a branch is deployed to. It belongs to the branch from this change on. */
+/** Returns the environment that a branch deploys to, creating it if needed, and assigns it to the branch. */
 export async function ensureBranch(
   change: Change,
   to: Destination,

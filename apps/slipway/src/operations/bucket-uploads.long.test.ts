@@ -25,7 +25,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
 
   testUploads("a source that is sent to a bucket", open);
 
-  /** A deployment whose source has arrived in a store that has answered 503 since. */
+  /** Starts a deployment whose source was uploaded just before the store began responding with 503. */
   async function deployedInVain(harness) {
     const { upload, send } = await harness.announce();
     await send();
@@ -33,7 +33,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     return harness.deploy(upload);
   }
 
-  it("a deployment waits for a store that answers 503 for ten minutes, and says why", async () => {
+  it("a deployment waits for a store that returns 503 for ten minutes, and reports the reason", async () => {
     await using harness = await openWorld(open);
     const { world } = harness;
     const id = await deployedInVain(harness);
@@ -52,7 +52,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     assert.equal(world.machine.builder.builds.length, 1);
   });
 
-  it("a deployment fails with a way out if the store stays away", async () => {
+  it("a deployment fails with a suggested fix if the store stays unavailable", async () => {
     await using harness = await openWorld(open);
     const id = await deployedInVain(harness);
     await until(async () => {

@@ -7,10 +7,10 @@ import { z } from "zod";
 import { World } from "../testing/world.ts";
 import { servablesOf } from "../workflows/services.ts";
 
-it("a deployment under way begins again when Slipway's code has changed, and is not built again", async () => {
+it("an in-flight deployment restarts after Slipway's code changes, without being rebuilt", async () => {
   await using world = await World.open();
   const { services } = world.core;
-  // What this Slipway did before: another step came first.
+  // An earlier version of the workflow, which had a different first step.
   const before = workflow("deployment", { promises: { uploaded: z.unknown() } }, async (ctx) => {
     await ctx.run("greet", () => "hello");
     await ctx.promise("uploaded").get();
@@ -38,13 +38,13 @@ it("a deployment under way begins again when Slipway's code has changed, and is 
   assert.equal((await world.production()).live, id);
 });
 
-it("the live version stays stopped while a restarted deployment returns to its replacement", async () => {
+it("the live version stays stopped until a restarted deployment resumes replacing it", async () => {
   await using world = await World.open();
   const [region] = world.machine.regions;
   const { database, builder } = world.machine;
   builder.settings = { keepsFiles: true };
   const live = await world.deploy();
-  // The rows of a replacement whose workflow is at its first step again.
+  // Set up the rows of a replacement whose workflow has restarted from its first step.
   const next = await world.begin({ tree: undefined });
   await database.change(async (change) => {
     await change.updateTable("environment").set({ replacingId: next }).execute();

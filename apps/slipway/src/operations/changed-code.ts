@@ -2,17 +2,17 @@ import type { InvocationSummary } from "@holdfast/server";
 
 import type { Core } from "./core.ts";
 
-/** Code of an attempt whose handler does something else than its journal says. */
+/** The error code of an attempt whose handler diverges from its journal. */
 const JOURNAL_MISMATCH = "journal-mismatch";
-/** The statuses of an open invocation that has had an attempt. */
+/** The statuses of an in-flight invocation that has had an attempt. */
 const STARTED = ["ready", "running", "backing-off", "suspended", "paused"] as const;
 
 /**
- * After an update of Slipway, a workflow may find a journal that its code does not understand any more. Then it begins again, from its
- * input. Nothing is done twice that must not be: finished builds are known from their rows, and everything else looks first whether it
- * has been done.
+ * Restarts, from their input, the workflows whose journals are incompatible with the code after a Slipway upgrade. No side
+ * effect is repeated: finished builds are recorded in their rows, and every other step first checks whether it has already
+ * been done.
  *
- * The engine does not retry such an invocation, so this searches for them. Calls must not overlap.
+ * The engine does not retry such invocations, so this function searches for them. Must not be called concurrently.
  */
 export async function restartIncompatible(core: Core): Promise<void> {
   const ids: string[] = [];
@@ -23,8 +23,9 @@ export async function restartIncompatible(core: Core): Promise<void> {
 
 async function restart(core: Core, invocationId: string): Promise<void> {
   const failed = core.engine.describe(invocationId);
-  if (failed === undefined || failed.result !== undefined) return; // Killed with its caller.
-  // A caller would see the kill as a failure, so the outermost invocation restarts, with everything that it has called.
+  if (failed === undefined || failed.result !== undefined) return; // It was killed along with its caller.
+  // A caller would see the kill as a failure, so restart the outermost invocation together with everything that it has
+  // called.
   const { id } = outermost(core, failed);
   const handle = core.engine.handle(id);
   await handle.act("kill");

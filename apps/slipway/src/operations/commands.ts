@@ -9,30 +9,30 @@ import { regionNamed } from "../workflows/regions.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { Environments } from "./environments.ts";
 
-/** So much of a command is in the audit. */
+/** The maximum number of characters of a command that the audit log records. */
 const RECORDED_LETTERS = 1_000;
-/** Less than proxies wait for an answer, ms. */
+/** How long a write waits for the command to read its input. Shorter than typical proxy timeouts. */
 const INPUT_PATIENCE_MS = 20_000;
 
 export interface BegunCommand {
   readonly id: string;
-  /** What was live when it began. */
+  /** The deployment that was live when the command started. */
   readonly deployment: string;
   readonly output: AsyncIterable<CommandOutput>;
   readonly ended: Promise<CommandEnd>;
-  /** Its caller has gone. */
+  /** Stops the command and discards its output. Called when the caller has disconnected. */
   abandon(): void;
 }
 
 export interface CommandEnd {
   readonly code: number;
-  /** Its deployment was stopped, and it had to end with that. */
+  /** True if the command was stopped because its deployment stopped. */
   readonly isCutOff: boolean;
 }
 
 /**
- * Commands that people run once, beside what is live. They have no row: each belongs to the connection of its caller, and ends with
- * that, with its deployment, and with this process.
+ * Runs users' one-off commands alongside the live deployment. Commands have no database row. Each stops when its caller
+ * disconnects, its deployment stops, or this process exits.
  */
 export class Commands {
   readonly #core: Core;
@@ -43,8 +43,9 @@ export class Commands {
   }
 
   /**
-   * `words`: a program and its arguments, which no shell reads. What sleeps is woken first, as for a visitor. `requireHostAccess` is
-   * called if the command would run outside a container, and throws to prevent that.
+   * Starts a command. `words` holds the program and its arguments, which are not subject to shell expansion. An idle
+   * deployment is woken first, as for a request. `requireHostAccess` is called if the command would run outside a container,
+   * and throws to prevent that.
    */
   async begin(
     environmentId: string,
@@ -63,7 +64,7 @@ export class Commands {
       const detail = { command: text.slice(0, RECORDED_LETTERS), deployment };
       await recordDeed(change, { at: clock.now(), actor, action: "run", target, detail });
     });
-    // What the build has put in front of its own commands, such as Python's virtual environment.
+    // Reuse the prefix that the build added to its own commands, for example to activate Python's virtual environment.
     const before = plan.start.slice(0, plan.start.length - ownCommand(plan.start).length);
     const region = regionNamed(regions, plan.regions[0] ?? "");
     const command = await region.startCommand(deployment, `${before}exec ${text}`);
@@ -81,11 +82,14 @@ export class Commands {
     return { id, deployment, output: command.output, ended, abandon };
   }
 
-  /** Gives bytes to its standard input. False: it has not read the earlier ones yet, so these have to be sent again. */
+  /**
+   * Writes to the command's standard input. Returns false if the command has not read the earlier input yet, in which case
+   * the caller must resend.
+   */
   async write(id: string, actor: string, data: Uint8Array, isLast: boolean): Promise<boolean> {
     const { input } = this.#own(id, actor);
     if (input.writableNeedDrain)
-      await once(input, "drain", { signal: AbortSignal.timeout(INPUT_PATIENCE_MS) }).catch(() => undefined); // See below.
+      await once(input, "drain", { signal: AbortSignal.timeout(INPUT_PATIENCE_MS) }).catch(() => undefined); // The checks below handle a timeout or an error.
     if (!input.writable) throw new RefusedError("not_found", "The command takes no more input.");
     if (input.writableNeedDrain) return false;
     if (isLast) input.end(data);

@@ -4,13 +4,13 @@ import { outsideScope, type Scope } from "../model/scope.ts";
 import type { Machine } from "../workflows/machine.ts";
 import type { Services } from "../workflows/services.ts";
 
-/** What operations work with: the database for what is, the engine for what is to happen. */
+/** The dependencies of the operations: the database holds the current state, and the engine runs the pending work. */
 export interface Core extends Machine {
   readonly engine: Pick<Holdfast, "call" | "send" | "handle" | "promise" | "workflow" | "describe" | "list">;
   readonly services: Services;
 }
 
-/** A request that cannot be carried out as it stands. The message says why, and what to do. */
+/** Thrown when a request is rejected. The message gives the reason and the next action. */
 export class RefusedError extends Error {
   override readonly name = "RefusedError";
   readonly code: "not_found" | "invalid" | "conflict" | "name_taken" | "project_denied";

@@ -1,17 +1,17 @@
 import { RefusedError, type Core } from "./core.ts";
 import { newId } from "./places.ts";
 
-/** Time in which the deletion of a project can be taken back, ms. */
+/** The default time during which a project's deletion can be undone. */
 export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
 
 export interface PlannedDeletion {
   readonly project: string;
   readonly dueAt: number;
-  /** It was planned already. */
+  /** True if the deletion was already scheduled. */
   readonly isOld: boolean;
 }
 
-/** Deletes projects, some days later. */
+/** Schedules delayed project deletions. */
 export class Deletions {
   readonly #core: Core;
 
@@ -19,7 +19,7 @@ export class Deletions {
     this.#core = core;
   }
 
-  /** Takes a project off the net at once, and deletes it later, unless somebody restores it. */
+  /** Takes a project offline immediately and deletes it later, unless it is restored first. */
   async delete(
     project: string,
     actor: string,
@@ -36,7 +36,7 @@ export class Deletions {
     return { project, dueAt: outcome.dueAt, isOld: outcome.kind === "unchanged" };
   }
 
-  /** Takes the deletion back. What was live is live again soon. */
+  /** Cancels the deletion. The previously live deployments go live again shortly afterwards. */
   async restore(project: string, actor: string): Promise<void> {
     const { engine, services } = this.#core;
     const isRestored = await engine.call(services.project.restore, await this.#idOf(project), actor);

@@ -6,7 +6,7 @@ import type { GateFacts } from "../model/gate.ts";
 
 const HISTORY_LIMIT = 50;
 
-/** What the gate asks about a deployment. Undefined if there is none. */
+/** Returns the facts that `model/gate.ts` needs about a deployment, or undefined if it does not exist. */
 export async function factsOf(
   reader: Reader,
   deployment: string,
@@ -33,7 +33,7 @@ export async function factsOf(
   };
 }
 
-/** The last switches of an environment, newest first. */
+/** Returns an environment's latest switches, newest first. */
 export function historyOf(reader: Reader, environmentId: string) {
   return reader
     .selectFrom("activation")
@@ -44,7 +44,7 @@ export function historyOf(reader: Reader, environmentId: string) {
     .execute();
 }
 
-/** The deployment that a roll back leads to. */
+/** Returns the deployment that a rollback would switch to. */
 export async function previousOf(reader: Reader, environmentId: string): Promise<string | undefined> {
   const startable = await reader
     .selectFrom("deployment")
@@ -53,7 +53,7 @@ export async function previousOf(reader: Reader, environmentId: string): Promise
     .where("environmentId", "=", environmentId)
     .whereRef("deployment.id", "!=", "environment.liveId")
     .where("liveAt", "is not", null)
-    // One that another roll back is starting at this moment counts, too.
+    // Include a deployment that another rollback is currently starting.
     .where("status", "in", ["ready", "stopped", ...UNDER_WAY])
     .orderBy("number", "desc")
     .execute();

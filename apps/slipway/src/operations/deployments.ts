@@ -24,11 +24,11 @@ import { ensurePlace, type Destination, type Place } from "./places.ts";
 
 export interface NewDeployment extends Destination {
   readonly source: DeploymentSource;
-  /** Known already: nothing has to be uploaded. */
+  /** The source tree, if it is already stored. No upload is needed then. */
   readonly tree?: Pick<Tree, "digest">;
   readonly trigger: string;
   readonly actor: string;
-  /** Asking again with the same key gives the same deployment. */
+  /** The idempotency key. Requests with the same key return the same deployment. */
   readonly clientKey?: string;
 }
 
@@ -36,20 +36,20 @@ export interface BegunDeployment extends Place {
   readonly id: string;
   readonly number: number;
   readonly source: DeploymentSource;
-  /** It had begun already, when somebody asked for it with the same key. */
+  /** True if an earlier request with the same key had already started this deployment. */
   readonly isOld: boolean;
 }
 
 interface StartedWorkflow {
-  /** Waits until the workflow has ended. */
+  /** Waits until the workflow completes. */
   readonly result: () => Promise<DeployResult>;
 }
 
 /**
- * Begins, continues and cancels deployments.
+ * Starts, resumes and cancels deployments.
  *
- * Crash argument: the row comes first. Whatever has a row and is not at its end is begun again at the next start. Beginning twice is
- * harmless, because the workflow has the deployment as its key.
+ * Crash argument: the row is written first. At startup, every unfinished row is started again. Starting twice is harmless,
+ * because the workflow's key is the deployment ID.
  */
 export class Deployments {
   readonly #core: Core;
@@ -60,12 +60,12 @@ export class Deployments {
     this.#onBegun = onBegun;
   }
 
-  /** Records a deployment, and begins it. It is carried out from here on, even after a crash. */
+  /** Records a deployment and starts it. Once recorded, the deployment proceeds even after a crash. */
   async create(wanted: NewDeployment): Promise<BegunDeployment> {
     const { database, clock, desired } = this.#core;
     if (wanted.source.kind === "image") {
       requireContainers(this.#core.images);
-      // Before the row exists: a project can read the images that its deployments name.
+      // Check access before creating the row, because a project can read the images that its deployments reference.
       await this.#core.images.requireAccess(wanted.scope, storedImageName(wanted.source.image));
     }
     const { begun, replaced } = await database.change(async (change) => {
@@ -99,11 +99,14 @@ export class Deployments {
     });
   }
 
-  /** Starts its workflow if it has none. The workflow outlives the switch, so only callers that need its result wait for it. */
+  /**
+   * Starts the deployment's workflow if it has none. The workflow outlives the switch, so only callers that need its result
+   * wait for it.
+   */
   async begin(id: string): Promise<StartedWorkflow> {
     const { engine, services, database } = this.#core;
     const submitted = await engine.workflow(services.deployment, id).submit({ deployment: id });
-    // After an update, the row may already name a restart of that invocation.
+    // After an upgrade, the row may already refer to a restart of that invocation.
     const invocationId = await database.change(async (change) => {
       const row = await change
         .selectFrom("deployment")
@@ -124,7 +127,7 @@ export class Deployments {
     return begun;
   }
 
-  /** Its workflow may begin again after an update: then the end is that of the new one. */
+  /** Waits for the workflow's result. If the workflow is restarted after an upgrade, waits for the new invocation. */
   async #end(id: string, invocationId: string): Promise<DeployResult> {
     const { engine, database } = this.#core;
     try {
@@ -141,7 +144,7 @@ export class Deployments {
     }
   }
 
-  /** Builds and deploys the source of a deployment once more, with the variables of today. */
+  /** Builds and deploys a deployment's source again, with the current variables. */
   async redeploy(
     id: string,
     actor: string,
@@ -168,33 +171,33 @@ export class Deployments {
       trigger: "redeploy",
       actor,
       ...options,
-      // A source keeps the limits of the token that supplied it, also when an administrator deploys it again.
+      // A source keeps the scope of the token that supplied it, even when an administrator redeploys it.
       scope: options.scope ?? parseScope(row.scope),
     });
   }
 
-  /** The source has arrived. It may be said more than once, also before the workflow waits for it. */
+  /** Reports that the source has arrived. May be called more than once, and before the workflow waits for it. */
   async sourceArrived(id: string, tree: Tree): Promise<void> {
     const { engine, services } = this.#core;
     await engine.promise(services.deployment, id, "uploaded").resolve(tree);
   }
 
-  /** The source will not come: the deployment fails with this reason. */
+  /** Fails the deployment because its source will not arrive. */
   async sourceFailed(id: string, failure: DeploymentFailure): Promise<void> {
     const { engine, services } = this.#core;
     await giveUp(this.#core, id, failure);
     await engine.promise(services.deployment, id, "uploaded").reject(failure.message);
   }
 
-  /** Fetches the source of a deployment, if Slipway can do that by itself. */
+  /** Fetches a deployment's source if it is already available to Slipway. */
   async bringSource(id: string): Promise<void> {
     try {
       const tree = await this.#core.uploads.find(id);
       if (tree !== null) await this.sourceArrived(id, tree);
     } catch (error) {
-      if (error instanceof StoreUnavailableError) return; // Its workflow looks again, and waits for the store.
+      if (error instanceof StoreUnavailableError) return; // The workflow checks again and waits for the store.
       const { code, ...failure } = failureOf(error);
-      // What is not known here is a file that cannot be read.
+      // Treat an unrecognized error as an unreadable file.
       await this.sourceFailed(id, { ...failure, code: code === "internal" ? "source_invalid" : code });
     }
   }
@@ -229,7 +232,8 @@ export class Deployments {
       const why = isFinal(found.status) ? `it has ${found.status} already` : `it is ${found.status}`;
       throw new RefusedError("conflict", `${id} cannot be cancelled: ${why}.`);
     });
-    // The workflow first. If it saw its instances end before, the cancel would hit it while it starts again what was live.
+    // Cancel the workflow first. If it saw its instances stop first, the cancellation would interrupt it while it restarts
+    // the previously live version.
     if (row.invocationId !== null) await engine.handle(row.invocationId).cancel();
     await desired.apply();
   }
@@ -292,7 +296,7 @@ export class Deployments {
     return { ...place, id, number, source, isOld: false };
   }
 
-  /** The variables as they are at this moment: a change is for the next deployment. */
+  /** Encrypts a snapshot of the current variables. Later changes apply only to the next deployment. */
   async #sealVariables(change: Change, environmentId: string): Promise<string> {
     const { secrets } = this.#core;
     const rows = await variablesOf(change, environmentId);
@@ -303,7 +307,7 @@ export class Deployments {
   }
 }
 
-/** Shows why a deployment went to its environment as its first step, unless that is obvious. */
+/** Records a first step that explains why the deployment went to its environment, unless that is obvious. */
 async function notePlace(
   change: Change,
   begun: BegunDeployment,
@@ -330,7 +334,7 @@ async function notePlace(
     .execute();
 }
 
-/** @throws RefusedError with the way out, unless images can run. */
+/** @throws RefusedError with a suggested fix, unless images can run. */
 export function requireContainers({ canRun }: Pick<ImageSources, "canRun">): void {
   if (canRun) return;
   throw new RefusedError(
@@ -339,7 +343,7 @@ export function requireContainers({ canRun }: Pick<ImageSources, "canRun">): voi
   );
 }
 
-/** Of an image, the digest that was deployed: its tag may have moved since. */
+/** Returns the source for a redeployment. For an image, uses the deployed digest, because the tag may have moved. */
 function sameSource(
   id: string,
   source: DeploymentSource,
@@ -360,7 +364,10 @@ function sameSource(
   };
 }
 
-/** A client that has lost its answer pushes again. After a failure, or after another deployment, the same image is meant anew. */
+/**
+ * Finds a duplicate of the newest push, as when a client retries after losing the response. After a failure or another
+ * deployment, the same image counts as a new push.
+ */
 async function findSamePush(
   change: Change,
   place: Place,
@@ -400,7 +407,10 @@ async function findByKey(
   return { ...place, id: row.id, number: row.number, source, isOld: true };
 }
 
-/** Of thirty pushes in five seconds, the one that is being built goes on, and of the others only the newest. */
+/**
+ * Supersedes the environment's waiting deployments. In a burst of pushes, only the one being built and the newest one
+ * continue.
+ */
 async function supersedeWaiting(
   change: Change,
   { id, environmentId }: BegunDeployment,

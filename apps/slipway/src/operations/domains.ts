@@ -18,7 +18,7 @@ export interface DomainView {
 const HOST_CHARACTERS_MAX = 253;
 const LABEL = /^(?!-)[a-z0-9-]{1,63}(?<!-)$/;
 
-/** Host names of the users' own. Each belongs to one environment. */
+/** Manages custom domains. Each belongs to one environment. */
 export class Domains {
   readonly #core: Core;
 
@@ -37,8 +37,8 @@ export class Domains {
   }
 
   /**
-   * Leads a host name to an environment. Its DNS entry has to lead to this machine. If it leads there already, and its certificate could
-   * not be ordered, that is tried again.
+   * Routes a host name to an environment. Its DNS record must point to this machine. If the host name is already routed
+   * there and its certificate order has failed, retries the order.
    */
   async add(environmentId: string, name: string, actor: string, scope?: Scope): Promise<DomainView> {
     const { database, clock, desired, baseDomain, certificates } = this.#core;
@@ -81,7 +81,7 @@ export class Domains {
     await desired.apply();
   }
 
-  /** Pages that show them hear of it. */
+  /** Appends events, so that the dashboard shows the changed certificates. */
   async certificatesChanged(hosts: readonly string[]): Promise<void> {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
@@ -121,7 +121,7 @@ export class Domains {
   }
 }
 
-/** As browsers send it: in lower case, other alphabets encoded, without a dot at its end. */
+/** Normalizes a host name as browsers do: lowercase, Punycode-encoded and without a trailing dot. */
 function hostOf(name: string, baseDomain: string): string {
   const host = domainToASCII(name.trim().replace(/\.$/, "")).toLowerCase();
   const labels = host.split(".");

@@ -17,7 +17,7 @@ export interface Intent {
   readonly reason?: string;
 }
 
-/** Leads the visitors of environments to other deployments, stops them and starts them again. */
+/** Switches environments' traffic between deployments, and stops and restarts environments. */
 export class Environments {
   readonly #core: Core;
 
@@ -25,15 +25,15 @@ export class Environments {
     this.#core = core;
   }
 
-  /** Leads the environment of a deployment to it. What had stopped is started first. */
+  /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
   async promote(deployment: string, intent: Intent): Promise<Activation> {
     const { environmentId } = await this.#require("promote", deployment, ["it is live already"]);
     return this.#activate(environmentId, "promote", deployment, intent);
   }
 
   /**
-   * Leads it back to `to`, or to the deployment that was live before. `seen` is what the user saw live: of two hundred clicks, one
-   * makes a switch, and the others are told what is live.
+   * Rolls back to `to`, or to the previously live deployment. `seen` is the deployment that the user saw as live. With many
+   * duplicate requests, only one switches, and the others return the current live deployment.
    */
   async rollBack(
     environmentId: string,
@@ -60,13 +60,13 @@ export class Environments {
     return { outcome: "unchanged", to: now };
   }
 
-  /** Stops what is live. Visitors are told so. */
+  /** Stops the live deployment. Requests then get an offline page. */
   async stop(environmentId: string, actor: string): Promise<void> {
     const invocationId = await this.#submit({ environmentId, kind: "stop", deploymentId: null, actor });
     await this.#core.engine.handle(invocationId).attach();
   }
 
-  /** Ends an environment other than production, and deletes everything of it. The engine carries that out, also after a crash. */
+  /** Stops a preview and deletes all of its data. The engine completes the removal even after a crash. */
   async removePreview(environmentId: string, actor: string): Promise<{ hasEnded(): Promise<boolean> }> {
     const { database, engine } = this.#core;
     const row = await database.read
@@ -76,7 +76,7 @@ export class Environments {
       .executeTakeFirst();
     if (row?.name === PRODUCTION)
       throw new RefusedError("conflict", "Production ends with its project: delete that, or stop it.");
-    // The removal waits until the end of each workflow is noted, which `Watch` does only every ten seconds.
+    // The removal waits until each workflow's completion is recorded, which `Watch` does only every ten seconds.
     await endAbandoned(this.#core);
     const invocationId = await this.#submit({ environmentId, kind: "remove", deploymentId: null, actor });
     return {
@@ -88,14 +88,17 @@ export class Environments {
     };
   }
 
-  /** The environment goes on without a branch. */
+  /** Detaches the environment from its branch. The environment keeps running. */
   async releaseBranch(environmentId: string): Promise<void> {
     await this.#core.database.change((change) =>
       change.updateTable("environment").set({ branch: null }).where("id", "=", environmentId).execute(),
     );
   }
 
-  /** Ends the hold after a roll back: the next deployment that is ready goes live, also one that had begun before. */
+  /**
+   * Releases the hold after a rollback. The next deployment that becomes ready goes live, even if it started before the
+   * rollback.
+   */
   async unpin(environmentId: string, actor: string): Promise<void> {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
@@ -119,7 +122,7 @@ export class Environments {
     });
   }
 
-  /** Stops a deployment. If it is live, its visitors are told so. */
+  /** Stops a deployment. If it is live, requests then get an offline page. */
   async stopDeployment(deployment: string, actor: string): Promise<void> {
     const { database, clock, desired } = this.#core;
     const { environmentId, isLive, status } = await this.#require("stop", deployment, [
@@ -137,20 +140,20 @@ export class Environments {
     await desired.apply();
   }
 
-  /** Starts a live deployment again that has stopped. */
+  /** Restarts a live deployment that has stopped. */
   async wakeDeployment(deployment: string, intent: Intent): Promise<Activation> {
     const { environmentId } = await this.#require("wake", deployment, ["it runs already"]);
     return this.wake(environmentId, intent);
   }
 
-  /** Starts again what is live. */
+  /** Restarts the environment's live deployment. */
   async wake(environmentId: string, intent: Intent): Promise<Activation> {
     const live = await liveOf(this.#core.database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "Nothing is live here.");
     return this.#activate(environmentId, "wake", live, intent);
   }
 
-  /** Somebody visits a live deployment that has stopped. However many come at once, it is started once. */
+  /** Wakes a stopped live deployment because a request has arrived. Concurrent requests start it only once. */
   async wakeForVisitor(deployment: string): Promise<void> {
     const { database, engine, services } = this.#core;
     const row = await database.read
@@ -173,7 +176,7 @@ export class Environments {
     const facts = await factsOf(this.#core.database.read, deployment);
     if (facts === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
     const why = obstacle(action, facts);
-    // Asking for what is already so is no error.
+    // Requesting the current state is not an error.
     if (why !== undefined && !allowed.includes(why)) {
       throw new RefusedError("conflict", `Not possible for ${deployment}: ${why}.`);
     }

@@ -3,9 +3,9 @@ import { setImmediate as nextTick } from "node:timers/promises";
 import { isInScope, type Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
-/** Something that happened. */
+/** An entry of the event log. */
 export interface EventView {
-  /** Grows without gaps. */
+  /** The sequence number, which increases without gaps. */
   readonly seq: number;
   readonly at: number;
   readonly projectId: string;
@@ -17,7 +17,7 @@ export interface EventView {
 
 const PAGE = 100;
 
-/** What happened, in order. */
+/** Reads the ordered event log. */
 export class Events {
   readonly #core: Pick<Core, "database">;
 
@@ -25,7 +25,7 @@ export class Events {
     this.#core = core;
   }
 
-  /** Number of the newest event. */
+  /** Returns the sequence number of the newest event. */
   async latest(): Promise<number> {
     const row = await this.#core.database.read
       .selectFrom("counter")
@@ -35,7 +35,7 @@ export class Events {
     return row?.value ?? 0;
   }
 
-  /** All events after the given one, and then those to come, until the signal aborts. */
+  /** Yields all events after `after`, then new events as they occur, until the signal aborts. */
   async *follow(after: number, signal: AbortSignal, scope?: Scope): AsyncGenerator<EventView> {
     const { database } = this.#core;
     let changed = Promise.withResolvers<void>();
@@ -44,13 +44,13 @@ export class Events {
     signal.addEventListener("abort", wake, { once: true });
     try {
       for (let last = after; !signal.aborted;) {
-        changed = Promise.withResolvers<void>(); // Before the look, so that no change falls between the two.
+        changed = Promise.withResolvers<void>(); // Create it before the query, so that no change is missed in between.
         const page = await this.#page(last);
         const visible = page.filter(({ project }) => isInScope(scope, project));
         yield* visible.map(({ event }) => event);
         last = page.at(-1)?.event.seq ?? last;
         if (page.length < PAGE) await changed.promise;
-        // No reader paces the events that are left out.
+        // Filtered events cause no backpressure from the reader, so yield to the event loop.
         else if (visible.length < page.length) await nextTick();
       }
     } finally {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { follow } from "./follow.ts";
 
-test("a deployment that has ended is followed until its last step is recorded, and not for one that a crash has cut off", async () => {
+test("a finished deployment is followed until its last step is recorded, ignoring steps interrupted by a crash", async () => {
   const steps = [
     { name: "build", attempt: 1, status: "begun" },
     { name: "build", attempt: 2, status: "done" },

@@ -2,19 +2,19 @@ import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { DeploymentDetail, StepView } from "./views.ts";
 
 const INTERVAL_MS = 250;
-/** The last step may be recorded a moment after the status. */
+/** How long to wait for the last step, which may be recorded shortly after the final status. */
 const LAST_STEP_MS = 2_000;
 
 export interface FollowOptions {
-  /** Undefined: it has been deleted. */
+  /** Reads the deployment. Resolves with undefined if it has been deleted. */
   readonly read: () => Promise<DeploymentDetail | undefined>;
   readonly onChange: (detail: DeploymentDetail) => void;
   readonly signal: AbortSignal;
 }
 
 /**
- * Follows a deployment to its end, however long that takes, by looking again and again. So nothing is missed, whoever stops meanwhile.
- * Resolves with undefined when it has been deleted or the signal is aborted.
+ * Polls a deployment until it finishes, with no timeout. Polling misses nothing, even if a process restarts in the meantime.
+ * Resolves with undefined if the deployment is deleted or the signal aborts.
  */
 export async function follow({
   read,
@@ -36,7 +36,7 @@ export async function follow({
   return undefined;
 }
 
-/** Without the attempts that a crash has cut off: these stay "begun" for ever. */
+/** Returns the running steps. Excludes attempts that a crash interrupted, which stay "begun" forever. */
 export function openSteps(steps: readonly StepView[]): readonly StepView[] {
   return steps.filter(
     ({ name, attempt, status }) =>
@@ -49,7 +49,7 @@ export function pendingWorkers({ workers = [] }: DeploymentDetail): NonNullable<
   return workers.filter(({ readiness }) => readiness?.status === "pending");
 }
 
-/** It is live, or held, or never will be. */
+/** Returns whether the deployment has finished: it is live, is held, or will never go live. */
 export function hasEnded({ status }: Pick<DeploymentDetail, "status">): boolean {
   return !UNDER_WAY.includes(status);
 }

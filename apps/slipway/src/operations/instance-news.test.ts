@@ -5,7 +5,7 @@ import type { Instance } from "../model/interfaces/region.ts";
 import { World } from "../testing/world.ts";
 import { InstanceNews } from "./instance-news.ts";
 
-it("a change of instances is one event for each deployment that it concerns", async () => {
+it("an instance change produces one event per affected deployment", async () => {
   await using world = await World.open();
   const id = await world.deploy();
   const { database, clock } = world.machine;

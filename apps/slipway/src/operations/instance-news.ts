@@ -1,15 +1,15 @@
 import { appendEvent } from "../database/event-log.ts";
 import type { Core } from "./core.ts";
 
-/** Changes that come within this time are one event for each deployment, ms. */
+/** Changes within this time are combined into one event per deployment. */
 const TOGETHER_MS = 200;
 
-/** Notes when instances start, become healthy or end, so that pages and commands that show them hear of it. */
+/** Appends events when instances start, become healthy or exit, so that the dashboard and the CLI can update. */
 export class InstanceNews {
   readonly #core: Pick<Core, "database" | "clock" | "regions">;
   readonly #onWarning: (message: string) => void;
   readonly #leave: ReadonlyArray<() => void>;
-  /** Deployments with their instances, as last noted. */
+  /** The last recorded instance state of each deployment. */
   #noted: ReadonlyMap<string, string>;
   #timer: NodeJS.Timeout | undefined;
   #turn: Promise<void> = Promise.resolve();

@@ -7,32 +7,35 @@ import { RefusedError } from "./core.ts";
 /** Lines of a log, oldest first. */
 export interface LogView {
   readonly lines: readonly string[];
-  /** For the page before this one. Missing when there is nothing older. */
+  /** The cursor for the previous page. Absent if there are no older lines. */
   readonly older?: string;
-  /** Where this page ends. */
+  /** The cursor at the end of this page. */
   readonly end?: string;
 }
 
-/** What builds and instances have printed. */
+/** Reads the logs of builds and instances. */
 export class Logs {
   readonly #directory: string;
   readonly #regions: readonly string[];
   readonly #clock: Clock;
 
-  /** `directory` has a folder for each deployment. */
+  /** `directory` has one subdirectory per deployment. */
   constructor(directory: string, regions: readonly string[], clock: Clock) {
     this.#directory = directory;
     this.#regions = regions;
     this.#clock = clock;
   }
 
-  /** The newest lines, or those before a place that an earlier page has named. `source` is "build", a region, or a worker's log. */
+  /**
+   * Returns the newest lines, or the lines before a cursor from an earlier page. `source` is "build", a region, or a
+   * worker's log.
+   */
   read(deployment: string, source: string, lines: number, before?: string): LogView {
     const place = before === undefined ? undefined : parsePlace(before);
     return viewOf(readLog(this.#pathOf(deployment, source), lines, place));
   }
 
-  /** What is printed from a place on, until the signal aborts. */
+  /** Yields new lines from a cursor onward, until the signal aborts. */
   async *follow(
     deployment: string,
     source: string,

@@ -5,20 +5,20 @@ import { RUNNING } from "../model/deployment-status.ts";
 import type { Scope } from "../model/scope.ts";
 import type { Core } from "./core.ts";
 
-/** The machine that Slipway runs on, as far as it matters to whoever deploys there. */
+/** The information about Slipway's machine that is relevant to users who deploy. */
 export interface MachineView {
-  /** Where visitors arrive. With the host name of an environment in place of this one, it is the environment's address. */
+  /** The edge proxy's URL. Substituting an environment's host name gives that environment's URL. */
   readonly url: string;
-  /** The words that run Slipway's commands on this machine, such as "npx slipway". */
+  /** The command that runs Slipway's CLI on this machine, such as "npx slipway". */
   readonly program: string;
   readonly regions: ReadonlyArray<{
     readonly name: string;
     readonly instances: number;
     readonly healthy: number;
   }>;
-  /** Of all deployments that run or start. No more than `max` may. */
+  /** The total instances of all running or starting deployments, and the maximum allowed. */
   readonly instances: { readonly wanted: number; readonly max: number };
-  /** Of the data directory, in bytes. */
+  /** The free and total space of the data directory's disk, in bytes. */
   readonly disk: { readonly free: number; readonly size: number };
 }
 
@@ -28,7 +28,7 @@ export interface MachineFacts {
   readonly urlOf: (host: string) => string;
 }
 
-/** With a scope, only the instances of its projects are counted. */
+/** Describes the machine. With a scope, counts only the instances of its projects. */
 export async function viewMachine(
   core: Core,
   { dataDirectory, program, urlOf }: MachineFacts,

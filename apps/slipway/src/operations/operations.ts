@@ -14,9 +14,9 @@ import { UploadRequests } from "./upload-requests.ts";
 import { Variables } from "./variables.ts";
 import { Views } from "./views.ts";
 
-/** Everything that people can do and see. Commands, API and pages use nothing else. */
+/** All user-facing actions and queries. The CLI, the API and the dashboard use only this class. */
 export class Operations {
-  /** Of the database. Everything here waits while it is away. */
+  /** The database's availability. All operations wait while the database is unavailable. */
   readonly presence: Presence;
   readonly views: Views;
   readonly events: Events;
@@ -30,10 +30,10 @@ export class Operations {
   readonly tokens: Tokens;
   readonly secrets: Secrets;
   readonly uploads: UploadRequests;
-  /** What people did, newest first. */
+  /** Returns audit log entries, newest first. */
   readonly deeds: (page: Parameters<typeof listDeeds>[1]) => Promise<readonly DeedView[]>;
 
-  /** `logs` has a folder for each deployment. */
+  /** `logs` has one subdirectory per deployment. */
   constructor(core: Core, logs: string, onDeployment?: (deployment: BegunDeployment) => void) {
     this.presence = core.database.presence;
     this.views = new Views(core);

@@ -8,7 +8,7 @@ async function deploy(world: World, wanted: Parameters<World["begin"]>[0]) {
   return { environment: detail?.environment ?? "", note: detail?.steps[0]?.note ?? "" };
 }
 
-it("a name whose label belongs to another preview gets its own, with a warning", async () => {
+it("a name whose label belongs to another preview gets a separate preview, with a warning", async () => {
   await using world = await World.open();
   await deploy(world, { environment: "test-1-2" });
   const { environment, note } = await deploy(world, { environment: "test 1.2" });
@@ -19,7 +19,7 @@ it("a name whose label belongs to another preview gets its own, with a warning",
   assert.match((await deploy(world, { source })).note, /Warning: .*was created for "test-1-2"/);
 });
 
-it("the listed name of a preview that was created for another name deploys there, with a warning", async () => {
+it("deploying to a preview's listed name warns if the preview was created for another name", async () => {
   await using world = await World.open();
   const first = await world.deploy({ environment: "test 1.2" });
   const { id } = await world.deployments.redeploy(first, "ada");
@@ -29,7 +29,7 @@ it("the listed name of a preview that was created for another name deploys there
   assert.match(note, /Warning: .*was created for "test 1.2"/);
 });
 
-it("a preview of an earlier version of Slipway keeps the name that it is deployed with", async () => {
+it("a preview created by an earlier Slipway version adopts the name that it is deployed with", async () => {
   await using world = await World.open();
   await deploy(world, { environment: "test 1.2" });
   await world.machine.database.change((change) =>

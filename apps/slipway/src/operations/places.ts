@@ -8,27 +8,36 @@ import { isInScope, type Scope } from "../model/scope.ts";
 import { RefusedError, requireInScope } from "./core.ts";
 
 const ID_BYTES = 6;
-/** Systems give out ports from 32768 on by themselves, so nobody has these by accident. Another Slipway chooses others. */
+/**
+ * The range for link ports. Ephemeral ports start at 32768, so no program gets these by accident. Ports are chosen at
+ * random, so another Slipway picks different ones.
+ */
 const LINK_PORTS = { min: 20_000, max: 32_000 };
 const HASH_BYTES = 3;
 
-/** Where a deployment is to go. */
+/** The destination of a deployment. */
 export interface Destination {
-  /** What the application calls itself. */
+  /** The application's own name. */
   readonly name: string;
-  /** Where it comes from: a folder of this machine, or the address of a repository. */
+  /** The source's location: a directory on this machine or a repository URL. */
   readonly origin: string;
-  /** The project that the user named. Without it, the application's name decides, as long as it comes from where it came before. */
+  /**
+   * The project that the user specified. If omitted, the application's name selects the project, provided that the origin is
+   * one the project has used before.
+   */
   readonly project?: string;
   /** Default: production. */
   readonly environment?: string;
   /** The projects that the caller may use. */
   readonly scope?: Scope;
-  /** What `environment` is: a tag, or the listed name of an environment. Default: the value of `--env`. */
+  /** How to interpret `environment`: as a tag, or as an environment's listed name. By default it is an `--env` value. */
   readonly naming?: "tag" | "listed";
 }
 
-/** Variables are set before anything comes from anywhere. The first deployment of that name then takes the project. */
+/**
+ * A destination whose origin is optional, because variables can be set before the first deployment. The first deployment
+ * with that name then claims the project.
+ */
 type Wanted = Omit<Destination, "origin"> & { readonly origin?: string };
 
 export interface Place {
@@ -39,7 +48,7 @@ export interface Place {
   readonly label: string;
 }
 
-/** The environment that a deployment goes to. It and its project are made when there are none. */
+/** Returns a deployment's environment. Creates the environment and its project if they do not exist. */
 export async function ensurePlace(
   change: Change,
   to: Wanted,
@@ -53,7 +62,7 @@ export async function ensurePlace(
     naming === "listed" ? given : naming === "tag" ? previewOf(given, "tag", all) : environmentOf(given, all);
   const place = await ensureEnvironment(change, project, name, at);
   if (naming === "listed") return { ...place, warnings };
-  // Variables that are set under the plain label are meant for whichever spelling is deployed first.
+  // Variables set under the plain label apply to whichever spelling is deployed first.
   if (name !== PRODUCTION && (to.origin !== undefined || given !== name)) {
     await change
       .updateTable("environment")
@@ -67,7 +76,10 @@ export async function ensurePlace(
   return { ...place, warnings: warning === undefined ? warnings : [...warnings, warning] };
 }
 
-/** "shop_api" and "shop-api" are one project. The first deployment from each new origin is told so. */
+/**
+ * "shop_api" and "shop-api" are the same project. Returns a warning about that for the first deployment from each new
+ * origin.
+ */
 async function projectWarnings(reader: Reader, { project, origin }: Wanted): Promise<readonly string[]> {
   if (project === undefined || origin === undefined || hostLabel(project) === project) return [];
   const name = hostLabel(project);
@@ -118,7 +130,7 @@ async function ensureEnvironment(
   return made;
 }
 
-/** The listed name of the environment that `--env` addresses. A preview can also be named by its branch or its tag. */
+/** Returns the listed name of the environment that `--env` refers to. A preview can also be named by its branch or tag. */
 export async function environmentNamed(reader: Reader, project: string, name: string): Promise<string> {
   return hostLabel(name) === name ? name : environmentOf(name, await namedEnvironments(reader, project));
 }
@@ -132,7 +144,7 @@ function namedEnvironments(reader: Reader, project: string): Promise<readonly Na
     .execute();
 }
 
-/** Applications reach the production of another project at a port of its own, which stays the same. */
+/** Assigns a production environment its permanent port, at which other projects' applications reach it. */
 async function givePort(change: Change, { environmentId, environment }: Place): Promise<void> {
   if (environment !== PRODUCTION) return;
   const rows = await change.selectFrom("environment").select(["id", "port"]).execute();
@@ -154,7 +166,7 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
     .executeTakeFirst();
   if (known === undefined) {
     const id = newId("project");
-    // Whoever names a project means it. Otherwise the application's name has changed, perhaps by accident.
+    // An explicit project name is deliberate. Otherwise the application's name has changed, possibly by accident.
     const earlierId =
       to.project === undefined && origin !== undefined ? await projectFrom(change, origin) : null;
     const origins = JSON.stringify(origin === undefined ? [] : [origin]);
@@ -185,7 +197,7 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
   return known;
 }
 
-/** The newest project that was deployed from there. */
+/** Returns the newest project that was deployed from `origin`. */
 async function projectFrom(reader: Reader, origin: string): Promise<string | null> {
   const rows = await reader
     .selectFrom("project")
@@ -209,7 +221,7 @@ async function findEnvironment(reader: Reader, projectId: string, name: string):
   return { projectId, project, environmentId, environment, label };
 }
 
-/** An environment that exists. Without names, the only one there is. */
+/** Returns an existing environment. If no project is given, uses the only project. */
 export async function findPlace(
   reader: Reader,
   project?: string,
@@ -231,14 +243,17 @@ export async function findPlace(
   throw new RefusedError("not_found", `${found.name} has no environment "${environment}".`);
 }
 
-/** Two environments may ask for the same label: "shop-next" is the production of one project, and the preview of another. */
+/**
+ * Returns an unused host label. Labels can collide: "shop-next" may be one project's production and another project's
+ * preview.
+ */
 async function freeLabel(change: Change, name: string): Promise<string> {
   const label = hostLabel(name);
   const taken = await change
     .selectFrom("environment")
     .select("id")
     .where("label", "=", label)
-    // The id of a deployment is the label of its own host name.
+    // A deployment's ID is the label of its own host name.
     .union(change.selectFrom("deployment").select("id").where("id", "=", label))
     .executeTakeFirst();
   return taken === undefined ? label : hostLabel(`${name}-${randomBytes(HASH_BYTES).toString("hex")}`);

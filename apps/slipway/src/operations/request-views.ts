@@ -8,7 +8,7 @@ import type { Core } from "./core.ts";
 
 export interface RequestView {
   readonly kind: RequestRow["kind"];
-  /** The deployment that it starts. Cancelling this deployment cancels the request. A stop and a removal have none. */
+  /** The deployment that the request starts. Cancelling this deployment cancels the request. Absent for a stop or a removal. */
   readonly deployment?: string;
   readonly actor: string;
   readonly acceptedAt: number;
@@ -27,7 +27,7 @@ export async function pendingViews(reader: Reader): Promise<ReadonlyMap<string, 
   return new Map([...groups].map(([environment, own]) => [environment, own.map(viewOf)]));
 }
 
-/** The request that keeps a deployment from starting: a later one, or one whose release command runs first. */
+/** Returns the request that blocks a deployment from starting: a later request, or one whose release command runs first. */
 export async function waitsFor(
   { database, clock }: Core,
   environment: string,

@@ -3,10 +3,10 @@ import { giveUp } from "../workflows/give-up.ts";
 import type { Core } from "./core.ts";
 
 /**
- * Starts the workflow of an accepted request, and returns its invocation.
+ * Starts the workflow of an accepted request and returns its invocation ID.
  *
- * Crash argument: the row comes first, and `recoverRequests` submits a row that has no workflow. The request's id is the workflow's key,
- * so submitting twice is harmless.
+ * Crash argument: the row is written first, and `recoverRequests` submits any row that has no workflow. The request ID is
+ * the workflow's key, so submitting twice is harmless.
  */
 export async function submitRequest({ engine, services, database }: Core, id: string): Promise<string> {
   const { invocationId } = await engine.workflow(services.request, id).submit({ id });
@@ -14,7 +14,10 @@ export async function submitRequest({ engine, services, database }: Core, id: st
   return invocationId;
 }
 
-/** Submits requests that a crash left without a workflow, and deletes those whose workflows were killed. Earlier requests wait for both. */
+/**
+ * Submits requests that a crash left without a workflow, and deletes those whose workflows were killed. Either kind would
+ * block earlier requests.
+ */
 export async function recoverRequests(core: Core): Promise<void> {
   const { database, engine, clock } = core;
   const rows = await database.read

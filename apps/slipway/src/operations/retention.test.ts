@@ -4,19 +4,19 @@ import { it } from "node:test";
 import { World } from "../testing/world.ts";
 import { deleteOld } from "./retention.ts";
 
-it("old deployments are deleted, but for the newest that were live", async () => {
+it("old deployments are deleted, except for the newest ones that were live", async () => {
   await using world = await World.open();
   const ids: string[] = [];
   for (let number = 0; number < 13; number++) ids.push(await world.deploy());
   assert.deepEqual(await deleteOld(world.core), []);
   await world.advance("15d");
-  // The live one is kept anyway, and ten others.
+  // The live deployment and ten others are kept.
   assert.deepEqual((await deleteOld(world.core)).toSorted(), ids.slice(0, 2).toSorted());
   assert.equal((await world.views.deployments()).length, 11);
   assert.deepEqual(world.machine.store.released.toSorted(), ids.slice(0, 2).toSorted());
 });
 
-it("a removal that was planned happens, unless the deployment is live again before", async () => {
+it("a scheduled removal happens unless the deployment goes live again first", async () => {
   await using world = await World.open();
   const removed = await world.deploy();
   const kept = await world.deploy();

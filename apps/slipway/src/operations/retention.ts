@@ -3,13 +3,16 @@ import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Core } from "./core.ts";
 
 const DAY_MS = 86_400_000;
-/** Everything is kept for this time. */
+/** Every deployment is kept for this long. */
 const KEPT_MS = 14 * DAY_MS;
-/** After it, an environment keeps this many of the deployments that were live, to go back to. */
+/** After `KEPT_MS`, each environment keeps this many previously live deployments as rollback targets. */
 const KEPT_LIVE = 10;
 const EVENTS_KEPT_MS = 30 * DAY_MS;
 
-/** Deletes old deployments with their sources, artifacts and logs. Doing it again, or half of it, does no harm: the rows go last. */
+/**
+ * Deletes old deployments with their sources, artifacts and logs. Safe to interrupt and repeat, because the rows are deleted
+ * last.
+ */
 export async function deleteOld(core: Core): Promise<readonly string[]> {
   const { database, store, workspace, clock } = core;
   const now = clock.now();
@@ -43,12 +46,12 @@ export async function deleteOld(core: Core): Promise<readonly string[]> {
       .execute(),
   );
   await deleteUploads(core).catch((error: unknown) => {
-    if (!(error instanceof StoreUnavailableError)) throw error; // Otherwise their rows stay for the next time.
+    if (!(error instanceof StoreUnavailableError)) throw error; // If the store is unavailable, the rows remain for the next run.
   });
   return old.map(({ id }) => id);
 }
 
-/** Uploads whose time is over. What has arrived in time is in the store of trees. */
+/** Deletes expired uploads. Sources that arrived in time are already in the tree store. */
 async function deleteUploads({ database, objects, clock }: Core): Promise<void> {
   const over = await database.read
     .selectFrom("upload")
