@@ -10,26 +10,26 @@ import { newId } from "./places.ts";
 
 export interface TokenView {
   readonly id: string;
-  /** Shown as the actor of what is done with it. */
+  /** The name shown as the actor of everything done with the token. */
   readonly name: string;
   readonly role: Role;
-  /** Names of the projects that it is limited to. Missing: it is not limited. */
+  /** The names of the projects that the token is limited to. Absent if it is not limited. */
   readonly projects?: readonly string[];
   readonly createdAt: number;
   readonly usedAt?: number;
 }
 
-/** The text is shown once. Only its hash is stored. */
+/** A newly created token. The secret is shown once, and only its hash is stored. */
 export interface NewToken extends TokenView {
   readonly token: string;
 }
 
 const SECRET_BYTES = 24;
 const PREFIX = "slipway_";
-/** Noted no more often, so that requests do not wait for a write, ms. */
+/** The minimum interval between updates of `usedAt`, so that most requests do not wait for a write. */
 const USE_NOTED_MS = 60_000;
 
-/** Lets programs and people in that are not on this machine. */
+/** Manages the access tokens of remote users and programs. */
 export class Tokens {
   readonly #core: Pick<Core, "database" | "clock">;
   readonly #removalListeners = new Set<(id: string) => void>();
@@ -72,12 +72,12 @@ export class Tokens {
     return { ...viewOf(row), token };
   }
 
-  /** A first token, for an administrator, if there is none. */
+  /** Creates an initial admin token if there are no tokens. */
   async createFirst(): Promise<NewToken | undefined> {
     return (await this.list()).length === 0 ? this.create("first", "admin", "slipway") : undefined;
   }
 
-  /** From now on nobody gets in with it. */
+  /** Revokes a token immediately. */
   async remove(id: string, actor: string): Promise<void> {
     const { database, clock } = this.#core;
     await database.change(async (change) => {
@@ -94,7 +94,7 @@ export class Tokens {
     this.#removalListeners.add(listener);
   }
 
-  /** The token with this text, or with this id. */
+  /** Finds a token by its secret or by its ID. */
   async find(by: { readonly token: string } | { readonly id: string }): Promise<TokenView | undefined> {
     const { database, clock } = this.#core;
     const query = database.read.selectFrom("token").selectAll();
@@ -112,7 +112,7 @@ export class Tokens {
   }
 }
 
-/** Tokens are random and long, so a plain hash cannot be turned back. */
+/** Tokens are long and random, so an unsalted hash cannot be reversed. */
 function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }

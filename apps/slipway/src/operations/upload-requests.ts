@@ -5,12 +5,12 @@ import { RefusedError, type Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { newId } from "./places.ts";
 
-/** Time for an upload, ms. A deployment waits for it as long. */
+/** The time allowed for an upload. A deployment waits for its upload equally long. */
 const UPLOAD_MS = 3_600_000;
 
 export interface NewUpload {
   readonly upload: string;
-  /** The packed source goes there, with PUT. */
+  /** The URL to PUT the packed source to. */
   readonly url: string;
   readonly expiresAt: number;
 }
@@ -21,7 +21,7 @@ export interface Uploader {
   readonly scope?: Scope;
 }
 
-/** Sources that come from other machines. The deployment may be made before, while or after its source arrives. */
+/** Manages sources uploaded from other machines. A deployment may be created before, during or after its upload. */
 export class UploadRequests {
   readonly #core: Core;
 
@@ -41,7 +41,10 @@ export class UploadRequests {
     return { upload, url, expiresAt };
   }
 
-  /** Another address for the same upload, with the same end. One of a bucket is over when the credentials are that it was signed with. */
+  /**
+   * Returns a new URL for the same upload, with the same expiry. A bucket URL becomes invalid when the credentials that
+   * signed it expire.
+   */
   async renew(upload: string, api: string): Promise<NewUpload> {
     const { bytes, expiresAt } = await this.require(upload);
     if (expiresAt <= this.#core.clock.now())
@@ -49,7 +52,10 @@ export class UploadRequests {
     return { upload, url: await this.#core.objects.addressFor(upload, { bytes, expiresAt, api }), expiresAt };
   }
 
-  /** Somebody says that an upload is complete. That is only a reason to look: it may be early, or late, or the second time, or wrong. */
+  /**
+   * Handles a notice that an upload is complete. The notice only triggers a check, because it may be early, late, duplicated
+   * or wrong.
+   */
   async arrived(upload: string): Promise<void> {
     const rows = await this.#core.database.read
       .selectFrom("deployment")

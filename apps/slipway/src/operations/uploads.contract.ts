@@ -15,7 +15,7 @@ import { DirectoryStore } from "../storage/directory-store.ts";
 import { World } from "../testing/world.ts";
 import { UploadRequests } from "./upload-requests.ts";
 
-/** `put` does what a client does with its address. */
+/** Opens the object store under test. `put` uploads to a URL as a client would. */
 export type OpenUploads = (
   directory: TemporaryDirectory,
   machine: World["machine"],
@@ -25,7 +25,7 @@ export type OpenUploads = (
   readonly put: (url: string, content: Blob) => Promise<unknown>;
 };
 
-/** A Slipway that takes uploads, and a packed source. */
+/** Creates a Slipway that accepts uploads, and a packed source. */
 export async function openWorld(open: OpenUploads) {
   const world = await World.open();
   const directory = new TemporaryDirectory();
@@ -43,7 +43,7 @@ export async function openWorld(open: OpenUploads) {
     workDirectory: directory.path,
     dataDirectory: directory.path,
   });
-  // The services have this machine already.
+  // Modify the machine in place, because the services already reference it.
   Object.assign(machine, { objects, uploads: sources, store });
 
   const application = new TemporaryDirectory();
@@ -65,7 +65,7 @@ export async function openWorld(open: OpenUploads) {
     await world.deployments.bringSource(id);
     return id;
   };
-  /** Files and stores take real time, however quickly the clock goes. */
+  /** Waits for a status. File and store operations take real time, however fast the test clock advances. */
   const untilStatus = (id: string, status: string) =>
     until(async () => {
       await world.advance("5s");
@@ -82,7 +82,7 @@ export async function openWorld(open: OpenUploads) {
   };
 }
 
-/** The orders in which a source, the news of it and its deployment can come. */
+/** Tests every order in which a source, its completion notice and its deployment can arrive. */
 export function testUploads(name: string, open: OpenUploads): void {
   describe(name, () => {
     testArriving(open);
@@ -91,7 +91,7 @@ export function testUploads(name: string, open: OpenUploads): void {
 }
 
 function testArriving(open: OpenUploads): void {
-  it("may arrive before its deployment is made", async () => {
+  it("may arrive before its deployment is created", async () => {
     await using harness = await openWorld(open);
     const { upload, send } = await harness.announce();
     await send();
@@ -115,7 +115,7 @@ function testArriving(open: OpenUploads): void {
     assert.equal(harness.world.machine.builder.builds.length, 1);
   });
 
-  it("is found when nobody reports it", async () => {
+  it("is found without a completion notice", async () => {
     await using harness = await openWorld(open);
     const { upload, send } = await harness.announce();
     const id = await harness.deploy(upload);
@@ -123,7 +123,7 @@ function testArriving(open: OpenUploads): void {
     await harness.untilStatus(id, "ready");
   });
 
-  it("may be reported before it is there, and be sent twice", async () => {
+  it("may be reported before it arrives, and be sent twice", async () => {
     await using harness = await openWorld(open);
     const { upload, send } = await harness.announce();
     const id = await harness.deploy(upload);
@@ -139,7 +139,7 @@ function testArriving(open: OpenUploads): void {
 }
 
 function testFailing(open: OpenUploads): void {
-  it("is given up after an hour, and deleted", async () => {
+  it("expires after an hour and is deleted", async () => {
     await using harness = await openWorld(open);
     const { upload, send } = await harness.announce();
     const id = await harness.deploy(upload);
@@ -149,7 +149,7 @@ function testFailing(open: OpenUploads): void {
     });
     assert.equal((await harness.world.views.deployment(id))?.failure?.code, "upload_expired");
     await assert.rejects(harness.uploads.renew(upload, "http://slipway"), /time for this upload is over/);
-    await send().catch(() => undefined); // A bucket has a clock of its own.
+    await send().catch(() => undefined); // A bucket uses its own clock, so the upload may succeed.
     await harness.world.advance("1m");
     await harness.world.look();
     assert.equal(await harness.objects.has(upload), false);
@@ -157,7 +157,7 @@ function testFailing(open: OpenUploads): void {
     assert.deepEqual(left, []);
   });
 
-  it("that is not what was announced fails its deployment", async () => {
+  it("fails its deployment if it does not match the announcement", async () => {
     await using harness = await openWorld(open);
     const { upload, send } = await harness.announce("0".repeat(64));
     const id = await harness.deploy(upload);

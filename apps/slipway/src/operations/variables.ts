@@ -9,7 +9,7 @@ import type { Scope } from "../model/scope.ts";
 import { RefusedError, type Core } from "./core.ts";
 import { ensurePlace, environmentNamed, findPlace, type Place } from "./places.ts";
 
-/** Whose variables are meant, by names. The environment may be `ALL_PREVIEWS`. */
+/** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS`. */
 export interface Owner {
   readonly project: string;
   readonly environment: string;
@@ -17,18 +17,18 @@ export interface Owner {
   readonly scope?: Scope;
 }
 
-/** Where the rows of an owner are. */
+/** The location of an owner's variable rows. */
 interface VariableLocation extends Place {
   readonly table: "variable" | "previewVariable";
 }
 
 export interface VariableView {
   readonly name: string;
-  /** Missing if it is a secret: that is never shown again. */
+  /** The value. Absent for a secret, which is never shown again. */
   readonly value?: string;
   readonly isSecret: boolean;
   readonly changedAt: number;
-  /** A preview has it because all previews of its project do. */
+  /** True if a preview inherits the variable from those set for all previews. */
   readonly isInherited?: true;
 }
 
@@ -38,24 +38,24 @@ export interface NewVariable {
   readonly isSecret: boolean;
 }
 
-/** What has changed, and from when on that counts. */
+/** Describes which variables changed and when the change takes effect. */
 export interface VariableChange {
-  /** Names whose value is another one than before. */
+  /** The names of the variables whose value changed. */
   readonly changed: readonly string[];
   readonly note: string;
 }
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const NAME_CHARACTERS_MAX = 191;
-/** Linux takes no longer ones. */
+/** Linux does not accept longer values. */
 const VALUE_BYTES_MAX = 128 * 1024 - NAME_CHARACTERS_MAX - 2;
-/** What is longer, or has other characters, may be a value in the place of a name. No message quotes it. */
+/** Names that messages may quote. Anything longer or with other characters may be a value given in place of a name. */
 const QUOTABLE = /^[\w .-]{0,24}$/;
 
 const NOTE = "The next deployment gets this. What runs keeps what it has.";
 const NOTE_UNCHANGED = "Nothing has changed.";
 
-/** The variables of environments. They are sealed at rest, and a deployment gets those that there are when it begins. */
+/** Manages the variables of environments. They are encrypted at rest, and each deployment gets a snapshot when it starts. */
 export class Variables {
   readonly #core: Core;
 
@@ -78,7 +78,10 @@ export class Variables {
     }));
   }
 
-  /** Sets variables, all or none of them. It makes the project and the environment if there are none, so that their first deployment has them. */
+  /**
+   * Sets variables atomically. Creates the project and the environment if needed, so that their first deployment gets the
+   * variables.
+   */
   async set(owner: Owner, wanted: readonly NewVariable[], actor: string): Promise<VariableChange> {
     for (const variable of wanted) check(variable);
     const { database, clock } = this.#core;
@@ -95,7 +98,10 @@ export class Variables {
     });
   }
 
-  /** Takes the text of a `.env` file, without what Slipway sets itself: most such files have a PORT for a developer's machine. */
+  /**
+   * Imports the text of a `.env` file. Skips the variables that Slipway sets itself, because most such files have a PORT for
+   * local development.
+   */
   async import(
     owner: Owner,
     file: string,
@@ -129,7 +135,7 @@ export class Variables {
     });
   }
 
-  /** The names of what has changed are told and recorded, and never a value. */
+  /** Records and returns the names of the changed variables, never their values. */
   async #record(
     change: Change,
     { table, project, projectId, environment, environmentId }: VariableLocation,
@@ -145,7 +151,7 @@ export class Variables {
     return { changed, note: NOTE };
   }
 
-  /** Returns false if it is so already. */
+  /** Sets one variable. Returns false if it is unchanged. */
   async #setOne(
     change: Change,
     { table, environmentId }: VariableLocation,
@@ -204,7 +210,7 @@ async function findLocation(reader: Reader, owner: Owner): Promise<VariableLocat
   return { ...(await findPlace(reader, project, name, owner.scope)), table };
 }
 
-/** So whoever has mistyped a name sees it. */
+/** Returns a note if the project or environment has no deployments, so that the user notices a mistyped name. */
 async function noteIfUnused(reader: Reader, location: VariableLocation): Promise<readonly string[]> {
   const { table, project, projectId, environment, environmentId } = location;
   const used = await reader

@@ -1,4 +1,4 @@
-/** What people see of projects, environments and deployments. */
+/** The user-facing views of projects, environments and deployments. */
 
 import type { Selectable } from "kysely";
 
@@ -28,35 +28,35 @@ export interface ProjectView {
   readonly name: string;
   readonly createdAt: number;
   readonly environments: readonly EnvironmentView[];
-  /** It is off the net, and is deleted at that time unless somebody restores it. */
+  /** Set if the project is offline and scheduled for deletion. It is deleted at `dueAt` unless it is restored. */
   readonly deletion?: { readonly dueAt: number; readonly actor: string; readonly reason?: string };
 }
 
 export interface EnvironmentView {
   readonly id: string;
   readonly name: string;
-  /** Host names that lead to it. The first one is Slipway's own. */
+  /** The host names that route to the environment. The first is the one that Slipway assigned. */
   readonly hosts: readonly string[];
   readonly live?: string;
-  /** When its visitors came to what is live. */
+  /** The time at which the live deployment started receiving traffic. */
   readonly liveSince?: number;
-  /** Web instances of what is live. */
+  /** The web instances of the live deployment. */
   readonly instances: {
     readonly all: number;
     readonly healthy: number;
-    /** Why it does not work, or else one of its workers. */
+    /** The problem with the web process, or otherwise with one of the workers. */
     readonly trouble?: InstanceTrouble;
   };
-  /** Those of what is live: see `DeploymentDetail`. */
+  /** The notes of the live deployment. See `DeploymentDetail`. */
   readonly notes?: readonly string[];
-  /** The newest deployment, whatever has become of it. */
+  /** The newest deployment, regardless of its outcome. */
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
-  /** The deployment that its visitors wait for. What is live has ended for it, because both use the same files. */
+  /** The deployment that requests are waiting for. The live deployment has stopped for it, because both use the same files. */
   readonly awaited?: string;
   /** Rollbacks, promotions and restarts in flight, oldest first. */
   readonly requests?: readonly RequestView[];
-  /** Set after a roll back: deployments up to this number do not go live by themselves. */
+  /** Set after a rollback. Deployments up to this number do not go live automatically. */
   readonly held?: {
     readonly upTo: number;
     readonly actor: string;
@@ -73,31 +73,34 @@ export interface DeploymentView {
   readonly number: number;
   readonly status: DeploymentStatus;
   readonly isLive: boolean;
-  /** It is live, and has ended for this deployment, which its visitors wait for. */
+  /**
+   * Set if this deployment is live but has stopped for its successor. Holds the successor's ID, which requests are waiting
+   * for.
+   */
   readonly awaited?: string;
-  /** It should run, and no instance of it answers. */
+  /** True if the deployment should be running but none of its instances responds. */
   readonly isDown?: true;
-  /** It runs, and does not work: why. */
+  /** The problem, if the deployment is running but not working. */
   readonly unwell?: InstanceTrouble;
-  /** Host name of this version alone, while it runs. */
+  /** The host name that reaches only this version while it runs. */
   readonly host: string;
   readonly source: DeploymentSource;
   readonly sourceDigest?: string;
   readonly trigger: string;
   readonly actor: string;
-  /** Milliseconds since the epoch, like all times here. */
+  /** The creation time. All times in these views are in epoch milliseconds. */
   readonly createdAt: number;
   readonly endedAt?: number;
   readonly liveAt?: number;
-  /** It is deleted then, unless it is live again before. */
+  /** The time at which the deployment will be deleted, unless it goes live again first. */
   readonly removeAt?: number;
   readonly supersededBy?: string;
   readonly failure?: FailureView;
-  /** Its place among the builds that wait, from 1. */
+  /** The 1-based position among the waiting builds. */
   readonly queuePlace?: number;
-  /** Deployments whose running builds it waits for. */
+  /** The deployments whose running builds block this one. */
   readonly queuedBehind?: readonly string[];
-  /** The other request that it is waiting for, and why. */
+  /** The other request that the deployment is waiting for, and the reason. */
   readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
 }
 
@@ -115,24 +118,24 @@ export type PlacedInstance = Instance & { readonly region: string };
 export interface DeploymentDetail extends DeploymentView {
   readonly actions: readonly DeploymentAction[];
   readonly steps: readonly StepView[];
-  /** With its digest, if it runs as one. Without a host, it is in Slipway's own registry. */
+  /** The image name with its digest, if the deployment runs as an image. A name without a host is in Slipway's own registry. */
   readonly image?: string;
-  /** Of its web process. */
+  /** The instances of the web process. */
   readonly instances: readonly PlacedInstance[];
-  /** If it has any. They have instances while it is live. */
+  /** The workers, if any. They have instances only while the deployment is live. */
   readonly workers?: readonly (Pick<Worker, "name" | "count"> & {
     readonly instances: readonly PlacedInstance[];
     /** Set while the worker runs in a cluster, if the patch defines its readiness. */
     readonly readiness?: WorkerReadiness;
   })[];
   readonly regions: readonly string[];
-  /** From its regions, in whole sentences: what it waits for there, and what others have changed of it. */
+  /** Complete sentences from the regions about what the deployment is waiting for, and about external changes to it. */
   readonly notes?: readonly string[];
-  /** What it would change, if it went live. Undefined if it is live, or nothing is. */
+  /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
   readonly againstLive?: readonly Difference[];
   /**
-   * Until a project has been live: the one that the same folder was deployed to while the application had another name. It still has
-   * visitors.
+   * The project that the same directory was deployed to before the application was renamed, if that project still serves
+   * traffic. Set only until the new project has been live.
    */
   readonly earlierProject?: string;
   readonly trouble?: WorkflowTrouble;
@@ -147,16 +150,16 @@ export interface StepView {
   readonly note?: string;
 }
 
-/** A switch of an environment's visitors. */
+/** A switch of an environment's traffic. */
 export type ActivationView = Selectable<ActivationTable>;
 
 export interface DeploymentFilter {
   readonly environmentId?: string;
-  /** Names. */
+  /** The project and environment, by name. */
   readonly project?: string;
   readonly environment?: string;
   readonly status?: readonly DeploymentStatus[];
-  /** Created before this time: for the next page. */
+  /** Selects deployments created before this time, for pagination. */
   readonly before?: number;
   readonly limit?: number;
 }
@@ -172,7 +175,7 @@ export class Views {
     this.#scope = scope;
   }
 
-  /** Views in which the projects outside the scope do not exist. */
+  /** Returns views that hide the projects outside the scope. */
   within(scope: Scope): Views {
     return new Views(this.#core, scope);
   }
@@ -182,7 +185,7 @@ export class Views {
     if (row === undefined) throw new RefusedError("not_found", `There is no deployment ${id}.`);
   }
 
-  /** An environment by its name, and its host name. Without names, the production of the only project. */
+  /** Returns an environment and its host name. By default, selects the production environment of the only project. */
   async place(project?: string, environment?: string): Promise<Place & { readonly host: string }> {
     const { database, baseDomain } = this.#core;
     const place = await findPlace(database.read, project, environment, this.#scope);
@@ -258,7 +261,7 @@ export class Views {
     const instances = all.filter(({ worker }) => worker === undefined);
     const healthy = instances.filter(({ status }) => status === "healthy").length;
     const troubles = instances.flatMap(({ trouble }) => trouble ?? []);
-    // An instance that does not start is no trouble for visitors as long as another one answers.
+    // An instance that fails to start does not affect traffic as long as another one responds.
     const ofWorker = all.find((each) => each.worker !== undefined && each.trouble !== undefined)?.trouble;
     const trouble = troubles.find(({ kind }) => kind === "end") ?? (healthy === 0 ? troubles[0] : ofWorker);
     return { all: instances.length, healthy, ...(trouble && { trouble }) };
@@ -277,7 +280,7 @@ export class Views {
     );
   }
 
-  /** Newest first. */
+  /** Returns deployments, newest first. */
   async deployments(filter: DeploymentFilter = {}): Promise<readonly DeploymentView[]> {
     let query = this.#deployments()
       .orderBy("deployment.createdAt", "desc")
@@ -353,7 +356,7 @@ export class Views {
     if (row.liveId === null || row.liveId === row.id) return undefined;
     const live = await this.#deployments().where("deployment.id", "=", row.liveId).executeTakeFirst();
     if (live === undefined) return undefined;
-    // The variable of a link is named after its project.
+    // Hide the links to projects outside the scope, because a link's variable is named after its project.
     const visible = this.#scope?.map(linkName);
     const links = visible === undefined ? [] : await linksFor(this.#core.database.read, row.environmentId);
     const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
@@ -369,7 +372,7 @@ export class Views {
     try {
       return differences(versionOf(live), versionOf(row));
     } catch {
-      return undefined; // The key is missing. Whatever needs the variables says so.
+      return undefined; // The encryption key is missing. Operations that need the variables report that.
     }
   }
 
@@ -399,7 +402,7 @@ export class Views {
     return earlier !== undefined && isInScope(this.#scope, earlier.name) ? earlier.name : undefined;
   }
 
-  /** Switches of an environment's visitors, newest first. */
+  /** Returns an environment's traffic switches, newest first. */
   history(environmentId: string): Promise<readonly ActivationView[]> {
     return historyOf(this.#core.database.read, environmentId);
   }
@@ -467,7 +470,7 @@ function failureView(row: DeploymentRow, code: FailureCode): FailureView {
   return { code, message: row.failureMessage ?? "", lines, ...FAILURES[code] };
 }
 
-/** A property, unless there is no value for it. */
+/** Returns an object with the given property, or an empty object if the value is null. */
 function given<Name extends string, Value>(
   name: Name,
   value: Value | null,

@@ -12,21 +12,24 @@ import { recoverRequests } from "./requests.ts";
 import { deleteOld } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
-/** Journals in flight have been replayed by then. Requests may be held for a workflow that has to restart. */
+/**
+ * The delay before the first check. In-flight journals have been replayed by then, and requests may be held for a workflow
+ * that must restart.
+ */
 const AFTER_START_MS = 1_000;
-/** A deletion that is this late has lost its call. */
+/** A deletion that is overdue by this much is assumed to have lost its delayed call. */
 const LATE_MS = 60_000;
 const RETENTION_INTERVAL_MS = 3_600_000;
 
 /**
- * Looks regularly for what nobody works on any more: workflows that an operator killed, calls that were lost. What it finds it brings to
- * an end that people can understand. Everything it does is harmless when it is done twice, or while somebody is at work.
+ * Periodically checks for abandoned work, such as workflows that an operator killed and calls that were lost. Brings that
+ * work to a state that users can understand. Every action is safe to repeat, and to run concurrently with other work.
  */
 export class Watch {
   readonly #core: Core;
   readonly #timers: readonly NodeJS.Timeout[];
   #turn: Promise<void> = Promise.resolve();
-  /** When old deployments are looked for again. */
+  /** The time of the next check for old deployments. */
   #nextRetention = 0;
 
   constructor(core: Core, onWarning: (message: string) => void) {
@@ -42,7 +45,7 @@ export class Watch {
     ];
   }
 
-  /** Resolves when the look that is under way has ended. */
+  /** Stops the checks. Resolves when the check in progress has finished. */
   async close(): Promise<void> {
     for (const timer of this.#timers) clearTimeout(timer);
     await this.#turn;
@@ -67,7 +70,7 @@ export class Watch {
     await this.#core.images.collect();
   }
 
-  /** Written down right before a crash, and never begun. */
+  /** Starts deployments that were recorded just before a crash and never started. */
   async #beginForgotten(): Promise<void> {
     const { database, clock } = this.#core;
     const rows = await database.read
@@ -83,7 +86,10 @@ export class Watch {
         await new Deployments(this.#core).begin(id);
   }
 
-  /** The call waits until nobody else works on the environment, and is sent once for each of its states. */
+  /**
+   * Sends `settle` to environments with an unfinished switch. The call waits until the environment is free, and is sent once
+   * per environment state.
+   */
   async #settleInterrupted(): Promise<void> {
     const { database, engine, services } = this.#core;
     const rows = await database.read
@@ -125,7 +131,7 @@ export class Watch {
       await engine.send(services.project.purge, projectId, id, { idempotencyKey: `late:${id}:${dueAt}` });
   }
 
-  /** Previews that nobody visits, and in which no command runs. The next visitor starts them again. */
+  /** Stops previews that have no traffic and no running commands. The next request restarts them. */
   async #stopIdle(): Promise<void> {
     const { database, engine, services, clock, edge, regions, baseDomain } = this.#core;
     const rows = await database.read
@@ -147,7 +153,7 @@ export class Watch {
   }
 }
 
-/** Deployments and their workflows have to end together. */
+/** Ends deployments whose workflows have completed, and cancels workflows whose deployments have ended. */
 export async function endAbandoned(core: Core): Promise<void> {
   const { database, engine } = core;
   const rows = await database.read
@@ -159,7 +165,8 @@ export async function endAbandoned(core: Core): Promise<void> {
     const row = engine.describe(invocationId ?? "");
     const isOver = row === undefined || row.result !== undefined;
     if (!isOver) {
-      // One that has failed, or knows that it is cancelled, may be starting again what was live before. It ends by itself.
+      // A workflow that has failed or has seen its cancellation may be restarting the previously live version. It completes
+      // on its own.
       const isUnaware = status !== "failed" && row.cancelRequested !== true;
       if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;

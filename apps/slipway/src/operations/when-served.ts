@@ -3,7 +3,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { Core } from "./core.ts";
 import type { Views } from "./views.ts";
 
-/** Resolves when the live deployment of an environment is healthy, and answers its visitors. */
+/** Resolves when an environment's live deployment is healthy and serves requests. */
 export async function whenServed(
   { regions, edge }: Core,
   views: Views,
@@ -14,13 +14,14 @@ export async function whenServed(
   const where = regions.filter(({ name }) => detail?.regions.includes(name) === true);
   try {
     const waits = where.map((region) => region.whenHealthy(live, signal));
-    // A cluster may be away for long, while the other regions serve.
+    // A cluster may be unreachable for a long time while the other regions serve traffic.
     if (where.some(({ takes }) => takes === "images"))
       await Promise.any(waits).catch(() => Promise.all(waits));
     else await Promise.all(waits);
     await edge.visit(host, signal);
   } catch (error) {
-    // Its environment may have given it up, before or meanwhile. Regions do not know why.
+    // The environment may have stopped the deployment after a failure. Regions do not know the reason, so read it from the
+    // deployment.
     const { status, failure } = (await views.deployment(live)) ?? {};
     if (status !== "stopped" || failure === undefined) throw error;
     const { code, message, lines } = failure;

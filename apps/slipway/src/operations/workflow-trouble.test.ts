@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { troubleOf } from "./workflow-trouble.ts";
 
-it("a crash is no trouble of a deployment that goes on, and one when it is held back", () => {
+it("a crash is reported as a problem only if it delays the deployment", () => {
   const lastFailure = { code: 500, errorCode: "engine-crashed", message: "The engine crashed" };
   assert.equal(troubleOf({ status: "running", lastFailure }), undefined);
   assert.equal(

@@ -1,6 +1,6 @@
 import type { InvocationSummary } from "@holdfast/server";
 
-/** What keeps a deployment's workflow: an error of Slipway itself, which is tried again, or waits for an operator. */
+/** An internal Slipway error that blocks a deployment's workflow. The workflow is either retrying or waiting for an operator. */
 export interface WorkflowTrouble {
   readonly message: string;
   readonly isPaused: boolean;
@@ -11,7 +11,10 @@ type WorkflowFacts = Pick<InvocationSummary, "status" | "result" | "nextRetryAt"
 
 const ENDS_OF_SLIPWAY: readonly string[] = ["engine-restarted", "engine-crashed"];
 
-/** Undefined while the workflow runs, also if Slipway crashed before: the user who started it again knows that. */
+/**
+ * Returns the workflow's problem, if any. An earlier Slipway crash does not count while the workflow is running, because the
+ * user who restarted Slipway knows about it.
+ */
 export function troubleOf(workflow: WorkflowFacts | undefined): WorkflowTrouble | undefined {
   if (workflow?.lastFailure === undefined || workflow.result !== undefined) return undefined;
   const { status, nextRetryAt, lastFailure } = workflow;

@@ -6,7 +6,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { snapshotFiles } from "./application-files.ts";
 
-test("a backup has the record of what each volume was filled with", async () => {
+test("a backup includes the record of how each volume was seeded", async () => {
   using folder = new TemporaryDirectory();
   mkdirSync(folder.file("files/shop/volume-seeds"), { recursive: true });
   writeFileSync(folder.file("files/shop/volume-seeds/db"), "{}");

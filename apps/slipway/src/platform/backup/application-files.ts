@@ -1,7 +1,7 @@
 /**
- * Sets the files of an environment aside, in the places that they have while no version runs (`environment-files.ts`). So the first
- * version that starts after a restore gets them, and the folders that versions run in, with what is known about their processes,
- * need not be in a backup.
+ * Snapshots an environment's files in the layout that they have while no version runs (`environment-files.ts`). The first
+ * version that starts after a restore then receives them. A backup therefore does not need the versions' working directories
+ * or their process state.
  */
 
 import { existsSync } from "node:fs";
@@ -14,29 +14,29 @@ import { createdBy, EnvironmentFiles, lastChange } from "../../runtimes/local/en
 import { VersionFolder } from "../../runtimes/local/version-folder.ts";
 import { bytesOf, Snapshot } from "./snapshot.ts";
 
-/** What a name that is not UTF-8 has after decoding. */
+/** The replacement character, which appears in a decoded name that is not valid UTF-8. */
 const UNDECODED = "\uFFFD";
 const LOOKS_MAX = 5;
 
 export interface FilesWanted {
   readonly dataDirectory: string;
   readonly environment: string;
-  /** The deployment that is live in the rows of the backup. */
+  /** The live deployment according to the backup's rows. */
   readonly live: string | null;
-  /** Where snapshots are kept. */
+  /** The directory for snapshots. */
   readonly scratch: string;
-  /** Throws if the snapshot has to be given up. */
+  /** Throws if the snapshot must be aborted. */
   readonly goOn: () => void;
 }
 
-/** What a version has created in its folder, or what waits for the next one. */
+/** Files that a version has created in its directory, or that are waiting for the next version. */
 interface Created {
   readonly by: string;
   readonly root: string;
   readonly paths: readonly string[];
 }
 
-/** No file of the environment may move meanwhile. */
+/** Snapshots an environment's files. None of them may be moved in the meantime. */
 export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
   const { dataDirectory, environment, scratch, goOn } = wanted;
   const apps = join(dataDirectory, "apps");
@@ -47,10 +47,10 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
   const snapshot = await Snapshot.begin(scratch, { writers: { pids, goOn } });
   const files = new EnvironmentFiles(join(dataDirectory, "files"), environment);
   const place = `files/${basename(files.path)}`;
-  // An administrator may have put a link to another disk there.
+  // Follow links, because an administrator may have linked these to another disk.
   for (const name of ["data", "volumes", "volume-seeds", "aside"])
     await snapshot.add(bytesOf(join(files.path, name)), `${place}/${name}`, stat);
-  // These are the files of a volume between two moves. An incomplete copy of an image's files is made again.
+  // These are a volume's files between two moves. Skip an incomplete copy of an image's files, which is recreated later.
   for (const { name } of await entriesOf(join(files.path, "incoming")))
     if (!name.endsWith(".part") || existsSync(join(files.path, "volumes", name)))
       await snapshot.add(bytesOf(join(files.path, "incoming", name)), `${place}/incoming/${name}`);
@@ -66,7 +66,7 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
         await snapshot.add(bytesOf(from), `${by === heir ? `${place}/app` : aside}/${bytesOf(path)}`);
         continue;
       }
-      // It cannot move to another version, so it is where a switch would put it.
+      // A file whose name is not UTF-8 cannot move to another version, so store it where a switch would put it.
       for (const name of await readdir(dirname(from), "latin1").catch(() => [])) {
         if (Buffer.from(name, "latin1").toString() !== basename(path)) continue;
         await snapshot.add(join(bytesOf(dirname(from)), name), join(aside, bytesOf(dirname(path)), name));
@@ -79,14 +79,14 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
 async function createdIn(files: EnvironmentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
   const waiting = join(files.path, "app");
   const paths = (await entriesOf(waiting)).map(({ name }) => name);
-  // After a crash in the middle of a move, the owner has some of its files, and the others wait.
+  // After a crash during a move, the owner has some of its files and the rest are still waiting.
   const all: Created[] = [{ by: files.owner ?? "unknown", root: waiting, paths }];
   for (const version of versions)
     all.push({ by: version.deployment, root: version.app, paths: await lookInto(version) });
   return all.filter((created) => created.paths.length > 0);
 }
 
-/** Its program may delete a file during the look. */
+/** Lists the files that a version has created. Retries, because its program may delete a file during the scan. */
 async function lookInto(version: VersionFolder): Promise<readonly string[]> {
   for (let looks = 1; ; looks++) {
     try {
@@ -97,7 +97,10 @@ async function lookInto(version: VersionFolder): Promise<readonly string[]> {
   }
 }
 
-/** Whose files go on: those of the live version. It has none if a switch has come since; then those that were written last. */
+/**
+ * Returns the version whose files are carried forward: the live version, or the one with the latest writes if a switch has
+ * since taken the live version's files.
+ */
 async function heirAmong(all: readonly Created[], live: string | null): Promise<string | undefined> {
   if (live !== null && all.some(({ by }) => by === live)) return live;
   if (all.length <= 1) return all[0]?.by;

@@ -27,7 +27,7 @@ function emptyBackup(schema = []) {
 }
 
 describe("a backup", { skip: process.platform !== "linux" }, () => {
-  it("of a running Slipway brings everything back beside it", async () => {
+  it("of a running Slipway restores everything alongside the original", async () => {
     await using original = new TestData();
     await using restored = new TestData();
     const folder = new TemporaryDirectory();
@@ -55,7 +55,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
 
     const refused = await attempt("backup", file, "--url", controlOf(original), "--token", token);
     assert.match(refused.output, /may only deploy/);
-    // More than the connection holds, so that the first one is in the middle of it when it is given up.
+    // The file exceeds the connection's buffers, so the first backup is still being sent when it is aborted.
     const [environment] = readdirSync(join(original.directory, "files"));
     const large = join(original.directory, "files", environment, "data/large");
     writeFileSync(large, "");
@@ -73,7 +73,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     await first.visit("/add");
     assert.match((await attempt("restore", file, "--data", original.directory)).output, /replaces nothing/);
 
-    // What a restore leaves that was killed.
+    // Simulate the leftovers of a killed restore.
     mkdirSync(join(restored.directory, "engine/restoring"), { recursive: true });
     for (const name of ["restore-unfinished", "slipway.db"])
       writeFileSync(join(restored.directory, name), "half");
@@ -113,7 +113,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     }
   });
 
-  it("leaves the data directory to the next Slipway when one has gone in the middle of it", async () => {
+  it("does not lock the data directory if Slipway crashes while sending it", async () => {
     const folder = new TemporaryDirectory();
     await using server = createServer((request) => request.socket.destroy());
     await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -124,7 +124,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     assert.equal(code, 1);
   });
 
-  it("that does not arrive whole makes no file, and none replaces a file", async () => {
+  it("creates no file if it is truncated, and never overwrites an existing file", async () => {
     const folder = new TemporaryDirectory();
     const whole = await emptyBackup();
     await using server = createServer((_, response) => response.end(whole.subarray(0, -600)));

@@ -1,7 +1,10 @@
-/** A backup cannot be made or restored. The first line of the message says why, the others what helps. */
+/**
+ * Thrown when a backup cannot be created or restored. The first line of the message gives the cause, and later lines suggest
+ * fixes.
+ */
 export class BackupError extends Error {
   override readonly name = "BackupError";
-  /** For programs. */
+  /** The machine-readable error code. */
   readonly code:
     | "not_a_backup"
     | "backup_cut_off"

@@ -36,7 +36,7 @@ async function snapshotOf(root) {
   return snapshot;
 }
 
-/** All that matters about each path below a folder. */
+/** Returns the relevant attributes of each path under a directory. */
 function describeTree(root) {
   const found = {};
   const look = (path) => {
@@ -58,8 +58,8 @@ function write(root, files) {
   }
 }
 
-describe("a backup's file", { skip: process.platform !== "linux" }, () => {
-  it("keeps names, modes, times, links, empty folders and large files, also for tar", async () => {
+describe("a backup file", { skip: process.platform !== "linux" }, () => {
+  it("preserves names, modes, times, links, empty directories and large files, and is readable by tar", async () => {
     const { path: root } = new TemporaryDirectory();
     const long = `${"ü".repeat(90)}/${"x".repeat(200)}`;
     const names = ["a b\nc", "-rf", "\uFEFFmark", "back\\slash", "SHA256", long];
@@ -77,13 +77,13 @@ describe("a backup's file", { skip: process.platform !== "linux" }, () => {
     assert.deepEqual(describeTree(join(other, "files")), describeTree(root));
   });
 
-  it("says the size of a file beyond 8 GiB", async () => {
+  it("records the size of a file larger than 8 GiB", async () => {
     const size = 2 ** 34 + 1;
     const blocks = header({ path: "video", type: "0", mode: 0o600, size, target: "" });
     assert.equal((await readHeader(readerOf(blocks)))?.size, size);
   });
 
-  it("is whole although files go, shrink and grow while it is sent", async () => {
+  it("stays valid if files are deleted, shrink or grow while it is sent", async () => {
     const { path: root } = new TemporaryDirectory();
     write(root, { "a-shrinks": randomBytes(3_000_000), "b-goes": "kept", "c-grows": "one" });
     const pieces = [];
@@ -99,7 +99,7 @@ describe("a backup's file", { skip: process.platform !== "linux" }, () => {
     assert.deepEqual(texts, ["kept", "one two"]);
   });
 
-  it("leads links into the old data directory into the new one", async () => {
+  it("rewrites links into the old data directory to point to the new one", async () => {
     const { path: root } = new TemporaryDirectory();
     fs.symlinkSync("/old/files/shop/data", join(root, "own"));
     fs.symlinkSync("/older/files", join(root, "foreign"));
@@ -108,7 +108,7 @@ describe("a backup's file", { skip: process.platform !== "linux" }, () => {
     assert.equal(fs.readlinkSync(join(restored, "files/foreign")), "/older/files");
   });
 
-  it("is refused when it is cut anywhere, changed anywhere, something else, or newer", async () => {
+  it("is rejected if it is truncated, modified, not a backup, or from a newer version", async () => {
     const { path: root } = new TemporaryDirectory();
     write(root, { ["n".repeat(150)]: "text" });
     const packed = await pack((await snapshotOf(root)).entries());
@@ -134,7 +134,7 @@ describe("a backup's file", { skip: process.platform !== "linux" }, () => {
     assert.equal(await codeOf(await pack([], { format: FORMAT + 1 })), "backup_too_new");
   });
 
-  it("writes nothing outside of the directory", async () => {
+  it("never writes outside the target directory", async () => {
     const outside = new TemporaryDirectory().path;
     const entry = (path, type = "0", target = "") => ({
       path,
@@ -155,7 +155,7 @@ describe("a backup's file", { skip: process.platform !== "linux" }, () => {
 });
 
 describe("the files of an environment in a backup", () => {
-  /** Paths of the restored files, with their texts. */
+  /** Returns the paths and contents of the restored files. */
   async function restoredFrom(files, live) {
     const { path: dataDirectory } = new TemporaryDirectory();
     const unpacked = JSON.stringify({ files: "shop", contents: [["server.js", "0 0"]] });
@@ -174,7 +174,7 @@ describe("the files of an environment in a backup", () => {
     );
   }
 
-  it("are DATA_DIR and what the live version has created, and those of others are aside", async () => {
+  it("are DATA_DIR and the live version's files, with other versions' files set aside", async () => {
     const files = {
       "files/shop/data/a": "data",
       "apps/v1/app/server.js": "code",
@@ -186,7 +186,7 @@ describe("the files of an environment in a backup", () => {
     assert.deepEqual(await restoredFrom(files, "v1"), expected);
   });
 
-  it("are found after a switch that the rows do not know, and in the middle of a move", async () => {
+  it("are found after a switch that the rows do not reflect, and during a move", async () => {
     const files = { "files/shop/owner": "v2", "files/shop/app/up/a": "waits", "apps/v2/app/up/b": "moved" };
     assert.deepEqual(await restoredFrom(files, "v1"), ["/app/up/a waits", "/app/up/b moved"]);
   });

@@ -1,11 +1,11 @@
 /**
- * A backup is one tar:
+ * A backup is a single tar archive:
  *
  *   slipway-backup.json   `Manifest`
- *   …                     files, folders and links by their places in a data directory, each after its folder
- *   SHA256                the hash of all bytes before its content
+ *   …                     files, directories and links by their paths in a data directory, parents first
+ *   SHA256                the hash of all preceding bytes
  *
- * The hash comes last, so that a backup is sent while it is made, and one that was cut off has none.
+ * The hash comes last, so a backup can be streamed while it is created, and a truncated backup has no hash.
  */
 
 import { createHash } from "node:crypto";
@@ -24,15 +24,15 @@ const PRIVATE = 0o600;
 
 export interface Manifest {
   readonly format: number;
-  /** The moment of its rows. ISO 8601. */
+  /** The time of the database snapshot, in ISO 8601 format. */
   readonly time: string;
-  /** The migrations that its rows have had. */
+  /** The migrations that have been applied to the rows. */
   readonly schema: readonly string[];
-  /** Where the data was. */
+  /** The original data directory. */
   readonly dataDirectory: string;
-  /** About its size. */
+  /** The approximate size of the backup. */
   readonly bytes: number;
-  /** `dueAt`: when it is to be deleted. */
+  /** The projects. `dueAt` is the time of a scheduled deletion. */
   readonly projects: readonly { readonly name: string; readonly dueAt?: number }[];
   /** Files that Slipway was not allowed to read. */
   readonly lacks: readonly string[];
@@ -66,13 +66,13 @@ export async function* packBackup(
   yield ending(hash.digest("hex"));
 }
 
-/** The hash in its block, and the two empty blocks that end a tar. */
+/** Returns the block with the hash, followed by the two empty blocks that end a tar archive. */
 function ending(hash: string): Buffer {
   return Buffer.concat([Buffer.from(hash)], 3 * BLOCK_BYTES);
 }
 
 /**
- * Reads a backup to its end, and checks it. If this fails, what `take` has got is worth nothing. `name` is for messages.
+ * Reads and verifies a whole backup. If this throws, discard everything that `take` received. `name` is used in messages.
  *
  * @throws BackupError
  */
@@ -100,7 +100,7 @@ export async function readBackup(
       if (entry === undefined) throw damaged(name);
       if (entry.path.toString() === HASH) break;
       const content = contentOf(read, entry.size);
-      // The caller may stop reading, and must not end the generator by that.
+      // Hide `return`, so that the caller can stop reading without closing the generator.
       const next = (): Promise<IteratorResult<Uint8Array>> => content.next();
       await take?.({ ...entry, content: { [Symbol.asyncIterator]: () => ({ next }) } });
       for await (const _ of content);

@@ -8,10 +8,10 @@ import { BLOCK_BYTES, NAME_BYTES_MAX, padded, TarError, type Header } from "../.
 /** A pax header is read into memory. */
 const PAX_BYTES_MAX = 1024 * 1024;
 
-/** Reads exactly so many bytes. Fails at the end of the file. */
+/** Reads exactly `bytes` bytes. Throws at the end of the file. */
 export type ReadBytes = (bytes: number) => Promise<Uint8Array>;
 
-/** Undefined at the end of the entries. */
+/** Reads the next header. Returns undefined after the last entry. */
 export async function readHeader(read: ReadBytes): Promise<Required<Header<Buffer>> | undefined> {
   let long: ReadonlyMap<string, Buffer> = new Map();
   for (;;) {

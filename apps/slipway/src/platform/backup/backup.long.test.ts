@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { TestData } from "../../testing/slipway-process.ts";
 import { command, serve, writeShop } from "./testing/backup-harness.ts";
 
-/** Notes that it has been reached, and waits until the test opens it. */
+/** Returns a shell command that records that it ran, then blocks until the test releases it. */
 function gate(folder, name) {
   return `echo >> ${folder.file(name)}; until [ -e ${folder.file(`${name}.open`)} ]; do sleep 0.05; done`;
 }
@@ -22,7 +22,7 @@ async function shopOn(data, folder) {
 }
 
 describe("after a restore", { skip: process.platform !== "linux" }, () => {
-  it("a deployment goes on from its build, its release command and its switch", async () => {
+  it("a deployment resumes from its build, its release command or its switch", async () => {
     await using original = new TestData();
     const folder = new TemporaryDirectory();
     await shopOn(original, folder);
@@ -46,7 +46,7 @@ describe("after a restore", { skip: process.platform !== "linux" }, () => {
       await command(restored, "restore", folder.file(`${moment}.tar`));
       const { untilVersion } = await serve(restored);
       assert.deepEqual((await untilVersion(2)).kept, [1, 1, 1], moment);
-      // What had ended is not done again.
+      // Finished steps are not repeated.
       assert.deepEqual(
         runs(),
         before.map((count, step) => count + (step < index ? 0 : 1)),
@@ -55,7 +55,7 @@ describe("after a restore", { skip: process.platform !== "linux" }, () => {
     }
   });
 
-  it("of a backup from any moment of switches, one version is live with all files", async () => {
+  it("of a backup taken at any point during switches, one version is live with all files", async () => {
     await using original = new TestData();
     const folder = new TemporaryDirectory();
     const { visit } = await shopOn(original, folder);
@@ -81,7 +81,7 @@ describe("after a restore", { skip: process.platform !== "linux" }, () => {
       await using restored = new TestData();
       await command(restored, "restore", folder.file(`${round}.tar`));
       const { untilVersion } = await serve(restored);
-      // It takes its turn after the switch that was under way.
+      // The promotion runs after the switch that was in flight.
       await command(restored, "promote", original.deployments()[0]);
       const { kept } = await untilVersion(1);
       assert.ok(Math.min(...kept) >= count, `${kept} of ${count}`);
@@ -89,7 +89,7 @@ describe("after a restore", { skip: process.platform !== "linux" }, () => {
     }
   });
 
-  it("of a stopped directory, a project whose deletion is due can be brought back", async () => {
+  it("of a stopped data directory, a project that is due for deletion can be recovered", async () => {
     await using original = new TestData();
     await using restored = new TestData();
     const folder = new TemporaryDirectory();

@@ -15,7 +15,7 @@ import { command, serve, writeShop } from "./testing/backup-harness.ts";
 const skip = lacksMariadb() ?? (s3Program() === undefined && S3_MISSING);
 
 it(
-  "a backup has the rows from MariaDB, and trees and layers from a bucket, and needs neither",
+  "a backup includes the rows from MariaDB and the blobs from a bucket, and restores without either",
   { skip },
   async () => {
     const root = new TemporaryDirectory();
@@ -30,7 +30,7 @@ it(
       store: "s3://slipway/team",
       storeEndpoint: store.endpoint,
       storeCredentialsFile: root.file("credentials"),
-      // No engine listens there, so the deployment of the image stays under way.
+      // No engine listens on this socket, so the image's deployment stays in flight.
       containers: `unix://${root.file("engine.sock")}`,
     };
     writeFileSync(join(data.directory, "config.json"), JSON.stringify(settings));
@@ -54,7 +54,7 @@ it(
     await command(other, "restore", root.file("stopped.tar"));
     const blobsOf = ({ directory }) =>
       ["images", "trees"].flatMap((folder) => readdirSync(join(directory, "store", folder)));
-    // The artifact of the image may have been stored between the two.
+    // The image's artifact may have been stored between the two backups.
     for (const name of blobsOf(restored)) assert.ok(blobsOf(other).includes(name), name);
     assert.deepEqual(other.deployments(), restored.deployments());
 

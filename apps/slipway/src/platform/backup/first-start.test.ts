@@ -10,7 +10,10 @@ import { RESTORED } from "./marks.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** Returns what it has told. The clock is `laterMs` ahead of the engine's, which has not yet noticed what is due. */
+/**
+ * Runs the first start and returns its messages. Its clock is `laterMs` ahead of the engine's, so the engine has not yet
+ * seen what is due.
+ */
 async function startRestored({ machine }, laterMs = 0) {
   const folder = new TemporaryDirectory();
   writeFileSync(folder.file(RESTORED), "");
@@ -21,7 +24,7 @@ async function startRestored({ machine }, laterMs = 0) {
 }
 
 describe("the first start after a restore", () => {
-  it("gives an overdue deletion three more days, and leaves a later one as it is", async () => {
+  it("postpones an overdue deletion by three days, and leaves a later one unchanged", async () => {
     await using world = await World.open();
     for (const [name, hours] of [
       ["shop", 2],

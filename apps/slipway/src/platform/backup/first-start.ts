@@ -1,4 +1,4 @@
-/** The first start after a restore. It is over before the engine opens, and doing it again does no harm. */
+/** Adjusts the data at the first start after a restore. This finishes before the engine opens, and is idempotent. */
 
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -11,7 +11,7 @@ import type { Clock } from "../../model/interfaces/clock.ts";
 import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
 import { RESTORED } from "./marks.ts";
 
-/** A deletion that is due sooner than this after the start leaves nobody the time to take it back, ms. */
+/** Deletions due within this time after startup are postponed, because users would have no time to undo them. */
 const NOTICE_MS = 3_600_000;
 
 interface Parts {
@@ -35,7 +35,10 @@ export async function settleRestored(parts: Parts, tell: (message: string) => vo
   await rm(mark);
 }
 
-/** They ran for requests that are over. One that started before the live version would get its files. */
+/**
+ * Stops replaced versions. They were running only to finish requests, and one that started before the live version would
+ * take its files.
+ */
 async function stopReplaced(change: Change, now: number): Promise<void> {
   const rows = await change
     .selectFrom("deployment")
@@ -45,7 +48,10 @@ async function stopReplaced(change: Change, now: number): Promise<void> {
   for (const { id, environmentId } of rows) await stopUnvisited(change, environmentId, id, now);
 }
 
-/** Somebody may have restored the backup for the sake of just these projects. Returns their names. */
+/**
+ * Postpones imminent deletions, because the backup may have been restored to recover these very projects. Returns the
+ * project names.
+ */
 async function postponeDeletions(change: Change, at: number): Promise<readonly string[]> {
   const rows = await change
     .selectFrom("deletion")

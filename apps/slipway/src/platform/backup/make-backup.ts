@@ -1,6 +1,6 @@
 /**
- * Makes a backup: first rows and engine, as of one moment, then the files. docs/decisions/slipway-backup.md says why work goes on
- * rightly from that.
+ * Creates a backup. Snapshots the rows and the engine at the same instant, then the files. docs/decisions/slipway-backup.md
+ * explains why work resumes correctly from that state.
  */
 
 import { existsSync } from "node:fs";
@@ -24,18 +24,18 @@ import { FORMAT, packBackup, type Entry, type Manifest } from "./backup-file.ts"
 import { bytesOf, Snapshot } from "./snapshot.ts";
 import { farBlobs, type FarBlobs } from "./stored-blobs.ts";
 
-/** A backup of Holdfast. */
+/** The file name of the Holdfast engine's backup. */
 export const ENGINE = "engine.tar";
-/** Versions that start may interrupt the snapshot of their environment this often. Then they wait for it. */
+/** The number of times that starting versions may interrupt their environment's snapshot. After that, they wait for it. */
 const YIELDS_MAX = 20;
 const REPOSITORY_TRIES_MAX = 3;
 const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 
-/** A Slipway that runs, or one that is stopped. */
+/** The Slipway to back up, either running or stopped. */
 export interface BackupSource {
   readonly dataDirectory: string;
   readonly blobs: Blobs;
-  /** Writes the files `ROWS` and `ENGINE` into `scratch`, as of the same moment. */
+  /** Writes the files `ROWS` and `ENGINE` to `scratch`, as of the same instant. */
   readonly cut: (scratch: string) => Promise<void>;
   readonly whileInPlace: AppFolders["whileInPlace"];
   readonly signal?: AbortSignal;
@@ -43,15 +43,18 @@ export interface BackupSource {
 
 export interface Backup extends PackedBackup {
   readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
-  /** Environments that have a live version in it. */
+  /** The environments that have a live version in the backup. */
   readonly served: readonly string[];
 }
 
-/** Resolves when everything is set aside. Slipway may change or delete what it likes while the contents are read. */
+/**
+ * Creates a backup. Resolves when all snapshots are taken, after which Slipway may change or delete anything while the
+ * contents are read.
+ */
 export async function makeBackup(source: BackupSource): Promise<Backup> {
   const { dataDirectory } = source;
   await using stack = new AsyncDisposableStack();
-  // Every start empties this folder.
+  // Slipway empties this directory on every start.
   await mkdir(join(dataDirectory, "work"), { recursive: true });
   const scratch = await mkdtemp(join(dataDirectory, "work", "backup-"));
   stack.defer(() => rm(scratch, { recursive: true, force: true }));
@@ -84,7 +87,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   };
 }
 
-/** Environments that have a live version, and that nobody has begun to delete. */
+/** Returns the environments that have a live version and whose project is not being purged. */
 export async function servedIn(reader: Reader): Promise<readonly string[]> {
   const rows = await reader
     .selectFrom("environment")
@@ -98,7 +101,7 @@ export async function servedIn(reader: Reader): Promise<readonly string[]> {
 
 type Rows = Awaited<ReturnType<typeof readRows>>;
 
-/** Brings the copy to the schema of this version. */
+/** Migrates the copied database to this version's schema and reads the rows that the backup needs. */
 async function readRows(path: string) {
   const database = await Database.open(sqliteDialect(path));
   const { read } = database;
@@ -133,13 +136,13 @@ async function snapshotOwn(
   for (const name of [ENGINE, ROWS]) await snapshot.add(bytesOf(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
-  // A tree gets its holder before it is stored, and its place in a row afterwards.
+  // A tree gets its holder before it is stored, and is referenced by a row only afterwards.
   const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageStore(blobs).keysOf(images))];
   const arriving: string[] = [];
   for (const hex of await namesIn(holders)) {
-    // A deployment that has failed never runs again, but its source can be deployed once more.
+    // A failed deployment never runs again, but its source can be redeployed.
     const users = (await namesIn(join(holders, hex))).filter((holder) => {
       const row = byId.get(holder);
       return row !== undefined && (!isFinal(row.status) || row.sourceDigest === `sha256:${hex}`);
@@ -151,7 +154,10 @@ async function snapshotOwn(
   return [snapshot, await farBlobs(dataDirectory, blobs, keys, arriving)];
 }
 
-/** A version that is to start does not wait for the snapshot, because visitors may be waiting for that version. */
+/**
+ * Snapshots an environment's files. Yields to a version that needs to start, because requests may be waiting for that
+ * version.
+ */
 async function filesOf(source: BackupSource, scratch: string, environment: string, live: string | null) {
   const { dataDirectory, signal } = source;
   for (let yields = 0; ; yields++) {
@@ -173,7 +179,10 @@ async function filesOf(source: BackupSource, scratch: string, environment: strin
   }
 }
 
-/** Refs come before objects, so that none names what is missing. Git may join packs meanwhile: then it begins again. */
+/**
+ * Snapshots a Git repository. Copies refs before objects, so that no ref points to a missing object. Retries if Git repacks
+ * in the meantime.
+ */
 async function snapshotRepository(
   dataDirectory: string,
   scratch: string,
@@ -183,7 +192,7 @@ async function snapshotRepository(
   const from = join(dataDirectory, path);
   for (let tries = 1; ; tries++) {
     const snapshot = await Snapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
-    // Without its repository, a project only gets a larger push.
+    // Give up on the repository. Without it, the project's next push is only larger.
     if (tries > REPOSITORY_TRIES_MAX) return snapshot;
     for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
       if (existsSync(join(from, name))) await snapshot.add(bytesOf(join(from, name)), `${path}/${name}`);

@@ -1,13 +1,13 @@
-/** What a restore leaves in a data directory for the next start. */
+/** The marker files that a restore leaves in a data directory for the next start. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { BackupError } from "./backup-error.ts";
 
-/** It is there before the first file of the backup. When the last one is on the disk, it is renamed to `RESTORED`. */
+/** Created before the first restored file. Renamed to `RESTORED` once the last file is on disk. */
 export const UNFINISHED = "restore-unfinished";
-/** The first start deletes it. */
+/** Marks a completed restore. The first start deletes it. */
 export const RESTORED = "restored";
 
 export function refuseHalfRestored(directory: string): void {

@@ -1,10 +1,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
-/** The shell lets them go on when its input ends. So they also do if this process is killed. */
+/**
+ * A script that stops the processes and resumes them when its input closes. They therefore resume even if this process is
+ * killed.
+ */
 const PAUSE = `trap '' HUP INT TERM PIPE; kill -STOP "$@"; echo; read -r _; kill -CONT "$@"`;
 
-/** The processes stand still during `work`. What is sent to them waits. */
+/** Suspends the processes while `work` runs. Data sent to them is queued. */
 export async function whilePaused<Result>(
   pids: readonly number[],
   work: () => Promise<Result>,
@@ -25,13 +28,16 @@ export async function whilePaused<Result>(
   }
 }
 
-/** For when that shell has been killed. A paused supervisor answers nobody, so that its program could not even be ended. */
+/**
+ * Resumes the processes if the pausing shell was killed. A paused supervisor does not respond, so its program could not even
+ * be stopped.
+ */
 export function resume(pids: readonly number[]): void {
   for (const pid of pids) {
     try {
       process.kill(pid, "SIGCONT");
     } catch {
-      // ESRCH: it has ended meanwhile.
+      // ESRCH: the process has already exited.
     }
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Fills an empty data directory from a backup.
+ * Restores a backup into an empty data directory.
  *
- * Crash argument: `UNFINISHED` is on the disk before anything else, and is renamed when everything else is. No Slipway starts on a
- * directory that has it, and the next restore deletes what the last one has written there.
+ * Crash argument: `UNFINISHED` reaches the disk before anything else, and is renamed once everything else is on disk.
+ * Slipway does not start on a directory that has this marker, and the next restore deletes what the previous one wrote.
  */
 
 import { chmodSync, createReadStream, existsSync, lstatSync, readdirSync, rmSync, statfsSync } from "node:fs";
@@ -23,13 +23,13 @@ import { ENGINE } from "./make-backup.ts";
 import { RESTORED, UNFINISHED } from "./marks.ts";
 import { Unpacker } from "./unpacker.ts";
 
-/** What a restore writes. */
+/** The top-level entries that a restore writes. */
 const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
-/** Made by the lock, by the file system, or by whoever prepares the start. */
+/** Entries that do not count as data. They are created by the lock, the file system or the operator who prepares the start. */
 const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", CONFIG_FILE];
 const PRIVATE_FOLDER = 0o700;
 
-/** Reads all of the backup, and throws `BackupError` unless this Slipway can restore it. */
+/** Reads the whole backup, and throws `BackupError` unless this Slipway can restore it. */
 export async function checkBackup(file: string): Promise<Manifest> {
   await using stream = createReadStream(file, { highWaterMark: PIECE_BYTES });
   const manifest = await readBackup(stream, file);
@@ -37,13 +37,13 @@ export async function checkBackup(file: string): Promise<Manifest> {
   return manifest;
 }
 
-/** Throws `BackupError` or `DataLockedError`. If it fails, the directory has no data. */
+/** Restores the backup. Throws `BackupError` or `DataLockedError`. A failed restore leaves no data in the directory. */
 export async function restoreInto(directory: string, file: string): Promise<Manifest> {
   requireEmpty(directory);
   const manifest = await checkBackup(file);
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
-    requireEmpty(directory); // A Slipway may have run there during the check.
+    requireEmpty(directory); // Slipway may have run on the directory during the check.
     await chmod(directory, PRIVATE_FOLDER);
     const mark = join(directory, UNFINISHED);
     await writeFile(mark, "");
@@ -91,7 +91,10 @@ function requireEmpty(directory: string): void {
   );
 }
 
-/** Not every file system tells: then it has no blocks. */
+/**
+ * Checks for enough free space. Skips the check if the file system reports zero blocks, which means that the size is
+ * unknown.
+ */
 function requireSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
   if (blocks === 0 || bavail * bsize >= bytes) return;
@@ -109,7 +112,7 @@ function removeParts(directory: string): void {
     for (const name of readdirSync(path, "buffer")) unlock(Buffer.concat([path, Buffer.from("/"), name]));
   };
   for (const part of PARTS) {
-    // Folders of applications may allow no writing.
+    // Applications' directories may be read-only.
     unlock(Buffer.from(join(directory, part)));
     rmSync(join(directory, part), { recursive: true, force: true });
   }

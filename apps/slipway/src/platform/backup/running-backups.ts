@@ -13,17 +13,17 @@ import { findRows, ROWS } from "../rows/whereabouts.ts";
 import { ENGINE, makeBackup, servedIn, type Backup } from "./make-backup.ts";
 import { beginReading } from "./sqlite-copy.ts";
 
-/** A reader who takes nothing for so long has gone, and would keep everybody else from making a backup, ms. */
+/** A client that reads nothing for this long is considered gone. It would otherwise block all other backups. */
 const READER_MS_MAX = 10 * 60_000;
 const TRIES_MAX = 3;
 
 export interface SentBackup {
-  /** About its size. */
+  /** The approximate size of the backup. */
   readonly bytes: number;
   readonly contents: ReadableStream<Uint8Array>;
 }
 
-/** Backups of the Slipway that runs in this process, one at a time. */
+/** Creates backups of the Slipway in this process, one at a time. */
 export class RunningBackups {
   readonly #machine: LocalMachine;
   readonly #engine: Holdfast;
@@ -36,7 +36,7 @@ export class RunningBackups {
     this.#onWarning = onWarning;
   }
 
-  /** `signal` aborts when nobody wants it any more. */
+  /** Creates a backup. `signal` aborts when the client no longer wants it. */
   async make(actor: string, signal: AbortSignal): Promise<SentBackup> {
     if (this.#isMaking) throw new RefusedError("conflict", "Another backup is under way.");
     this.#isMaking = true;
@@ -54,7 +54,10 @@ export class RunningBackups {
     return { bytes: backup.bytes, contents: this.#send(backup, stack.move(), signal) };
   }
 
-  /** Begins again if the files of an environment may have been deleted between the rows and their turn. */
+  /**
+   * Takes the snapshots. Starts over if an environment's files may have been deleted between the row snapshot and the file
+   * snapshot.
+   */
   async #setAside(signal: AbortSignal): Promise<Backup> {
     const { dataDirectory, database, folders, blobs } = this.#machine;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
@@ -72,12 +75,15 @@ export class RunningBackups {
     throw new RefusedError("conflict", "Environments were being deleted all the time. Try again.");
   }
 
-  /** Other changes wait for this one, which only fixes what the two copies will hold. They are written afterwards, except rows from MySQL. */
+  /**
+   * Snapshots the engine and the rows in one transaction, which blocks other transactions. It only pins the contents of the
+   * two copies. They are written afterwards, except for rows from MySQL.
+   */
   async #cut(scratch: string): Promise<void> {
     const { dataDirectory, database } = this.#machine;
     const engine = this.#engine;
     await using stack = new AsyncDisposableStack();
-    await engine.checkpoint(); // It leaves little for the next one.
+    await engine.checkpoint(); // This leaves little work for the checkpoint inside the transaction.
     const { packed, rows } = await database.change(async (change) => {
       const copy = stack.use(await engine.backup());
       if (findRows(dataDirectory).kind === "sqlite")
@@ -106,7 +112,8 @@ export class RunningBackups {
         idle.refresh();
         const next = await contents.next().catch((error: unknown) => warn(error));
         if (next?.done === false) return controller.enqueue(next.value);
-        // Before the end of the answer, after which the next backup may be asked for. One that has failed ends without its hash.
+        // Clean up before the response ends, because the client may then request the next backup. A failed backup ends
+        // without its hash.
         await end();
         controller.close();
       },
@@ -115,7 +122,7 @@ export class RunningBackups {
   }
 }
 
-/** Nobody reads this, and it is no failure of Slipway. */
+/** Returns the error for an aborted backup. No client receives it, and it is not a Slipway failure. */
 function givenUp(): RefusedError {
   return new RefusedError("conflict", "The backup was given up.");
 }
