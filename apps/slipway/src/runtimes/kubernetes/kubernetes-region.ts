@@ -70,10 +70,7 @@ export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
   readonly onWarning: (message: string) => void;
 }
 
-/**
- * A region that is a namespace in a cluster. Each program of a deployment is a Kubernetes Deployment, and each instance is a
- * pod.
- */
+/** A region backed by a cluster namespace. Each program is a Kubernetes Deployment, and each instance is a pod. */
 export class KubernetesRegion implements Region {
   readonly name: string;
   readonly takes = "images";
@@ -258,10 +255,7 @@ export class KubernetesRegion implements Region {
     return () => this.#listeners.delete(own);
   }
 
-  /**
-   * The Job's name is deterministic. After Slipway restarts, this therefore waits for the command that was already started,
-   * or reads its result.
-   */
+  /** The Job's name is deterministic, so after a restart this waits for the existing command or reads its result. */
   async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     const { deployment } = spec;
     const program = programOf(this.#site, { ...spec, start: command }, "release", command);
@@ -372,10 +366,7 @@ export class KubernetesRegion implements Region {
     }
   }
 
-  /**
-   * Returns true if the version uses a volume claim. Most volumes attach to one node at a time, and most programs need
-   * exclusive access to their files.
-   */
+  /** True if the version has a volume claim. Most volumes attach to one node, and most programs need exclusive access. */
   async keepsFiles(deployment: string): Promise<boolean> {
     // After a restart, a workflow can call this before the region has received its programs.
     await this.#firstApply.promise;
@@ -387,10 +378,7 @@ export class KubernetesRegion implements Region {
     return Promise.resolve([]);
   }
 
-  /**
-   * Pods keep running, because they follow the stored state and not Slipway's process. The next Slipway deletes the pods of
-   * `slipway run`.
-   */
+  /** Pods outlive Slipway's process and keep running. The next Slipway process deletes the pods of `slipway run`. */
   close(): Promise<void> {
     if (this.#closing.signal.aborted) return Promise.resolve();
     this.#remember();
@@ -471,10 +459,7 @@ export class KubernetesRegion implements Region {
       .some((pod) => labelOf(pod, "deployment") === deployment && !hasEnded(pod) && isSurplus(pod));
   }
 
-  /**
-   * Returns true if the program must wait for another version's worker in the same environment, or for an abandoned release
-   * command, to exit.
-   */
+  /** True if the program must wait for another version's worker, or for an abandoned release command, to exit. */
   #isEarly({ role, name, spec }: Program): boolean {
     if (role === "web" || role === "run" || spec.files === undefined) return false;
     if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
@@ -503,10 +488,7 @@ export class KubernetesRegion implements Region {
     });
   }
 
-  /**
-   * Resolves with the first result of `ask` that is not undefined. `ask` sees every state of the namespace, including a
-   * pod's final state.
-   */
+  /** Resolves with the first defined result of `ask`, which sees every namespace state, including a pod's final one. */
   #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
