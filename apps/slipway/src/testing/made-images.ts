@@ -1,4 +1,4 @@
-/** Images that are made without a builder, and pushed without a client. They do not run. */
+/** Test images that are assembled without a builder and pushed without a client. They are not runnable. */
 
 import { gzipSync } from "node:zlib";
 
@@ -10,16 +10,16 @@ export interface MadeImage {
   readonly mediaType: string;
   readonly manifest: Buffer;
   readonly blobs: readonly Buffer[];
-  /** Of an index. */
+  /** The images of an index. */
   readonly images: readonly MadeImage[];
   readonly platform: string;
 }
 
 export interface ImageWishes {
-  /** Makes its layer differ from others. */
+  /** The layer's content, which makes it differ from other layers. */
   readonly content?: string | Buffer;
   readonly command?: readonly string[];
-  /** Its label slipway.json. */
+  /** The value of the "slipway.json" label. */
   readonly label?: string;
   readonly platform?: string;
 }
@@ -58,7 +58,10 @@ export function makeIndex(...images: readonly MadeImage[]): MadeImage {
   return { digest: digestOf(manifest), mediaType, manifest, blobs: [], images, platform: "" };
 }
 
-/** `repository` is an address: "http://127.0.0.1:5000/v2/team/api". Resolves with the first refusal, or the answer to the manifest. */
+/**
+ * Pushes an image. `repository` is a URL such as "http://127.0.0.1:5000/v2/team/api". Resolves with the first error
+ * response, or with the response to the manifest.
+ */
 export async function pushImage(
   repository: string,
   reference: string,

@@ -1,4 +1,4 @@
-/** Slipway as its users run it: a process of its own, on a data directory and ports of its own. */
+/** Runs Slipway as its users do: as a separate process with its own data directory and ports. */
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -15,44 +15,47 @@ import { findAllWithin } from "../processes/leftovers.ts";
 import { endAll } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
-/** Would otherwise be in the temporary folder of each test, and so be made anew. */
+/** The shared compile cache. By default it would be in each test's temporary directory and be rebuilt every time. */
 const COMPILED = process.env["NODE_COMPILE_CACHE"] ?? join(tmpdir(), "node-compile-cache");
-/** No test waits this long for anything, on whatever machine: what has not come by now never will. */
+/** An upper bound for any wait in a test, even on a slow machine. */
 const PATIENCE_MS = 180_000;
 
-/** A data directory of a test. Disposing of it ends whatever still runs on it, so that a failed test leaves nothing. */
+/**
+ * A test's data directory. Disposing of it kills all processes that still use it, so that a failed test leaves nothing
+ * behind.
+ */
 export class TestData implements AsyncDisposable {
   readonly directory = new TemporaryDirectory().path;
-  /** The temporary folder of its Slipways. Processes that are killed leave their sockets there. */
+  /** The temporary directory of the Slipway processes. Killed processes leave their sockets there. */
   readonly temporary = new TemporaryDirectory().path;
   readonly #started: SlipwayProcess[] = [];
 
-  /** `npm start -- args` on this directory. */
+  /** Runs the equivalent of `npm start -- args` on this directory. */
   start(...args: readonly string[]): SlipwayProcess {
     const slipway = new SlipwayProcess(this, args);
     this.#started.push(slipway);
     return slipway;
   }
 
-  /** All deployments, oldest first. */
+  /** Returns all deployments, oldest first. */
   deployments(): readonly string[] {
     return this.#query("SELECT id FROM deployment ORDER BY created_at, number").map(({ id }) => String(id));
   }
 
-  /** Every execution of every step, in the order in which they began. */
+  /** Returns every execution of the deployment's steps, in the order in which they started. */
   steps(deployment: string): readonly StepRow[] {
     const columns = "name, attempt, step_key AS key, status, begun_at AS begunAt, ended_at AS endedAt";
     const text = `SELECT ${columns} FROM step WHERE deployment_id = ? ORDER BY begun_at, rowid`;
     return this.#query(text, deployment) as unknown as readonly StepRow[];
   }
 
-  /** Begins and ends of steps, of all deployments. */
+  /** Counts the step starts and completions of all deployments. */
   progress(): number {
     const [row] = this.#query("SELECT count(*) + count(ended_at) AS events FROM step");
     return Number(row?.["events"] ?? 0);
   }
 
-  /** Reads beside a running Slipway. Empty as long as there are no tables. */
+  /** Queries the database while Slipway may be running. Returns no rows if the tables do not exist yet. */
   #query(text: string, ...values: readonly string[]): readonly Record<string, unknown>[] {
     const path = join(this.directory, "slipway.db");
     if (!existsSync(path)) return [];
@@ -84,13 +87,14 @@ export interface StepRow {
 }
 
 export class SlipwayProcess {
-  /** Its exit code, when all that it printed has arrived. */
+  /** Resolves with the exit code once all output has been received. */
   readonly exited: Promise<number | undefined>;
   readonly #child: Child;
 
   constructor(data: TestData, words: readonly string[]) {
     const args = [...words, "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
-    // Applications end with their data directory. This is for a test that is killed before it can delete that.
+    // Applications exit when their data directory is deleted. `--linger` covers a test that is killed before it can delete
+    // it.
     this.#child = new Child({
       command: process.execPath,
       args: [MAIN, "--linger", "120", ...args],
@@ -111,7 +115,7 @@ export class SlipwayProcess {
     return this.#child.output;
   }
 
-  /** kill -9 of Slipway alone. Resolves when it is gone. */
+  /** Sends SIGKILL to the Slipway process only. Resolves when it has exited. */
   async kill(): Promise<void> {
     this.#child.signal("SIGKILL");
     await this.exited;
@@ -122,7 +126,7 @@ export class SlipwayProcess {
     return this.exited;
   }
 
-  /** Waits for something that must come while it runs, or for its end. */
+  /** Waits until the condition holds or the process exits. */
   async until(condition: () => boolean): Promise<void> {
     await until(
       () => this.isOver || condition(),
@@ -130,13 +134,13 @@ export class SlipwayProcess {
     );
   }
 
-  /** Waits for a text in its output. Fails, with the output, when it ends without. */
+  /** Waits for output that matches the pattern. Fails with the output if the process exits first. */
   says(pattern: RegExp): Promise<RegExpExecArray> {
     return this.#child.says(pattern, PATIENCE_MS);
   }
 }
 
-/** Starts Slipway, and waits until something is live. */
+/** Starts Slipway and waits until a deployment is live. */
 export async function startLive(
   data: TestData,
   ...args: readonly string[]
@@ -147,7 +151,7 @@ export async function startLive(
   return { slipway, port: Number(port) };
 }
 
-/** Everything that runs on the data directory has ended. */
+/** Waits until all processes that use the data directory have exited. */
 export async function untilNothingRuns(data: TestData): Promise<void> {
   await until(
     () => findAllWithin(data.directory).length === 0,
@@ -155,14 +159,14 @@ export async function untilNothingRuns(data: TestData): Promise<void> {
   );
 }
 
-/** Address of the API. */
+/** Returns the URL of the API. */
 export function controlOf(data: TestData): string {
   const url = readRunFacts(data.directory)?.control;
   if (url === undefined) throw new Error("Slipway takes no commands yet.");
   return url;
 }
 
-/** Asks a route of the first version, with POST if there is a body. Fails unless the answer is 200. */
+/** Calls a legacy route, with POST if there is a body. Fails unless the status is 200. */
 export async function askOldRoute(data: TestData, path: string, body?: object) {
   const sent = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
   const response = await fetch(`${controlOf(data)}${path}`, sent);
@@ -177,7 +181,7 @@ export interface Page {
   readonly body: string;
 }
 
-/** Fetches a page as a visitor of the host name would. */
+/** Fetches a page through the edge proxy, using the given host name. */
 export function fetchPage(port: number, host: string, path = "/"): Promise<Page> {
   return new Promise((resolve, reject) => {
     const visit = request({

@@ -8,15 +8,15 @@ import type { Podman } from "../../test-servers/podman.ts";
 
 const SOURCE = join(import.meta.dirname, "step-app", "main.go");
 
-/** Compiles `step-app` to the static program "app" in the folder. */
+/** Compiles `step-app` to a static binary named "app" in `folder`. */
 export async function buildStepApp(folder: string): Promise<void> {
   const env = { ...process.env, CGO_ENABLED: "0" };
   await promisify(execFile)("go", ["build", "-ldflags=-s", "-o", "app", SOURCE], { cwd: folder, env });
 }
 
 /**
- * Makes an image in podman's storage with nothing but `step-app` as /app and a user "shop", and resolves with its name and digest.
- * `lines` are further ones of its Dockerfile, such as "EXPOSE 80". Needs Go.
+ * Builds an image in podman's storage that contains only `step-app` as /app and a user "shop". Resolves with its name and
+ * digest. `lines` are additional Dockerfile lines, such as "EXPOSE 80". Requires Go.
  */
 export async function stepImage(
   podman: Podman,

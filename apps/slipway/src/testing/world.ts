@@ -1,4 +1,4 @@
-/** Slipway without processes: the durable part and its operations on a test engine, with a machine that remembers. */
+/** An in-process Slipway: its durable services and operations on a test engine, with a fake machine that records calls. */
 
 import { parseDuration, type Servable } from "@holdfast/sdk";
 import { createTestEngine, type TestEngine } from "@holdfast/server/testing";
@@ -18,7 +18,7 @@ export class World implements AsyncDisposable {
   readonly machine: FakeMachine;
   engine: TestEngine;
   readonly #services: Core["services"];
-  /** Counts the statements to a database that answers in real time. */
+  /** Counts the statements sent to a database that responds in real time. */
   #statements: { count: number } | undefined = undefined;
 
   private constructor(machine: FakeMachine, services: Core["services"], engine: TestEngine) {
@@ -27,7 +27,7 @@ export class World implements AsyncDisposable {
     this.engine = engine;
   }
 
-  /** Without a dialect, with a database in memory. */
+  /** Uses an in-memory database unless a dialect is given. */
   static async open(dialect?: Dialect): Promise<World> {
     let now = (): number => 0;
     const statements = { count: 0 };
@@ -68,7 +68,7 @@ export class World implements AsyncDisposable {
     return new Views(this.core);
   }
 
-  /** Begins a deployment of "shop" whose source is there. Returns its id. */
+  /** Starts a deployment of "shop" whose source is already stored. Returns its id. */
   async begin(wanted: Partial<NewDeployment> = {}): Promise<string> {
     const { id } = await this.deployments.create({
       name: "shop",
@@ -82,7 +82,7 @@ export class World implements AsyncDisposable {
     return id;
   }
 
-  /** Deploys "shop", and waits for the end, good or bad. */
+  /** Deploys "shop" and waits until the deployment succeeds or fails. */
   async deploy(wanted: Partial<NewDeployment> = {}): Promise<string> {
     const id = await this.begin(wanted);
     await this.advance("10s");
@@ -92,7 +92,7 @@ export class World implements AsyncDisposable {
   async advance(by: string): Promise<void> {
     const statements = this.#statements;
     if (statements === undefined) return this.engine.advance(by);
-    // The engine waits only a moment for a step, so the clock would run away from a slow database.
+    // The engine waits only briefly for a step, so the virtual clock would outrun a slow database.
     const until = this.engine.clock.now() + (parseDuration(by) ?? 0);
     do {
       for (let seen = -1; seen !== statements.count;) {
@@ -107,7 +107,7 @@ export class World implements AsyncDisposable {
     return (await this.views.deployment(id))?.status;
   }
 
-  /** The production of "shop". */
+  /** Returns the production environment of "shop". */
   async production() {
     const projects = await this.views.projects();
     const environment = projects
@@ -117,7 +117,7 @@ export class World implements AsyncDisposable {
     return environment;
   }
 
-  /** One look at what is left over, as the running Slipway takes every ten seconds. */
+  /** Runs one scan for leftover work, as a running Slipway does every ten seconds. */
   async look(): Promise<void> {
     const watch = new Watch(this.core, (message) => {
       throw new Error(message);
@@ -126,7 +126,7 @@ export class World implements AsyncDisposable {
     await watch.close();
   }
 
-  /** A crash, and a start with the same or with other code. */
+  /** Simulates a crash and a restart, optionally with different code. */
   async restart(services?: readonly Servable[]): Promise<void> {
     this.engine = await this.engine.restart(services);
   }
@@ -137,7 +137,7 @@ export class World implements AsyncDisposable {
   }
 }
 
-/** The same database, whose statements are counted. */
+/** Wraps a dialect to count its statements. */
 function counting(dialect: Dialect, statements: { count: number }): Dialect {
   return {
     createAdapter: () => dialect.createAdapter(),

@@ -3,7 +3,7 @@ import { shownLine } from "@holdfast/ui/text";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { formatWhen } from "./elapsed.ts";
 
-/** A line for each host name whose certificate is missing, or will be: why, and what happens next. */
+/** Returns one line for each host name with a certificate problem, giving the cause and what happens next. */
 export function certificateProblems(
   domains: readonly { readonly host: string; readonly certificate?: CertificateState }[],
   now: number,

@@ -9,7 +9,7 @@ import { styleOf } from "./style.ts";
 const NOW = 100_000;
 
 describe("the description of a deployment", () => {
-  it("says why and when an instance ended, and how often it was started again", () => {
+  it("shows why and when an instance exited, and how often it was restarted", () => {
     const instance = {
       region: "fra",
       status: "restarting",
@@ -35,7 +35,7 @@ describe("the description of a deployment", () => {
     assert.match(text, /│ Error: no ships/);
   });
 
-  it("has one line for attempts that have failed with the same words", () => {
+  it("collapses attempts that failed with the same message into one line", () => {
     const steps = ["gone", "gone", "gone", "full"].map((note, index) => ({
       name: "pull",
       attempt: index + 1,
@@ -53,11 +53,11 @@ describe("the description of a deployment", () => {
 });
 
 describe("a printed command", () => {
-  it("ends with its line in a message that lists several problems", () => {
+  it("ends at its line break in a message that lists several problems", () => {
     assert.equal(shownMessage("- run: kubectl a\n- b\r"), "- run: kubectl a\n    │ - b\\r");
   });
 
-  it("quotes the name of an environment, which may be that of a Git branch", () => {
+  it("quotes an environment name, which may come from a Git branch", () => {
     assert.deepEqual(["fix-1", "a$(b);c"].map(environmentFlag), [" --env fix-1", " --env 'a$(b);c'"]);
   });
 });

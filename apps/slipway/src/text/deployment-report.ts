@@ -27,11 +27,11 @@ const ACTIONS: Readonly<
 export interface DeploymentFacts {
   readonly words: CallingWords;
   readonly now: number;
-  /** Address of its environment for visitors. */
+  /** The public URL of the deployment's environment. */
   readonly url: string;
 }
 
-/** A deployment with its steps: why it is not done, and what can be done. */
+/** Describes a deployment: its steps, why it has not finished, and the available actions. */
 export function describeDeployment(
   detail: DeploymentDetail,
   { words, now, url }: DeploymentFacts,
@@ -71,7 +71,7 @@ export function describeDeployment(
   ].join("\n");
 }
 
-/** What is live may have stopped all the same. */
+/** Describes the state of a live deployment, which is not necessarily running. */
 export function liveText({ isLive, awaited, isDown, unwell, status }: DeploymentView): string | undefined {
   if (!isLive) return undefined;
   if (awaited !== undefined) return `live, but its visitors wait for ${awaited}`;
@@ -102,7 +102,7 @@ function stepLines(
     "",
     ...detail.steps
       .filter((step) => step.status !== "begun" || active.includes(step))
-      // A step that waits for something fails dozens of times with the same words. The last one has its number.
+      // A waiting step may fail dozens of times with the same message. Keep only the last attempt, which shows the count.
       .filter(({ name, status, note }, index, all) => {
         const next = all[index + 1];
         return status !== "failed" || next?.status !== status || next.name !== name || next.note !== note;
@@ -124,7 +124,7 @@ function instanceLines(detail: DeploymentDetail, now: number, { dim }: Style): r
     ...instances.flatMap(({ region, worker, index, status, address, restarts, lastExit }) => {
       const where = address === undefined ? "" : `http://${address.host}:${address.port}`;
       const name = worker === undefined ? region : workerLabel(worker, index);
-      // Nobody checks the health of a worker.
+      // Workers have no health check.
       const state = worker !== undefined && status === "healthy" ? "runs" : status;
       const line = `  ${dim(name.padEnd(NAME_WIDTH))}  ${state.padEnd(10)} ${where}`.trimEnd();
       if (lastExit === undefined) return [line];

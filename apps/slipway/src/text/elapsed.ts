@@ -1,6 +1,6 @@
 import { formatDuration } from "@holdfast/sdk";
 
-/** "0.42 s", "12.3 s", "3 min 5 s". */
+/** Formats a duration as "0.42 s", "12.3 s" or "3 min 5 s". */
 export function formatElapsed(ms: number): string {
   const seconds = Math.max(0, ms) / 1_000;
   if (seconds < 10) return `${seconds.toFixed(2)} s`;
@@ -8,7 +8,7 @@ export function formatElapsed(ms: number): string {
   return `${Math.floor(seconds / 60)} min ${Math.floor(seconds % 60)} s`;
 }
 
-/** "3m ago", "in 2d 23h". Times in the future are more exact, because users wait for them. */
+/** Formats a relative time, such as "3m ago" or "in 2d 23h". Future times are more precise, because users wait for them. */
 export function formatWhen(at: number, now: number): string {
   const seconds = Math.round(Math.abs(at - now) / 1_000);
   if (seconds === 0) return "now";

@@ -1,11 +1,14 @@
-/** Keeps control sequences in deployers' text, such as commit messages and error messages, away from terminals. */
+/** Keeps control sequences in user-supplied text, such as commit messages and error messages, from reaching terminals. */
 
 import { shownLines } from "@holdfast/ui/text";
 
-/** Stands for the escape character in Slipway's own sequences. It is random and never printed, so no input can contain it. */
+/**
+ * A placeholder for the escape character in Slipway's own sequences. It is random and never printed, so no input can contain
+ * it.
+ */
 const OWN_ESCAPE = `<${crypto.getRandomValues(new BigUint64Array(2)).join("-")}>`;
 
-/** A control sequence that `printable` lets through. `parameters` is what follows "ESC [", such as "1m". */
+/** Returns a control sequence that `printable` lets through. `parameters` is the part after "ESC [", such as "1m". */
 export function controlSequence(parameters: string): string {
   return `${OWN_ESCAPE}[${parameters}`;
 }

@@ -21,8 +21,8 @@ function detail(steps: readonly StepView[], more: Partial<DeploymentDetail> = {}
 
 const BUILD = { name: "build", attempt: 1, status: "begun", begunAt: 1_000 } as const;
 
-describe("the view of a deployment", () => {
-  it("has one line for each step that has ended, with the time it took", () => {
+describe("the progress view of a deployment", () => {
+  it("prints one line for each finished step, with its duration", () => {
     const { view, written } = createView();
     const build = { ...BUILD, status: "done", endedAt: 2_250, note: "7 files" } as const;
     const visit = { name: "visit", attempt: 1, status: "failed", begunAt: 3_000, endedAt: 15_345 } as const;
@@ -47,13 +47,13 @@ describe("the view of a deployment", () => {
     assert.match(written(), /waiting for the worker "mail": the probe fails/);
   });
 
-  it("shows each further warning of a step on its own line", () => {
+  it("shows each additional warning of a step on its own line", () => {
     const { view, written } = createView();
     view.show(detail([{ ...BUILD, status: "done", endedAt: 2_000, note: "Warning: A.\nWarning: B." }]));
     assert.match(written(), /Warning: A\.\n +│ Warning: B\.\n$/);
   });
 
-  it("draws what is under way on a terminal, within its width, and over it when it has ended", () => {
+  it("draws running steps within the terminal's width, and overwrites them when they finish", () => {
     const { view, written } = createView({ isTerminal: true, columns: 20 });
     view.show(detail([BUILD]));
     assert.ok(
@@ -67,7 +67,7 @@ describe("the view of a deployment", () => {
     view.close();
   });
 
-  it("says which steps had ended before a restart, and which are tried again", () => {
+  it("marks steps that finished before a restart, and steps that are retried", () => {
     const { view, written } = createView();
     const upload = { name: "upload", attempt: 1, status: "done", begunAt: 100, endedAt: 200 } as const;
     const again = { ...BUILD, attempt: 2, status: "done", begunAt: 2_000, endedAt: 3_000 } as const;
@@ -75,7 +75,7 @@ describe("the view of a deployment", () => {
     assert.match(written(), /✓ upload +0\.10 s {3}\(before the restart\)\n {2}✓ build \(2\) +1\.00 s\n$/);
   });
 
-  it("says why nothing happens, when that lasts", () => {
+  it("prints the reason for a long wait", () => {
     const { view, clock, written } = createView();
     const waiting = detail([BUILD], { status: "queued", queuePlace: 3, queuedBehind: ["blog-1", "wiki-4"] });
     view.show(waiting);
@@ -84,7 +84,7 @@ describe("the view of a deployment", () => {
     assert.equal(written(), "  · waits for its turn to be built: place 3, behind blog-1 and wiki-4\n");
   });
 
-  it("is never silent for long where no clock runs", () => {
+  it("prints progress periodically without a terminal", () => {
     const { view, clock, written } = createView();
     for (; clock.now < 45_000; clock.now += 500) {
       if (clock.now === 25_000) view.print("compiled");
@@ -93,7 +93,7 @@ describe("the view of a deployment", () => {
     assert.equal(written(), "  · build for 16.5 s\ncompiled\n  · build for 39.0 s\n");
   });
 
-  it("writes nothing while somebody is asked something", () => {
+  it("writes nothing while the user is being prompted", () => {
     const { view, written } = createView({ isTerminal: true });
     view.show(detail([BUILD]));
     view.hold();

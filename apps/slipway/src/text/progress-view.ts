@@ -1,6 +1,6 @@
 /**
- * The steps of deployments on a terminal: a line for each when it has ended, and below them, on a real terminal, a line
- * with a running clock for each that is under way.
+ * Displays deployment progress. Prints one line for each finished step. On a terminal, each running step also gets a line
+ * with a live timer at the bottom.
  */
 
 import { shownLine } from "@holdfast/ui/text";
@@ -15,11 +15,11 @@ import { waitingReason } from "./waiting.ts";
 
 const REDRAW_MS = 100;
 const MOMENT_MS = 1_500;
-/** Where no clock runs, something is written at least so often while a deployment is under way. */
+/** Without a terminal, a progress line is printed at least this often while a deployment is in progress. */
 const SILENCE_MS = 15_000;
 const NAME_WIDTH = 14;
 const TIME_WIDTH = 8;
-/** More than a failure repeats of a build's output. */
+/** Exceeds the number of build output lines that a failure report repeats. */
 const RECENT_LINES = 50;
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
 
@@ -35,13 +35,13 @@ export interface ProgressViewOptions {
   readonly now: () => number;
 }
 
-/** What is known of one deployment. */
+/** The display state of one deployment. */
 interface Shown {
-  /** Executions of steps whose end has been printed. */
+  /** Step executions whose result has been printed. */
   readonly ended: Set<string>;
   active: readonly StepView[];
   waiting: string | undefined;
-  /** Since when it waits for that. */
+  /** When the current wait started. */
   since: number;
   hasSaid: boolean;
 }
@@ -50,12 +50,12 @@ export class ProgressView {
   readonly #options: ProgressViewOptions;
   readonly #deployments = new Map<string, Shown>();
   #recentOutput: readonly string[] = [];
-  /** Lines of the block at the bottom, to be drawn over. */
+  /** The number of lines in the live block at the bottom, which the next redraw overwrites. */
   #drawn = 0;
   #frame = 0;
   #printedAt: number;
   #timer: NodeJS.Timeout | undefined = undefined;
-  /** Texts that wait, see `hold`. */
+  /** Buffered output. See `hold`. */
   #held: string[] | undefined = undefined;
 
   constructor(options: ProgressViewOptions) {
@@ -63,7 +63,7 @@ export class ProgressView {
     this.#printedAt = options.now();
   }
 
-  /** Text above the block, which stays. */
+  /** Prints permanent text above the live block. */
   print(text: string): void {
     this.#printedAt = this.#options.now();
     if (this.#held !== undefined) {
@@ -75,12 +75,12 @@ export class ProgressView {
     this.#draw();
   }
 
-  /** The last lines that builds have printed, which stand right above. */
+  /** The most recent lines of build output, which are still on screen directly above. */
   get recentOutput(): readonly string[] {
     return this.#recentOutput;
   }
 
-  /** A line that an application's build printed. */
+  /** Prints a line of an application's build output. */
   printOutput(line: string): void {
     const { dim } = this.#options.style;
     this.#recentOutput = [...this.#recentOutput, line].slice(-RECENT_LINES);
@@ -88,8 +88,8 @@ export class ProgressView {
   }
 
   /**
-   * Shows what has happened to a deployment since the last call. Steps that had ended before `resumedAt` are said to have ended before the
-   * restart.
+   * Shows a deployment's progress since the last call. Steps that finished before `resumedAt` are marked as finished before
+   * the restart.
    */
   show(detail: DeploymentDetail, resumedAt = 0): void {
     const shown = this.#deployments.get(detail.id) ?? newlyShown();
@@ -115,14 +115,14 @@ export class ProgressView {
     this.#draw();
   }
 
-  /** The deployment has come to its end. */
+  /** Stops showing a deployment that has finished. */
   forget(deployment: string): void {
     this.#deployments.delete(deployment);
     this.#erase();
     this.#draw();
   }
 
-  /** Somebody is asked something: writes nothing until `goOn`. */
+  /** Suspends output until `goOn` is called, so that the user can answer a prompt. */
   hold(): void {
     this.#erase();
     this.#held = [];
@@ -135,7 +135,7 @@ export class ProgressView {
     this.#draw();
   }
 
-  /** Draws nothing any more. */
+  /** Stops drawing. */
   close(): void {
     this.goOn();
     this.#erase();
@@ -144,7 +144,10 @@ export class ProgressView {
     this.#timer = undefined;
   }
 
-  /** A terminal shows the reason as long as it lasts. Elsewhere it is worth a line when it lasts longer than a moment. */
+  /**
+   * A terminal shows the wait reason for as long as it applies. Other outputs get one line if the wait lasts at least
+   * `MOMENT_MS`.
+   */
   #wait(shown: Shown, waiting: string | undefined, whose: string): void {
     const { screen, now } = this.#options;
     if (waiting !== shown.waiting) Object.assign(shown, { waiting, since: now(), hasSaid: false });
@@ -189,7 +192,8 @@ export class ProgressView {
       this.#erase();
       this.#draw();
     }, REDRAW_MS).unref();
-    // A line that wraps would take two, and erasing would leave one of them. The last column may wrap as well.
+    // Truncate each line, because a wrapped line takes two rows and erasing would leave one behind. Using the last column
+    // may also wrap.
     for (const line of lines)
       screen.write(
         `${style.cyan(`  ${FRAMES[this.#frame]} ${shownLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
@@ -213,8 +217,8 @@ export class ProgressView {
 }
 
 /**
- * The steps that are being executed. An execution that a crash has interrupted has no end, but a later one follows it. The step of a
- * build has begun already while it waits for its turn.
+ * Returns the running steps. An execution interrupted by a crash never finishes, but is superseded by a later one. A queued
+ * build is not running, although its step has already started.
  */
 export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
   return queuePlace === undefined ? openSteps(steps) : [];

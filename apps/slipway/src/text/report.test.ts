@@ -14,20 +14,20 @@ describe("the report of a failed deployment", () => {
   const report = (above: readonly string[]): string =>
     endReport(detail, { words: { program: "slipway", flags: "" }, url: "", logs: undefined, above }, style);
 
-  it("repeats nothing of the build's output that stands right above it", () => {
+  it("does not repeat build output that is directly above it", () => {
     const screen = { isTerminal: false, columns: 80, write: () => undefined };
     const view = new ProgressView({ screen, style, now: () => 0 });
     view.printOutput("error: no main.ts");
     for (let line = 1; line < 99; line++) view.printOutput(`line ${line}`);
     const shown = report(view.recentOutput).split("\n");
     assert.deepEqual(shown.slice(1, -1), [
-      "      │ error: no main.ts", // Far above.
+      "      │ error: no main.ts", // Printed much earlier.
       "      │ …",
       "      │ line 99", // Not printed yet.
     ]);
   });
 
-  it("has all lines where the output was not shown", () => {
+  it("includes all lines if the output was not shown", () => {
     assert.equal(report([]).split("\n").length, 1 + lines.length + 1);
   });
 });

@@ -1,4 +1,4 @@
-/** What is printed when something has come to its end. */
+/** Formats the reports that are printed when an operation finishes. */
 
 import { shownLine } from "@holdfast/ui/text";
 
@@ -9,11 +9,11 @@ import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatElapsed } from "./elapsed.ts";
 import type { Style } from "./style.ts";
 
-/** How commands are called in what is printed: every command in it works as it stands. */
+/** How to invoke the CLI, so that every printed command can be run as is. */
 export interface CallingWords {
-  /** "npm start --", "npx slipway". */
+  /** For example, "npm start --" or "npx slipway". */
   readonly program: string;
-  /** Flags with which a command reaches the same Slipway. */
+  /** The flags that a command needs to reach the same Slipway. */
   readonly flags: string;
 }
 
@@ -21,7 +21,10 @@ export function commandText({ program, flags }: CallingWords, command: string): 
   return `${program} ${command}${flags}`;
 }
 
-/** For a message that may list problems on separate lines. The margin keeps such a line from posing as other output. */
+/**
+ * Formats a message that may list problems on separate lines. The margin keeps those lines from being mistaken for other
+ * output.
+ */
 export function shownMessage(message: string): string {
   return message.split("\n").map(shownLine).join("\n    │ ");
 }
@@ -33,15 +36,15 @@ export function failureReport(what: string, error: unknown, style: Style): strin
 
 export interface EndFacts {
   readonly words: CallingWords;
-  /** Address of the environment for its visitors. */
+  /** The environment's public URL. */
   readonly url: string;
-  /** Folder with the deployment's logs, if it is on this machine. */
+  /** The directory with the deployment's logs, if it is on this machine. */
   readonly logs: string | undefined;
-  /** Output that stands right above the report. It is not repeated. */
+  /** Output that is on screen directly above the report. The report does not repeat it. */
   readonly above: readonly string[];
 }
 
-/** How a deployment has ended, why, and which command helps. */
+/** Reports a deployment's outcome, the reason, and a suggested command. */
 export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Style): string {
   const { id, number, status, createdAt, liveAt, environment, project, failure } = detail;
   const { bold, dim, green, red } = style;
@@ -94,7 +97,7 @@ export function workersText({ workers = [] }: DeploymentDetail): string {
   return workers.map(({ name, count }) => name + counted(count)).join(", ");
 }
 
-/** A new name makes another project. Whoever has changed it may not expect that. */
+/** Warns that renaming an application created a separate project, which the user may not expect. */
 export function earlierLines(
   { earlierProject: earlier }: DeploymentDetail,
   words: CallingWords,
@@ -114,12 +117,12 @@ function moreOf(detail: DeploymentDetail): string {
     : `logs ${detail.id} --build`;
 }
 
-/** Its log is of interest then, otherwise that of the build. */
+/** If true, the application's log is the relevant one. Otherwise the build log is. */
 function hasStarted({ steps }: DeploymentDetail): boolean {
   return steps.some(({ name, status }) => (name === "build" || name === "image") && status === "done");
 }
 
-/** An early error stays, with the mark that something is left out behind it. */
+/** Omits the lines that are already on screen. An earlier error is kept, along with the ellipsis that follows it. */
 function withoutAbove(lines: readonly string[], above: readonly string[]): readonly string[] {
   return lines.filter((line) => !above.includes(line));
 }
@@ -136,7 +139,7 @@ export interface WelcomeFacts {
   readonly hasKeys: boolean;
 }
 
-/** Where everything is, and three things to try. */
+/** Returns the welcome message: the dashboard's URL and three things to try. */
 export function welcome({ words, dashboard, pid, project, hasKeys }: WelcomeFacts, style: Style): string {
   const { bold, dim } = style;
   const rows = [
@@ -158,7 +161,7 @@ export function welcome({ words, dashboard, pid, project, hasKeys }: WelcomeFact
   ].join("\n");
 }
 
-/** One line for each application that is live. */
+/** Returns one line for each live application. */
 export function liveTable(
   apps: readonly { readonly name: string; readonly url: string }[],
   { green, bold }: Style,

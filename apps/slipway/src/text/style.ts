@@ -1,6 +1,6 @@
 import { controlSequence } from "./printable.ts";
 
-/** Colours, or nothing where they would only be noise. Styled text must pass through `printable`. */
+/** Terminal colors, or no styling where escape codes would be noise. Styled text must pass through `printable`. */
 export interface Style {
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;

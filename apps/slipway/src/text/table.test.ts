@@ -7,7 +7,7 @@ import { formatTable } from "./table.ts";
 const ROWS = [["shop", "a-very-long-name-of-a-deployment", "live"]];
 const TITLES = ["PROJECT", "DEPLOYMENT", "STATUS"];
 
-it("a table fits on a narrow terminal, and is whole for programs", () => {
+it("a table is truncated to fit a narrow terminal, but not when piped", () => {
   const style = styleOf(false);
   const narrow = formatTable(TITLES, ROWS, { screen: { isTerminal: true, columns: 40 }, style });
   assert.ok(

@@ -3,12 +3,12 @@ import { COLUMN_GAP, tableLines } from "@holdfast/ui/text";
 import type { Screen } from "./progress-view.ts";
 import type { Style } from "./style.ts";
 
-/** No column gets narrower than this. */
+/** The minimum width to which a column is truncated. */
 const NARROWEST = 8;
 
 /**
- * Aligned rows under their titles. On a terminal that is too narrow, the widest columns are cut; elsewhere nothing is, because programs
- * may read it.
+ * Formats aligned rows under their titles. On a narrow terminal, the widest columns are truncated. Other output is never
+ * truncated, because programs may parse it.
  */
 export function formatTable(
   titles: readonly string[],

@@ -2,7 +2,7 @@ import type { RequestView } from "../operations/request-views.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatWhen } from "./elapsed.ts";
 
-/** Why a deployment does not go on at this moment, in one sentence. Undefined if it has ended. */
+/** Describes what a deployment is currently waiting for. Returns undefined if it has finished. */
 export function waitingReason(detail: DeploymentDetail, now: number): string | undefined {
   const { status, trouble, queuePlace, liveAt, environment } = detail;
   const forRequest = waitForRequest(detail);
@@ -42,7 +42,7 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
   }
 }
 
-/** "rollback to shop-1a2b3c4d". */
+/** Describes a request, such as "rollback to shop-1a2b3c4d". */
 export function requestText({ kind, deployment = "" }: RequestView): string {
   return {
     deploy: `deployment ${deployment}`,
@@ -54,7 +54,7 @@ export function requestText({ kind, deployment = "" }: RequestView): string {
   }[kind];
 }
 
-/** Undefined unless another request keeps the deployment from starting. */
+/** Describes the wait if another request keeps the deployment from starting. Returns undefined otherwise. */
 export function waitForRequest({ waitsFor }: DeploymentView): string | undefined {
   if (waitsFor === undefined) return undefined;
   return waitsFor.for === "release"
@@ -62,12 +62,15 @@ export function waitForRequest({ waitsFor }: DeploymentView): string | undefined
     : `waits for a later request (${requestText(waitsFor)}), and resumes if that fails`;
 }
 
-/** The deployment whose release command blocks this one. Cancelling it stops the command. */
+/** Returns the deployment whose release command blocks this one. Cancelling that deployment stops the command. */
 export function releaseBlocker({ waitsFor }: DeploymentView): string | undefined {
   return waitsFor?.for === "release" ? waitsFor.deployment : undefined;
 }
 
-/** Undefined unless it does. A registry or the container engine may be gone, which is no failure of Slipway. */
+/**
+ * Describes the wait if the deployment is waiting for its image. An unavailable registry or container engine is not a
+ * failure of Slipway.
+ */
 export function waitForImage({ status, steps, trouble }: DeploymentDetail): string | undefined {
   const last = steps.at(-1);
   if (last === undefined || last.status === "done" || trouble?.isPaused === true) return undefined;
@@ -77,7 +80,10 @@ export function waitForImage({ status, steps, trouble }: DeploymentDetail): stri
     : "waits for its image";
 }
 
-/** Follows a status: ", behind shop-1 and blog-4" for builds, or ", waiting for shop-1" for a request. Empty otherwise. */
+/**
+ * Returns a suffix for a status: ", behind shop-1 and blog-4" for builds, ", waiting for shop-1" for a request, or an empty
+ * string.
+ */
 export function behindText({ queuedBehind = [], waitsFor }: DeploymentView): string {
   if (waitsFor?.deployment !== undefined) return `, waiting for ${waitsFor.deployment}`;
   return queuedBehind.length === 0 ? "" : `, behind ${new Intl.ListFormat("en-GB").format(queuedBehind)}`;

@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 import { SlipwayClient } from "./client.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
-describe("the API where others can reach it", () => {
-  it("asks for a token, and allows what its role does", async () => {
+describe("the API when it is reachable from other machines", () => {
+  it("requires a token, and allows what the token's role permits", async () => {
     await using harness = await ApiHarness.open({ host: "127.0.0.1", localToken: "for-commands" });
     const { world, url, client } = harness;
     await world.deploy();
@@ -33,7 +33,7 @@ describe("the API where others can reach it", () => {
     await assert.rejects(ci.projects(), { status: 401 });
   });
 
-  it("answers wrong tokens one after another, and not too many", async () => {
+  it("throttles invalid tokens, and limits how many can wait", async () => {
     await using harness = await ApiHarness.open({ host: "127.0.0.1" });
     const guess = new SlipwayClient({ url: harness.url, token: "guess" });
     const statuses = await Promise.all(

@@ -5,9 +5,9 @@ import type { Tokens, TokenView } from "../../operations/tokens.ts";
 import { refuseForeignNames, refuseForeignPages, refuseOtherProcess } from "./guard.ts";
 import { ApiError } from "./problem.ts";
 
-/** How long a wrong token waits for its answer, one after another, ms. */
+/** The delay before responding to an invalid token, in milliseconds. The delays of concurrent requests add up. */
 const WRONG_TOKEN_MS = 200;
-/** More wrong ones at a time are refused at once. */
+/** If this many invalid tokens are already waiting, further ones are rejected immediately. */
 const WAITING_MAX = 20;
 const SESSION_MS = 30 * 86_400_000;
 const COOKIE = "slipway_session";
@@ -16,28 +16,28 @@ const SEALED_FOR = "session";
 export interface AccessOptions {
   readonly tokens: Tokens;
   readonly secrets: Secrets;
-  /** Others than the programs of this machine can reach the API. */
+  /** True if the API is reachable from outside this machine. */
   readonly needsToken: boolean;
-  /** Lets in the commands of this machine, which read it from a file that only its owner can read. */
+  /** The token for local CLI commands, which read it from a file that only its owner can read. */
   readonly localToken?: string;
-  /** Tokens that are limited to projects may deploy only images. */
+  /** If true, tokens that are limited to projects may deploy only images. */
   readonly limitsToImages: boolean;
 }
 
 export interface Visitor {
-  /** Name of the token, or "local". */
+  /** The token's name, or "local". */
   readonly actor: string;
   readonly role: Role;
   readonly tokenId?: string;
   readonly scope: Scope;
-  /** The visitor's code must not run outside a container. */
+  /** If true, the caller's code must not run outside a container. */
   readonly isImagesOnly: boolean;
 }
 
 const LOCAL: Visitor = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
 const NOBODY: Visitor = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
 
-/** Decides who may do what. */
+/** Authenticates and authorizes requests. */
 export class Access {
   readonly #options: AccessOptions;
   #waiting = 0;
@@ -47,7 +47,7 @@ export class Access {
     this.#options = options;
   }
 
-  /** Who sends a request. Throws if they may not do what needs `role`. */
+  /** Returns the caller of a request. Throws if the caller lacks `role`. */
   async require({ headers }: Request, port: number, role: Role | "none"): Promise<Visitor> {
     if (role === "none") {
       refuseForeignPages(headers, this.#options.needsToken ? undefined : port);
@@ -59,12 +59,12 @@ export class Access {
     throw new ApiError(403, "role_missing", `"${visitor.actor}" may only ${visitor.role}.`, { hint });
   }
 
-  /** Pages have no secrets: they ask the API for what they show. */
+  /** Pages need no token, because they contain no secrets and load their data from the API. */
   admitToPages(headers: Headers, port: number): void {
     refuseForeignNames(headers, this.#options.needsToken ? undefined : port);
   }
 
-  /** The header that keeps a browser signed in. The token itself stays out of it. */
+  /** Returns the Set-Cookie value for a browser session. The cookie does not contain the token itself. */
   async signIn(token: string, isSecure: boolean): Promise<string> {
     const { id } = await this.#known(token);
     const session = this.#options.secrets.seal(
@@ -112,11 +112,11 @@ export class Access {
       const token = until > Date.now() ? await this.#options.tokens.find({ id }) : undefined;
       return token === undefined ? undefined : this.#visitorOf(token);
     } catch {
-      return undefined; // Made up, or sealed with another key: as good as none.
+      return undefined; // Treat a forged cookie, or one sealed with another key, as missing.
     }
   }
 
-  /** Wrong tokens are answered one after another, so that nobody can try many. Right ones do not wait. */
+  /** Looks up a token. Responses to invalid tokens are delayed and serialized to slow down guessing. Valid tokens never wait. */
   async #known(token: string) {
     const known = await this.#options.tokens.find({ token });
     if (known !== undefined) return known;
@@ -139,7 +139,7 @@ export function unknownToken(): ApiError {
   return new ApiError(401, "token_unknown", "This token is not known.", { hint });
 }
 
-/** As a bearer token, or as the password that Git has asked its user for. No foreign page can send either. */
+/** Extracts a bearer token, or the basic authentication password that Git sends. A cross-origin page can send neither. */
 export function tokenIn(authorization: string): string | undefined {
   const [scheme = "", value = ""] = authorization.split(" ");
   if (/^bearer$/i.test(scheme)) return value;

@@ -8,7 +8,7 @@ import { allRoutes } from "./api-server.ts";
 import type { Product } from "./product.ts";
 import { ROUTE_SCOPES } from "./route-scope.ts";
 
-it("docs/slipway/api.md lists the routes and the codes of failures", () => {
+it("docs/slipway/api.md lists the routes and the failure codes", () => {
   const routes = allRoutes({} as Product, {} as Access).map(
     ({ method, path, role, scope, summary }) =>
       `| \`${method} ${path}\` | ${role} | ${ROUTE_SCOPES[scope]} | ${summary} |`,

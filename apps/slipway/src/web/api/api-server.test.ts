@@ -60,7 +60,7 @@ describe("the API", () => {
     await assert.rejects(client.restoreProject("shop"), { code: "conflict", status: 409 });
   });
 
-  it("says what is wrong with a request, and what to do", async () => {
+  it("explains what is wrong with a request and how to fix it", async () => {
     await using harness = await ApiHarness.open();
     const { client, url } = harness;
     await assert.rejects(client.deployment("shop-1"), {
@@ -86,7 +86,7 @@ describe("the API", () => {
     assert.equal(nowhere.headers.get("content-type"), "application/problem+json");
   });
 
-  it("tells what happens, from the event on that the client knows", async () => {
+  it("streams events, starting after the last one that the client has seen", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const end = new AbortController();
@@ -109,7 +109,7 @@ describe("the API", () => {
     await later.return(undefined);
   });
 
-  it("tells who follows the events that the database is away, and goes on when it is back", async (t) => {
+  it("notifies event subscribers of a database outage, and resumes when it is over", async (t) => {
     await using harness = await ApiHarness.open();
     const { presence } = harness.world.machine.database;
     const told = [];
@@ -129,7 +129,7 @@ describe("the API", () => {
     await events.return(undefined);
   });
 
-  it("does nothing for foreign web pages, whatever name they reach it by", async () => {
+  it("rejects cross-origin web pages, whichever host name they use", async () => {
     await using harness = await ApiHarness.open();
     const { url } = harness;
     const statusOf = (headers: Readonly<Record<string, string>>, path = "/v1/projects"): Promise<number> =>

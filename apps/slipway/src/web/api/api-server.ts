@@ -27,7 +27,7 @@ import { tokenRoutes } from "./token-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
 
 const STATUS_NO_CONTENT = 204;
-/** A source or a layer has this time to arrive. */
+/** The request timeout. It must allow for uploading a source or an image layer. */
 const REQUEST_MS = 3_600_000;
 const LOOPBACK = "127.0.0.1";
 
@@ -35,25 +35,25 @@ type Exchange = Context<{ Bindings: HttpBindings }>;
 
 export interface ApiOptions {
   readonly product: Product;
-  /** Answers what is no route of the API: the pages of the dashboard. Undefined: there is no such page. */
+  /** Serves the dashboard for requests that match no API route. Resolves with undefined if there is no such page. */
   readonly page?: (request: Request) => Promise<Response | undefined>;
-  /** Answers requests of `git push`, below /git/. */
+  /** Handles `git push` requests under /git/. */
   readonly git?: (request: Request, actor: string, scope: Scope) => Promise<Response>;
-  /** Answers requests of `docker push` and of pulls, below /v2/. */
+  /** Handles `docker push` and pull requests under /v2/. */
   readonly registry?: (request: Request, admit: (role: Role) => Promise<Visitor>) => Promise<Response>;
   readonly onWarning: (message: string) => void;
   /**
-   * Address to listen on. Whoever names one lets others in, perhaps through a proxy on this machine, so that everybody needs a token.
-   * Default: loopback, without tokens.
+   * The address to listen on. Setting it exposes the API, possibly through a local proxy, so every caller then needs a
+   * token. Defaults to loopback, without tokens.
    */
   readonly host?: string;
   /** See `AccessOptions`. */
   readonly localToken?: string;
-  /** What tokens that are limited to projects may deploy. Default: all. */
+  /** What tokens that are limited to projects may deploy. Defaults to "all". */
   readonly limitedTokens?: "all" | "images";
 }
 
-/** Slipway's API over HTTP, with its old routes. */
+/** Serves Slipway's HTTP API, including the legacy routes. */
 export class ApiServer {
   readonly #server: Server;
   readonly #options: ApiOptions;
@@ -77,7 +77,7 @@ export class ApiServer {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
       app.on(route.method, path, (context) => {
         const answer = (): Promise<Response> => this.#answer(route, context);
-        // An upload needs no database before its end.
+        // An upload does not need the database until it is complete.
         return route.role === "none" ? answer() : this.#withDatabase(context.req.raw, answer);
       });
     }
@@ -97,12 +97,12 @@ export class ApiServer {
     app.notFound(({ req }) => this.#answerPage(req.raw));
     app.onError((error) => this.#refuse(error));
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
-    // It answers every request itself, failures included.
+    // The listener responds to every request, including on failure.
     this.#server = createServer((request, response) => void listener(request, response));
     this.#server.requestTimeout = REQUEST_MS;
   }
 
-  /** Listens on the wanted port or one of the next. Returns its address. */
+  /** Listens on the requested port, or on one of the following ports. Returns the URL. */
   async listen(wantedPort: number): Promise<string> {
     const { host = LOOPBACK } = this.#options;
     this.#port = await listenNear(this.#server, wantedPort, host);
@@ -116,7 +116,10 @@ export class ApiServer {
     await closed;
   }
 
-  /** Nobody waits long for a database that is away. A request that has begun cannot be taken back, and its answer says so. */
+  /**
+   * Fails fast if the database is unavailable. A request that has already started cannot be undone, and its error response
+   * says so.
+   */
   async #withDatabase({ method }: Request, answer: () => Promise<Response>): Promise<Response> {
     const { presence } = this.#options.product;
     await presence.require();
@@ -129,7 +132,7 @@ export class ApiServer {
     }
   }
 
-  /** Every request with a token passes here. */
+  /** Authenticates and authorizes a request. Every request with a token passes through here. */
   async #admit({ req, env }: Exchange, { role, scope }: Pick<Route, "role" | "scope">): Promise<Visitor> {
     const visitor = await this.#access.require(req.raw, this.#port, role);
     const { tokenId } = visitor;
@@ -160,7 +163,7 @@ export class ApiServer {
     return json(result, route.status ?? 200);
   }
 
-  /** Regions do not come here: they pull without the database. */
+  /** Regions bypass this check, so their pulls do not need the database. */
   async #admitToRegistry(context: Exchange, role: Role): Promise<Visitor> {
     await this.#options.product.presence.require().catch((error: DatabaseError) => {
       throw new ApiError(503, error.code, error.reason);
@@ -168,7 +171,7 @@ export class ApiServer {
     return this.#admit(context, { role, scope: "body" });
   }
 
-  /** Git asks its user for name and password when it is told to, and sends the token as the password then. */
+  /** After a 401 challenge, Git prompts for a user name and password, and sends the token as the password. */
   async #answerGit(context: Exchange): Promise<Response> {
     try {
       await this.#options.product.presence.require();
@@ -179,7 +182,7 @@ export class ApiServer {
         new Response(null, { status: 404 })
       );
     } catch (error) {
-      // Git shows its user a plain text.
+      // Git shows a plain-text response to the user.
       if (error instanceof DatabaseError) return new Response(`${error.reason}\n`, { status: 503 });
       if (error instanceof ApiError && error.code === "images_only")
         return new Response(`${error.message} ${error.hint}\n`, { status: 403 });
@@ -201,7 +204,7 @@ export class ApiServer {
 
   #refuse(error: unknown): Response {
     const problem = problemOf(error);
-    // An outage of the database has been told once.
+    // A database outage has already been logged once.
     if (problem.status >= 500 && !problem.code.startsWith("database_away"))
       this.#options.onWarning(`A request to the API failed: ${problem.detail}`);
     const headers = error instanceof ApiError ? error.headers : {};

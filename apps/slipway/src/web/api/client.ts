@@ -1,4 +1,4 @@
-/** Slipway's API for programs and pages, with plain `fetch`. */
+/** A client for Slipway's API, for programs and web pages. It uses only `fetch`. */
 
 import type { Activation } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
@@ -25,22 +25,22 @@ import { followStream, parseEvents, type FollowOptions } from "./follow-stream.t
 import type { Problem } from "./problem.ts";
 
 export interface ClientOptions {
-  /** Address of the API, such as "http://127.0.0.1:7070". Default: that of the page. */
+  /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
   readonly url?: string;
   readonly token?: string;
-  /** The process that is meant. If another Slipway has its port by now, it refuses. */
+  /** The pid of the intended Slipway process. If another Slipway has taken over the port, it rejects the request. */
   readonly pid?: number;
   readonly fetch?: typeof fetch;
 }
 
-/** Slipway has refused, or could not do it. The message has the reason. */
+/** Slipway rejected the request or failed to carry it out. The message gives the reason. */
 export class SlipwayError extends Error {
   override readonly name = "SlipwayError";
   readonly status: number;
-  /** For programs: see docs/slipway/api.md. */
+  /** A machine-readable error code. See docs/slipway/api.md. */
   readonly code: string;
   readonly hint: string | undefined;
-  /** Last lines of the log that says more. */
+  /** The last lines of the relevant log. */
   readonly lines: readonly string[];
 
   constructor({ detail, status, code, hint, lines = [] }: Omit<Problem, "title">) {
@@ -52,7 +52,7 @@ export class SlipwayError extends Error {
   }
 }
 
-/** An environment by its name. */
+/** Identifies an environment by name. */
 export interface PlaceName {
   readonly project: string;
   /** Default: "production". */
@@ -63,27 +63,27 @@ export interface DeploymentQuery {
   readonly project?: string;
   readonly environment?: string;
   readonly status?: readonly DeploymentStatus[];
-  /** `createdAt` of the last one of the page before. */
+  /** The `createdAt` of the last deployment on the previous page. */
   readonly before?: number;
   readonly limit?: number;
 }
 
-/** A packed source on its way from another machine. */
+/** A packed source that is uploaded from another machine. */
 export interface UploadedSource {
   readonly upload: string;
-  /** What the application calls itself. */
+  /** The name that the application declares. */
   readonly name: string;
-  /** Where it comes from, for people. */
+  /** A human-readable description of where the source comes from. */
   readonly origin: string;
-  /** The application's folder in the source. */
+  /** The application's directory within the source. */
   readonly folder?: string;
 }
 
-/** `directory`: a folder of the machine that Slipway runs on. */
+/** `directory` is a directory on the machine that runs Slipway. */
 export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource | WantedImage) & {
   readonly project?: string;
   readonly environment?: string;
-  /** Asking again with the same key gives the same deployment. */
+  /** An idempotency key. Repeating the request with the same key returns the same deployment. */
   readonly key?: string;
 };
 
@@ -92,7 +92,7 @@ export interface StatusAnswer {
     readonly app: string;
     readonly environment: string;
     readonly url: string;
-    /** Left out if it has none. */
+    /** Omitted if there are no domains. */
     readonly domains?: readonly DomainView[];
   }[];
 }
@@ -110,7 +110,7 @@ export class SlipwayClient {
     this.#options = options;
   }
 
-  /** What runs where, as `GET /status` has always told it. */
+  /** Returns the running applications and their URLs, in the legacy format of `GET /status`. */
   status(): Promise<StatusAnswer> {
     return this.#ask("GET", "/status");
   }
@@ -119,12 +119,12 @@ export class SlipwayClient {
     return (await this.#ask<{ projects: ProjectView[] }>("GET", "/v1/projects")).projects;
   }
 
-  /** Takes a project off the net, and deletes it after a time such as "72h", unless it is restored. */
+  /** Takes a project offline, and deletes it after a delay such as "72h" unless it is restored first. */
   deleteProject(name: string, options: { readonly after?: string; readonly reason?: string } = {}) {
     return this.#ask<PlannedDeletion>("DELETE", path`/v1/projects/${name}`, { query: { ...options } });
   }
 
-  /** Ends an environment other than production, and deletes everything of it. */
+  /** Stops a non-production environment and deletes all its data. */
   removePreview(place: Required<PlaceName>): Promise<void> {
     return this.#ask("DELETE", pathOf(place));
   }
@@ -133,7 +133,7 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/projects/${name}/restore`);
   }
 
-  /** Newest first. */
+  /** Lists deployments, newest first. */
   async deployments({ status, ...rest }: DeploymentQuery = {}): Promise<readonly DeploymentView[]> {
     const query = { ...rest, status: status?.join(",") };
     return (await this.#ask<{ deployments: DeploymentView[] }>("GET", "/v1/deployments", { query }))
@@ -144,17 +144,17 @@ export class SlipwayClient {
     return this.#ask("GET", path`/v1/deployments/${id}`);
   }
 
-  /** Begins a deployment. `follow` or `deployment` tell how it goes on. */
+  /** Starts a deployment. Use `follow` or `deployment` to track its progress. */
   deploy({ key, ...body }: NewDeploymentRequest): Promise<DeploymentDetail> {
     return this.#ask("POST", "/v1/deployments", { body, key });
   }
 
-  /** Announces a packed source, which is then sent with `upload`. */
+  /** Registers a packed source, which you then send with `upload`. */
   createUpload(body: { readonly bytes: number; readonly sha256: string }): Promise<NewUpload> {
     return this.#ask("POST", "/v1/uploads", { body });
   }
 
-  /** If the address is that of a bucket, whatever goes wrong there has the code "store_unavailable". */
+  /** Sends a packed source. If the URL points to a bucket, every failure has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch } = this.#options;
     if (isOfBucket(url)) return putIntoBucket(fetch, url, content);
@@ -193,7 +193,10 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/deployments/${deployment}/wake`);
   }
 
-  /** Leads visitors back. `seen` is what the user saw live: if something else is by now, nothing changes. */
+  /**
+   * Routes traffic back to an earlier version. `seen` is the deployment that the user saw as live. If another one is live by
+   * now, nothing changes.
+   */
   rollBack(
     place: PlaceName,
     body: { readonly seen?: string; readonly to?: string; readonly reason?: string } = {},
@@ -209,7 +212,10 @@ export class SlipwayClient {
     return this.#ask("POST", `${pathOf(place)}/wake`);
   }
 
-  /** Runs a command beside what is live. It is ended when the signal aborts, or the connection is lost: then no "ended" comes. */
+  /**
+   * Runs a command alongside the live version. The command is stopped if the signal aborts or the connection is lost, and no
+   * "ended" event is sent in that case.
+   */
   async *run(
     place: PlaceName,
     body: { readonly command: readonly string[]; readonly hasInput?: boolean },
@@ -221,7 +227,10 @@ export class SlipwayClient {
       if (data !== undefined) yield JSON.parse(data) as CommandEvent;
   }
 
-  /** `data` is in Base64. False: the command does not read at the moment, and it has to be sent again. */
+  /**
+   * Writes Base64 `data` to a command's input. Returns false if the command is not reading right now, in which case you must
+   * resend the data.
+   */
   async writeToCommand(
     id: string,
     body: { readonly data?: string; readonly isLast?: boolean },
@@ -233,12 +242,12 @@ export class SlipwayClient {
     return this.#ask("DELETE", path`/v1/commands/${id}`);
   }
 
-  /** Ends the hold after a roll back. */
+  /** Lifts the hold that a rollback placed on the environment. */
   unpin(place: PlaceName): Promise<void> {
     return this.#ask("POST", `${pathOf(place)}/unpin`);
   }
 
-  /** Switches of visitors, newest first. */
+  /** Lists the environment's traffic switches, newest first. */
   async history(place: PlaceName): Promise<readonly ActivationView[]> {
     return (await this.#ask<{ history: ActivationView[] }>("GET", `${pathOf(place)}/history`)).history;
   }
@@ -247,7 +256,7 @@ export class SlipwayClient {
     return (await this.#ask<{ variables: VariableView[] }>("GET", `${pathOf(place)}/variables`)).variables;
   }
 
-  /** For the next deployment. A secret is never shown again; that is the default. */
+  /** Sets a variable for the next deployment. Variables are secret by default, and a secret's value is never shown again. */
   setVariable(
     place: PlaceName,
     name: string,
@@ -256,7 +265,7 @@ export class SlipwayClient {
     return this.#ask("PUT", `${pathOf(place)}${path`/variables/${name}`}`, { body });
   }
 
-  /** Takes the text of a `.env` file. */
+  /** Imports variables from the contents of a `.env` file. */
   importVariables(
     place: PlaceName,
     body: { readonly file: string; readonly isSecret?: boolean },
@@ -280,7 +289,7 @@ export class SlipwayClient {
     return this.#ask("DELETE", `${pathOf(place)}${path`/domains/${host}`}`);
   }
 
-  /** The newest lines of a log, or with `before` those before them. `source`: "build", a region, or "worker.NAME". */
+  /** Returns the newest lines of a log, or an earlier page with `before`. `source` is "build", a region, or "worker.NAME". */
   log(
     deployment: string,
     query: { readonly source?: string; readonly lines?: number; readonly before?: string } = {},
@@ -288,7 +297,7 @@ export class SlipwayClient {
     return this.#ask("GET", path`/v1/deployments/${deployment}/logs`, { query });
   }
 
-  /** The newest lines of a log, and all that follow, until the signal aborts. */
+  /** Yields the newest lines of a log and then all new lines, until the signal aborts. */
   async *followLog(
     deployment: string,
     { source, lines, ...options }: FollowOptions & { readonly source?: string; readonly lines?: number } = {},
@@ -304,7 +313,7 @@ export class SlipwayClient {
     return (await this.#ask<{ tokens: TokenView[] }>("GET", "/v1/tokens")).tokens;
   }
 
-  /** The token's text is in this answer, and never shown again. */
+  /** Creates a token. Its value appears only in this response. */
   createToken(body: {
     readonly name: string;
     readonly role: Role;
@@ -317,12 +326,12 @@ export class SlipwayClient {
     return this.#ask("DELETE", path`/v1/tokens/${id}`);
   }
 
-  /** Who is asking. Fails with status 401 where a token is needed. */
+  /** Returns the caller's identity. Fails with status 401 if a token is required and missing. */
   whoAmI(): Promise<{ readonly actor: string; readonly role: Role; readonly projects?: readonly string[] }> {
     return this.#ask("GET", "/v1/session");
   }
 
-  /** Keeps a browser signed in, with a cookie. */
+  /** Signs a browser in by setting a session cookie. */
   signIn(token: string): Promise<void> {
     return this.#ask("POST", "/v1/session", { body: { token } });
   }
@@ -331,7 +340,7 @@ export class SlipwayClient {
     return this.#ask("DELETE", "/v1/session");
   }
 
-  /** What people did, newest first. */
+  /** Returns the audit log, newest first. */
   async audit(
     query: { readonly before?: number; readonly limit?: number } = {},
   ): Promise<readonly DeedView[]> {
@@ -339,7 +348,8 @@ export class SlipwayClient {
   }
 
   /**
-   * What happens, in order and without gaps. Connects again when the connection ends. Without `after`, only what is to come.
+   * Yields events in order and without gaps, reconnecting when the connection is lost. Without `after`, yields only future
+   * events.
    */
   async *events(options: FollowOptions & { readonly after?: number } = {}): AsyncGenerator<EventView> {
     const { after, ...rest } = options;
@@ -348,12 +358,12 @@ export class SlipwayClient {
     for await (const event of followStream(open, rest)) yield JSON.parse(event) as EventView;
   }
 
-  /** Where visitors arrive, what runs in each region, and how much room is left. */
+  /** Returns the edge proxy's address, the instances in each region, and the remaining capacity. */
   machine(): Promise<MachineView> {
     return this.#ask("GET", "/v1/machine");
   }
 
-  /** A backup, which arrives while it is made. The header X-Slipway-Bytes tells about how large it will be. */
+  /** Streams a backup while it is being created. The X-Slipway-Bytes header gives its approximate size. */
   backup(): Promise<Response> {
     return this.#send("POST", "/v1/backups", {});
   }
@@ -396,7 +406,7 @@ function pathOf({ project, environment = PRODUCTION }: PlaceName): string {
   return path`/v1/projects/${project}/environments/${environment}`;
 }
 
-/** A path whose values stay one segment each, whatever characters they have. */
+/** Builds a path in which each value is encoded as a single segment. */
 function path(texts: TemplateStringsArray, ...values: readonly string[]): string {
   return String.raw({ raw: texts }, ...values.map(encodeURIComponent));
 }
@@ -405,7 +415,7 @@ export function isOfBucket(url: string): boolean {
   return /[?&]X-Amz-Signature=/.test(url);
 }
 
-/** No message has more of the address than its origin: the rest is a permission. */
+/** Error messages include only the URL's origin, because the rest of a presigned URL is a credential. */
 async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promise<void> {
   const refused = (status: number, what: string): SlipwayError =>
     new SlipwayError({

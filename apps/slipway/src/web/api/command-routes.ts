@@ -6,10 +6,10 @@ import type { Product } from "./product.ts";
 import { requireHostAccess } from "./route-scope.ts";
 import { route, type Route } from "./route.ts";
 
-/** Linux takes 128 kB as one argument of the shell that starts it, and quoting can make four bytes of one. */
+/** Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;
 
-/** What a command does, in this order. `data` is in Base64. */
+/** The events of a command, in this order. `data` is Base64. */
 export type CommandEvent =
   | { readonly kind: "begun"; readonly id: string; readonly deployment: string }
   | { readonly kind: "stdout" | "stderr"; readonly data: string }
@@ -24,7 +24,7 @@ const command = z
   )
   .describe("A program and its arguments. No shell reads them.");
 
-/** Commands that run once, beside what is live. */
+/** Routes for one-off commands, which run alongside the live version. */
 export function commandRoutes({ views, commands }: Product): readonly Route[] {
   return [
     route({
@@ -48,7 +48,7 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
         if (signal.aborted) begun.abandon();
         else signal.addEventListener("abort", () => begun.abandon(), { once: true });
         if (!body.hasInput)
-          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // It has ended already.
+          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // The command has already exited.
         return eventStream((gone) => {
           gone.addEventListener("abort", () => begun.abandon(), { once: true });
           return eventsOf(begun);
