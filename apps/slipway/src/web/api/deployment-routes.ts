@@ -45,7 +45,7 @@ const NOT_YOUR_FOLDERS =
 
 const intent = z.strictObject({ reason: reason.exactOptional() });
 
-/** Routes of deployments. */
+/** Routes for deployments. */
 export function deploymentRoutes(product: Product): readonly Route[] {
   return [...beginRoutes(product), ...actionRoutes(product)];
 }
@@ -56,7 +56,7 @@ async function detailOf({ views }: Product, id: string, scope: Scope): Promise<D
   return detail;
 }
 
-/** Answers as soon as it is recorded. Its failure is in its status. */
+/** Responds as soon as the deployment is recorded. A later failure shows up in its status. */
 async function answerBegun(
   product: Product,
   scope: Scope,
@@ -66,7 +66,7 @@ async function answerBegun(
   return detailOf(product, deployment.id, scope);
 }
 
-/** `ownHost`: where the caller reaches Slipway, and so its registry. */
+/** `ownHost` is the host at which the caller reaches Slipway, and therefore Slipway's registry. */
 function imageSource(
   text: string,
   given: Readonly<Record<string, unknown>> = {},
@@ -109,7 +109,7 @@ async function deploy(
     const source = { kind: "upload", upload, ...(folder === undefined ? {} : { folder }) } as const;
     return answerBegun(product, scope, await deployments.create({ ...wanted, ...by, source }));
   }
-  // Everything that Slipway can read could be published like this.
+  // This could publish any file that Slipway can read, so it requires the admin role.
   if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
   requireUnlimited(request, "Deploying a folder of Slipway's own machine can expose any project");
   return answerBegun(product, scope, await product.deploy({ ...body, ...by }));

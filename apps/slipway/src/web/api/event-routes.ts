@@ -6,9 +6,9 @@ import { count } from "./fields.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
-/** What happens, as it happens. */
+/** The route for the live event stream. */
 export function eventRoutes({ events, presence }: Product): readonly Route[] {
-  /** Ends when the database is away. So its reader connects again, and is told why nothing happens. */
+  /** Ends when the database becomes unavailable. The client then reconnects and receives an error that explains the outage. */
   async function* follow(after: number, signal: AbortSignal, scope: Scope): AsyncGenerator<StreamedEvent> {
     const all = events.follow(after, signal, scope);
     for (;;) {
@@ -16,7 +16,7 @@ export function eventRoutes({ events, presence }: Product): readonly Route[] {
       if (next?.done !== false) break;
       yield { id: String(next.value.seq), data: next.value };
     }
-    void all.return(undefined); // It may wait for the database.
+    void all.return(undefined); // Not awaited, because it may block on the database.
   }
   return [
     route({

@@ -1,17 +1,17 @@
-/** Time between two signs of life, ms. Proxies cut connections that say nothing for a minute. */
+/** The heartbeat interval, in milliseconds. Proxies close connections that are idle for a minute. */
 const HEARTBEAT_MS = 15_000;
-/** A reader who has taken nothing for so many signs of life has gone, or cannot keep up. It can come back with `Last-Event-ID`. */
+/** A client that reads nothing for this many heartbeats is gone or too slow. It can reconnect with `Last-Event-ID`. */
 const MISSED_MAX = 2;
 
 export interface StreamedEvent {
-  /** What the client names to go on from here. */
+  /** The id that a client sends to resume after this event. */
   readonly id?: string;
   readonly kind?: string;
   readonly data: unknown;
 }
 
 export interface StreamOptions {
-  /** What a client names to go on that has not seen any event. */
+  /** The id that a client sends to resume if it has not received any event. */
   readonly firstId?: string;
   readonly heartbeatMs?: number;
 }
@@ -19,8 +19,8 @@ export interface StreamOptions {
 const encoder = new TextEncoder();
 
 /**
- * Server-sent events. The next one is only asked for when the client has taken the one before, so a slow reader costs no memory.
- * `follow` ends when its signal aborts: the client has gone.
+ * Returns a server-sent event stream. The next event is pulled only after the client has read the previous one, so a slow
+ * client uses no extra memory. The signal passed to `follow` aborts when the client disconnects.
  */
 export function eventStream(
   follow: (signal: AbortSignal) => AsyncGenerator<StreamedEvent>,
@@ -66,7 +66,7 @@ export function eventStream(
   return new Response(body, { headers });
 }
 
-/** JSON has no line ends, so the data is always one line. */
+/** JSON contains no line breaks, so the data is always one line. */
 function textOf({ id, kind, data }: StreamedEvent): string {
   const head = `${id === undefined ? "" : `id: ${id}\n`}${kind === undefined ? "" : `event: ${kind}\n`}`;
   return `${head}data: ${JSON.stringify(data)}\n\n`;

@@ -1,4 +1,4 @@
-/** Parts of requests that occur in several routes. */
+/** Request field schemas that several routes share. */
 
 import { parseDuration } from "@holdfast/sdk";
 import { z } from "zod";
@@ -12,18 +12,18 @@ const LIMIT_MAX = 500;
 export const name = z.string().min(1).max(NAME_CHARACTERS_MAX);
 export const reason = z.string().max(REASON_CHARACTERS_MAX);
 
-/** Of a query: numbers are texts there. */
+/** For query parameters, where numbers arrive as strings. */
 export const count = z.coerce.number().int().min(0);
 export const limit = z.coerce.number().int().min(1).max(LIMIT_MAX);
 
-/** "72h". The result is in ms. */
+/** Parses a duration such as "72h" to milliseconds. */
 export const duration = z.string().transform((text, context) => {
   const ms = parseDuration(text);
   if (ms === undefined) context.addIssue('It has to be a duration with its unit, such as "72h".');
   return ms ?? 0;
 });
 
-/** One status, or several with commas between them. */
+/** Parses a comma-separated list of statuses. */
 export const statuses = z.string().transform((text, context) => {
   const wanted = text.split(",") as DeploymentStatus[];
   const unknown = wanted.find((status) => !STATUSES.includes(status));

@@ -4,7 +4,7 @@ import { setImmediate as settle } from "node:timers/promises";
 
 import { followStream } from "./follow-stream.ts";
 
-test("a stream that waits to connect again ends at once when it is no longer wanted", async (t) => {
+test("a stream that is waiting to reconnect ends immediately when it is aborted", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const stop = new AbortController();
   const next = followStream(() => Promise.reject(new TypeError("no connection")), stop).next();

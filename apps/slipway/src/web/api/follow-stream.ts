@@ -4,26 +4,29 @@ import { pause } from "../../operations/follow.ts";
 
 const WAIT_MS = 500;
 const WAIT_MS_MAX = 5_000;
-/** The server says something every 15 s. After this time without a word it has gone, even if nobody has closed the connection. */
+/**
+ * The server sends a heartbeat every 15 seconds. After this much silence, the connection counts as lost even if it is still
+ * open.
+ */
 const SILENCE_MS = 40_000;
 
 export interface FollowOptions {
   readonly signal?: AbortSignal;
-  /** How long to try to connect again before the error is thrown, ms. Default: without end. */
+  /** How long to keep reconnecting before throwing the error, in milliseconds. Unlimited by default. */
   readonly patienceMs?: number;
-  /** Called with true when the server answers, and with false when the connection is lost, or was not made for `error`. */
+  /** Called with true when the server responds. Called with false when the connection is lost, or fails with `error`. */
   readonly onConnection?: (isThere: boolean, error?: unknown) => void;
 }
 
-/** `headers` has "Last-Event-ID" when the connection is not the first. */
+/** Opens the stream. On a reconnect, `headers` contains "Last-Event-ID". */
 export type OpenStream = (
   headers: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ) => Promise<Response>;
 
 /**
- * The data of each event. If the connection is lost, it is opened again, and goes on behind the last event. Ends when the server says
- * that there will be no more (by closing the stream after an event "end"), and when the signal aborts.
+ * Yields the data of each event. If the connection is lost, reconnects and resumes after the last event. Ends when the
+ * server sends an "end" event or the signal aborts.
  */
 export async function* followStream(
   open: OpenStream,
@@ -55,7 +58,7 @@ export async function* followStream(
       }
     } catch (error) {
       if (signal.aborted) return;
-      // What the server refuses, it will refuse again.
+      // Do not retry a request that the server rejected.
       const isRefused = error instanceof Error && "status" in error && Number(error.status) < 500;
       lostAt ??= Date.now();
       if (isRefused || Date.now() - lostAt >= patienceMs) throw error;
@@ -75,7 +78,7 @@ interface ParsedEvent {
 }
 
 export async function* parseEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ParsedEvent> {
-  const reader = body.getReader(); // Not every browser can iterate over a stream.
+  const reader = body.getReader(); // Some browsers cannot iterate over a stream.
   const decoder = new TextDecoder();
   try {
     for (let text = ""; ;) {
@@ -86,7 +89,7 @@ export async function* parseEvents(body: ReadableStream<Uint8Array>): AsyncGener
       for (const block of blocks) yield parseEvent(block);
     }
   } finally {
-    await reader.cancel().catch(() => undefined); // It may have failed already.
+    await reader.cancel().catch(() => undefined); // The stream may have failed already.
   }
 }
 

@@ -1,14 +1,15 @@
 import { ApiError } from "./problem.ts";
 
-/** Header with the process that a request is for. Optional, for requests that are typed by hand. */
+/** The header with the pid of the intended Slipway process. It is optional, to allow handwritten requests. */
 const PID_HEADER = "x-slipway-pid";
 const STATUS_SOMEBODY_ELSE = 421;
 
 /**
- * Refuses requests of foreign web pages. A page in the user's browser can reach this machine, too, but cannot hide where it is from.
+ * Rejects requests from cross-origin web pages. A page in the user's browser can reach this machine, but cannot hide its
+ * origin.
  *
- * `port`: that of loopback, if nobody else is served. Then the host name is checked as well, because a foreign name can be made to lead
- * here.
+ * `port` is the loopback port, and is set only if the API serves no other machines. The host name is then checked too, to
+ * prevent DNS rebinding.
  */
 export function refuseForeignPages(headers: Headers, port: number | undefined): void {
   refuseForeignNames(headers, port);
@@ -20,7 +21,7 @@ export function refuseForeignPages(headers: Headers, port: number | undefined): 
   if (!isFromHere) throw new ApiError(403, "foreign_page", "Other web pages may not use this address.");
 }
 
-/** The same for pages, which links of other pages may lead to. */
+/** Checks only the host name. Used for pages, because other sites may link to them. */
 export function refuseForeignNames(headers: Headers, port: number | undefined): void {
   if (port === undefined) return;
   const names = [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`];

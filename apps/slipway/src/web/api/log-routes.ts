@@ -10,7 +10,7 @@ import { route, type Route } from "./route.ts";
 
 const LINES = 200;
 
-/** Logs of builds and instances. */
+/** Routes for build and instance logs. */
 export function logRoutes({ views, logs }: Product): readonly Route[] {
   return [
     route({

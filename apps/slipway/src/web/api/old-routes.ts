@@ -1,4 +1,4 @@
-/** The routes that Slipway has had from its beginning. Programs rely on their form. */
+/** The legacy routes from Slipway's first release. Programs depend on their format. */
 
 import { z } from "zod";
 
@@ -25,7 +25,7 @@ export const OLD_ROUTES = [
   { method: "POST", path: "/rollback", role: "deploy", scope: "body", handle: rollBack },
 ] as const;
 
-/** The response for the result of an old route, or for its failure. */
+/** Converts the result or failure of a legacy route to a response. */
 export async function answerOld(result: Promise<object>): Promise<Response> {
   try {
     return json(200, await result);
@@ -50,7 +50,7 @@ async function statusOf(product: Product, { scope }: Visitor): Promise<object> {
   };
 }
 
-/** Answers when it is live, or has failed. */
+/** Responds once the deployment is live or has failed. */
 async function deploy(product: Product, { actor }: Visitor, request: Request): Promise<object> {
   const { directory } = check(deployBody, await readJson(request));
   if (directory === undefined) throw new ApiError(400, "invalid", 'Which one? {"directory": "/path/to/app"}');

@@ -1,9 +1,9 @@
 import type { ServerResponse } from "node:http";
 
-/** Closes the connections of a token when it is removed: event streams, logs, commands, pushes and downloads. */
+/** Closes a token's open connections when the token is removed: event streams, logs, commands, pushes and downloads. */
 export class OpenRequests {
   readonly #byToken = new Map<string, Set<ServerResponse>>();
-  /** A request can be authenticated before its token is removed, and be added afterwards. */
+  /** Removed tokens. A request may be authenticated before its token is removed, and be added here only afterwards. */
   readonly #removed = new Set<string>();
 
   /** Returns false if the token has been removed. */

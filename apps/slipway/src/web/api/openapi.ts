@@ -23,7 +23,7 @@ const PROBLEM = {
   },
 };
 
-/** Describes the routes for programs that generate clients and documentation. */
+/** Builds the OpenAPI document for these routes. */
 export function openApiOf(routes: readonly Route[]): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) (paths[route.path] ??= {})[route.method.toLowerCase()] = operationOf(route);

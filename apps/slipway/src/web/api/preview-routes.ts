@@ -1,7 +1,7 @@
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
-/** Routes of environments that come and go. */
+/** Routes for preview environments. */
 export function previewRoutes({ views, environments }: Product): readonly Route[] {
   return [
     route({

@@ -11,13 +11,13 @@ import { RefusedError } from "../../operations/core.ts";
 export interface Problem {
   readonly title: string;
   readonly status: number;
-  /** One sentence for people. */
+  /** A human-readable message. */
   readonly detail: string;
-  /** For programs. Never renamed. */
+  /** A machine-readable code. Codes are never renamed. */
   readonly code: string;
-  /** What to do about it. */
+  /** A suggested fix. */
   readonly hint?: string;
-  /** Last lines of the log that says more. */
+  /** The last lines of the relevant log. */
   readonly lines?: readonly string[];
 }
 
@@ -26,7 +26,7 @@ export interface ApiErrorOptions {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** A request that the API itself refuses. */
+/** A rejection by the API layer itself. */
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;

@@ -1,6 +1,6 @@
 import type { Operations } from "../../operations/operations.ts";
 import type { Platform } from "../../platform/platform.ts";
 
-/** What the API offers: the operations, and what only the running Slipway can do. */
+/** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
 export type Product = Operations &
   Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy">;

@@ -7,7 +7,7 @@ import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
 const rollBackBody = z.strictObject({
-  /** What was live when the user asked: of many clicks, one rolls back. */
+  /** The deployment that was live when the user asked. It makes repeated clicks roll back only once. */
   seen: name
     .exactOptional()
     .describe("What was live when you looked. If something else is by now, nothing changes."),
@@ -15,7 +15,7 @@ const rollBackBody = z.strictObject({
   reason: reason.exactOptional(),
 });
 
-/** Routes of projects and their environments. */
+/** Routes for projects and their environments. */
 export function projectRoutes(product: Product): readonly Route[] {
   const { views, deletions } = product;
   return [

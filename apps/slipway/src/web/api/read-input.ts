@@ -4,10 +4,10 @@ import { jsonLimitFault } from "../../model/json-fault.ts";
 import { ApiError } from "./problem.ts";
 import type { Route } from "./route.ts";
 
-/** Of a JSON body. Variables are the longest that people send. */
+/** The size limit of a JSON body. Variables are the largest bodies in practice. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
-/** Reads and checks query and body of a request. */
+/** Reads and validates a request's query and body. */
 export async function readInput(
   { query, body }: Pick<Route, "query" | "body">,
   request: Request,

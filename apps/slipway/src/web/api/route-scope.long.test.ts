@@ -11,12 +11,12 @@ import type { Product } from "./product.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
 const ADMIN = "for-commands";
-/** Its name begins with that of the token's project, and its deployment ids do too. */
+/** Another project. Its name and deployment ids start with the name of the token's project. */
 const OTHER = "shop-vault";
 const UPLOAD = { bytes: 1, sha256: "0".repeat(64) };
 const ROUTES = [...allRoutes({} as Product, {} as Access), ...OLD_ROUTES];
 
-/** The projects "shop" and "shop-vault", and an admin token that is limited to "shop" and to "blog", which does not exist. */
+/** Creates the projects "shop" and "shop-vault", and an admin token that is limited to "shop" and the nonexistent "blog". */
 async function open(options = {}) {
   const harness = await ApiHarness.open({ host: "127.0.0.1", localToken: ADMIN, ...options });
   const { world, url } = harness;
@@ -54,7 +54,7 @@ async function open(options = {}) {
   };
 }
 
-/** Every row of every table, apart from the time of a token's last use. */
+/** Returns every row of every table, excluding the time of each token's last use. */
 async function rowsOf({ machine: { database } }) {
   const tables = await database.read.introspection.getTables();
   const rows = await Promise.all(
@@ -89,14 +89,15 @@ describe("a token that is limited to projects", () => {
       host: "vault.example",
       command: "unknown",
     };
-    // The expected status follows from the path, not from what the route declares. A new route without these parameters must be listed.
+    // The expected status is derived from the path, not from the route's declared scope. A new route without these
+    // parameters must be listed.
     const byParameter = { project: 403, deployment: 404, upload: 404, command: 404, token: 403 };
     const listed = {
       "GET /v1/projects": [200],
       "GET /v1/deployments": [200],
       "POST /v1/deployments": [403, { directory: "/vault", project: OTHER }],
-      "POST /v1/uploads": [400, {}], // It has no project. A test below covers it.
-      "PUT /v1/uploads/{upload}": [400], // It takes the pass of its address, and no token.
+      "POST /v1/uploads": [400, {}], // No project. A test below covers it.
+      "PUT /v1/uploads/{upload}": [400], // Authorized by the pass in its URL, not by a token.
       "POST /v1/store/events": [403],
       "GET /v1/events": [200, undefined, "?after=0"],
       "GET /v1/machine": [200],
@@ -121,7 +122,7 @@ describe("a token that is limited to projects", () => {
       const response = await ask(method, path + query, body);
       assert.equal(response.status, status, name);
       const text = await (pattern === "/v1/events" ? readUntil(response, /LAST/) : response.text());
-      // An error may repeat what the request has named.
+      // An error may echo a name from the request.
       const rest = response.ok ? text : text.replace(new RegExp(`${live}|"${OTHER}\\\\"`), "");
       assert.doesNotMatch(rest, new RegExp(`vault|${projectId}`, "i"), name);
       if (status === 200 && !/machine|openapi/.test(path)) assert.match(text, /shop/, name);
@@ -132,7 +133,7 @@ describe("a token that is limited to projects", () => {
     assert.equal(await rowsOf(world), before);
   });
 
-  it("is not rejected on any route of its own project, and gets no suggestion of another", async () => {
+  it("is accepted on every route of its own project, and is never suggested another project", async () => {
     await using own = await open();
     const values = { environment: "none", deployment: own.own, variable: "KEY", host: "shop.example" };
     const routes = ROUTES.filter(
@@ -157,7 +158,7 @@ describe("a token that is limited to projects", () => {
     assert.ok(mine.regions[0].instances > 0 && mine.regions[0].instances < all.regions[0].instances);
   });
 
-  it("deploys only its own uploads, and only to its projects, whatever the application calls itself", async () => {
+  it("deploys only its own uploads, and only to its projects, whatever name the application declares", async () => {
     await using own = await open();
     const { team, admin } = own;
     const { upload } = await team.createUpload(UPLOAD);
@@ -169,12 +170,12 @@ describe("a token that is limited to projects", () => {
     await assert.rejects(team.deploy({ directory: "/vault", project: "shop" }), { code: "project_denied" });
     await team.renewUpload(upload);
 
-    // The origin is that of the other project, which an unlimited token sees as the earlier name.
+    // The origin matches the other project, which an unlimited token sees as the earlier name.
     const { id, earlierProject } = await team.deploy({ ...source, name: "blog" });
     assert.deepEqual([earlierProject, (await admin.deployment(id)).earlierProject], [undefined, OTHER]);
   });
 
-  it("learns no project name from domains, links or the build queue, and cannot take another's host", async () => {
+  it("learns no project name from domains, links or the build queue, and cannot take another project's host", async () => {
     await using own = await open();
     const { team, admin, world } = own;
     const taken = await own.ask("PUT", "/v1/projects/shop/environments/production/domains/vault.example");
@@ -191,7 +192,7 @@ describe("a token that is limited to projects", () => {
     assert.notEqual((await world.views.place("shop", preview)).label, own.live);
   });
 
-  it("applies to a name, also after the project is deleted and created again", async () => {
+  it("applies to a project name, even after the project is deleted and recreated", async () => {
     await using own = await open();
     assert.equal((await own.ask("DELETE", "/v1/projects/shop?after=1s")).status, 202);
     await own.world.advance("1h");
@@ -217,7 +218,7 @@ describe("a token that is limited to projects", () => {
     assert.equal((await fetch(`${own.url}/v1/deployments/${own.live}`, { headers })).status, 404);
   });
 
-  it("is not created without projects, or with a name that no project can have", async () => {
+  it("cannot be created with an empty project list or an invalid project name", async () => {
     await using own = await open();
     for (const projects of [[], [""], ["*"], ["shop,blog"], ["Shop"], ["shop/production"]])
       await assert.rejects(own.admin.createToken({ name: "ci", role: "read", projects }), {
@@ -256,7 +257,7 @@ describe("removing a token", () => {
   });
 });
 
-it("runs the old route that was authorized, however its path is encoded", async () => {
+it("runs the legacy route that was authorized, however its path is encoded", async () => {
   await using own = await open();
   const { token } = await own.admin.createToken({ name: "viewer", role: "read", projects: [OTHER] });
   assert.ok("apps" in (await (await own.send(token, "GET", "/st%61tus")).json()));

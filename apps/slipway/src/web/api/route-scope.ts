@@ -6,21 +6,21 @@ import type { Visitor } from "./access.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 
-/** How the project of a request is found, with the description for the documentation. Every route declares one. */
+/** The ways to determine a request's project, each with its description for the documentation. Every route declares one. */
 export const ROUTE_SCOPES = {
-  /** Checked here, by `{project}`. */
+  /** Checked here, using `{project}`. */
   project: "its projects",
-  /** Checked here, by `{deployment}`. */
+  /** Checked here, using `{deployment}`. */
   deployment: "deployments of its projects",
-  /** Checked here, by `{upload}`. */
+  /** Checked here, using `{upload}`. */
   upload: "its own uploads",
   /** `Commands` checks the actor. */
   command: "its own commands",
   /** The handler passes the scope to the operation, which rejects other projects. */
   body: "its projects",
-  /** The handler passes the scope to the operation, which leaves other projects out. */
+  /** The handler passes the scope to the operation, which omits other projects. */
   list: "shows only its projects",
-  /** Reads and changes no data of any project. */
+  /** The route neither reads nor changes project data. */
   none: "allowed",
   /** Rejected here. */
   server: "rejected",
@@ -28,7 +28,7 @@ export const ROUTE_SCOPES = {
 
 export type RouteScope = keyof typeof ROUTE_SCOPES;
 
-/** Runs before the body is read. A deployment or an upload of another project gets the same response as one that does not exist. */
+/** Runs before the body is read. Another project's deployment or upload gets the same response as one that does not exist. */
 export async function requireRouteScope(
   { views, uploads }: Product,
   visitor: Visitor,
@@ -54,7 +54,7 @@ export async function requireRouteScope(
   }
 }
 
-/** `reason` is a sentence without its full stop. */
+/** `reason` is a sentence without a final period. */
 export function requireUnlimited({ scope }: Visitor, reason: string): void {
   if (scope === undefined) return;
   throw new RefusedError(
@@ -63,7 +63,7 @@ export function requireUnlimited({ scope }: Visitor, reason: string): void {
   );
 }
 
-/** Call before anything that runs the visitor's code outside a container. */
+/** Call before anything that runs the caller's code outside a container. */
 export function requireHostAccess({ isImagesOnly }: Visitor): void {
   if (!isImagesOnly) return;
   throw new ApiError(403, "images_only", "On this server, a limited token can deploy and run only images.", {

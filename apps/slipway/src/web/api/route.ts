@@ -6,41 +6,41 @@ import type { RouteScope } from "./route-scope.ts";
 
 type NoFields = Readonly<Record<never, never>>;
 
-/** The names in braces of a path, each with its text. */
+/** Maps each `{name}` in a path to its string value. */
 export type PathParameters<Path extends string> = Path extends `${string}{${infer Name}}${infer Rest}`
   ? { readonly [Key in Name]: string } & PathParameters<Rest>
   : NoFields;
 
-/** A request that has been checked. */
+/** A validated and authorized request. */
 export interface ApiRequest<Parameters, Query, Body> extends Visitor {
   readonly params: Parameters;
   readonly query: Query;
   readonly body: Body;
   readonly headers: Headers;
-  /** Aborts when the client has gone. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
-  /** Address of the API as the client knows it, without a slash at its end. */
+  /** The API's URL as the client sees it, without a trailing slash. */
   readonly origin: string;
-  /** The bytes, where `body` is "bytes". */
+  /** The raw body, for routes whose `body` is "bytes". */
   readonly bytes: ReadableStream<Uint8Array> | null;
 }
 
 export interface Route {
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
-  /** With parameters in braces, as in OpenAPI. */
+  /** The path, with parameters in braces as in OpenAPI. */
   readonly path: string;
   /** One sentence for the documentation. */
   readonly summary: string;
-  /** What the caller's token has to allow. "none": it needs no token. */
+  /** The role that the caller's token needs. "none" means that no token is needed. */
   readonly role: Role | "none";
   /** What a token that is limited to projects may do here. */
   readonly scope: RouteScope;
   readonly query?: z.ZodObject;
-  /** "bytes": the route reads them itself. */
+  /** The body's schema, or "bytes" if the route reads the raw body itself. */
   readonly body?: z.ZodType | "bytes";
-  /** Default: 200, or 204 if `handle` has no result. */
+  /** Defaults to 200, or to 204 if `handle` returns nothing. */
   readonly status?: 200 | 201 | 202 | 204;
-  /** A `Response` is sent as it is, everything else as JSON. */
+  /** A returned `Response` is sent unchanged. Any other value is sent as JSON. */
   readonly handle: (request: ApiRequest<never, never, never>) => Promise<unknown>;
 }
 
@@ -54,7 +54,7 @@ interface RouteDefinition<Path extends string, Query, Body> extends Omit<
   readonly handle: (request: ApiRequest<PathParameters<Path>, Query, Body>) => Promise<unknown>;
 }
 
-/** A route whose handler gets what its schemas promise. */
+/** Defines a route, inferring the handler's types from its path and schemas. */
 export function route<const Path extends string, Query = NoFields, Body = undefined>(
   definition: RouteDefinition<Path, Query, Body>,
 ): Route {

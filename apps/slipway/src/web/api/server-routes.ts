@@ -5,7 +5,7 @@ import { openApiOf } from "./openapi.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
-/** Routes of Slipway as a whole. */
+/** Server-wide routes. */
 export function serverRoutes(product: Product): readonly Route[] {
   return [
     route({
@@ -47,7 +47,7 @@ export function serverRoutes(product: Product): readonly Route[] {
   ];
 }
 
-/** The description of all routes, and of itself. */
+/** Returns the route that serves the OpenAPI document for all routes, including itself. */
 export function describingRoute(others: readonly Route[]): Route {
   const own: Route = route({
     method: "GET",

@@ -7,7 +7,7 @@ import { route, type Route } from "./route.ts";
 
 const isSecret = z.boolean().default(true).describe("A secret is never shown again. Default: true.");
 
-/** Routes of what belongs to an environment: variables and host names. */
+/** Routes for an environment's variables and host names. */
 export function settingsRoutes({ views, variables, domains }: Product): readonly Route[] {
   const idOf = async ({ project, environment }: Required<PlaceName>, scope: Scope): Promise<string> =>
     (await views.within(scope).place(project, environment)).environmentId;

@@ -9,8 +9,8 @@ import { ApiHarness } from "./testing/api-harness.ts";
 
 const SHOP = { project: "shop" };
 
-describe("the API for settings", () => {
-  it("keeps variables for the next deployment, and never shows a secret again", async () => {
+describe("the settings API", () => {
+  it("stores variables for the next deployment, and never shows a secret again", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     await world.deploy();
@@ -41,7 +41,7 @@ describe("the API for settings", () => {
       await assert.rejects(client.setVariable(SHOP, name, { value: "" }), { code: "invalid" });
   });
 
-  it("has variables before the first deployment, of a project, of a preview and of all previews", async () => {
+  it("accepts variables for a project, a preview and all previews before the first deployment", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const deployed = async (environment: string) => {
@@ -69,7 +69,7 @@ describe("the API for settings", () => {
     await assert.rejects(world.begin({ origin: "/elsewhere" }), { code: "name_taken" });
   });
 
-  it("gives a host name to one environment, and says whose it is", async () => {
+  it("assigns a host name to only one environment, and reports its owner", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const shop = await world.deploy();
@@ -90,7 +90,7 @@ describe("the API for settings", () => {
       await assert.rejects(client.addDomain(SHOP, host), { code: "invalid" });
   });
 
-  it("records once what a person did, however often they click", async () => {
+  it("records a user's action once, however often they click", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const first = await world.deploy();
@@ -115,7 +115,7 @@ describe("the API for settings", () => {
     ]);
   });
 
-  it("shows logs page by page, and follows them", async () => {
+  it("pages through logs, and follows them", async () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const id = await world.deploy();

@@ -1,4 +1,4 @@
-/** The clock stands still here, so no timer of the workflow finds a source: only the event can. */
+/** The clock is frozen in these tests, so the workflow's polling cannot find a source. Only the store's event can. */
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
@@ -10,7 +10,7 @@ import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server
 import { Tokens } from "../../operations/tokens.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
-/** A deployment whose source is there, which nobody has said. */
+/** Creates a deployment whose source has arrived without a notification. */
 async function waiting({ world }, upload) {
   const source = { kind: "upload", upload };
   const { id } = await world.deployments.create({
@@ -32,7 +32,7 @@ async function tokenOf({ world }) {
 }
 
 it(
-  "the event of a real store settles an upload",
+  "an event from a real store completes an upload",
   { skip: s3Program() === undefined && S3_MISSING },
   async () => {
     await using harness = await ApiHarness.open({ host: "127.0.0.1" });
@@ -51,7 +51,7 @@ it(
   },
 );
 
-it("an event needs a token, may have an encoded key, and may be about anything", async () => {
+it("an event needs a token, may have an encoded key, and may concern unrelated objects", async () => {
   await using harness = await ApiHarness.open({ host: "127.0.0.1" });
   const authorization = `Bearer ${await tokenOf(harness)}`;
   const send = async (event, headers = { authorization }) =>

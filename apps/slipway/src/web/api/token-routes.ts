@@ -22,7 +22,7 @@ const newToken = z.strictObject({
     ),
 });
 
-/** Routes of tokens, and of browsers that are signed in with one. */
+/** Routes for tokens and browser sessions. */
 export function tokenRoutes({ tokens }: Product, access: Access): readonly Route[] {
   return [
     route({

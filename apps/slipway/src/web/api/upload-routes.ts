@@ -13,20 +13,20 @@ const newUpload = z.strictObject({
     .describe("Its SHA-256, in hexadecimal digits."),
 });
 
-/** Stores send more fields, and begin with a test that has none of these. */
+/** Stores send additional fields, and first send a test event that has none of these. */
 const storeEvent = z.object({
   Records: z
     .array(z.object({ eventName: z.string(), s3: z.object({ object: z.object({ key: z.string() }) }) }))
     .exactOptional()
     .describe("As S3 sends them. Only `eventName` and `s3.object.key` are read."),
 });
-/** Some stores encode the key as in a URL. The names of uploads have nothing that would be. */
+/** Some stores URL-encode the key. Upload ids contain no characters that need encoding. */
 const UPLOAD_KEY = /(?:\/|%2f)uploads(?:\/|%2f)([\w-]+)$/i;
 
-/** Routes for sources that come from other machines. */
+/** Routes for sources that are uploaded from other machines. */
 export function uploadRoutes(product: Product): readonly Route[] {
   const { uploads } = product;
-  // The answer does not wait until the source is fetched. If that fails, the workflow looks for itself.
+  // The response does not wait for the source to be fetched. If fetching fails, the workflow polls for the source itself.
   const look = (upload: string): void => void uploads.arrived(upload).catch(() => undefined);
   return [
     route({

@@ -1,4 +1,4 @@
-/** The dashboard in a browser, as somebody uses it who deploys. */
+/** End-to-end tests of the dashboard in a browser. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
@@ -10,7 +10,7 @@ import { heading } from "../../../../../packages/ui/src/testing/tabs.ts";
 import { SlipwayClient } from "../api/client.ts";
 import { DashboardHarness } from "./testing/dashboard-harness.ts";
 
-/** Markup, another writing direction, a character that turns the text round, and no space. */
+/** Contains markup, right-to-left text, a direction override character, and a long run without spaces. */
 const HOSTILE = `<img src=x onerror="document.title='taken'">שלום\u202Egnp.exe${"w".repeat(200)}`;
 
 describe("the dashboard", IN_BROWSER, () => {
@@ -24,7 +24,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
   after(() => harness[Symbol.asyncDispose]());
 
-  test("without a project, it says how to deploy one, and shows it when it comes", async () => {
+  test("explains how to deploy when there is no project, and shows the project when it appears", async () => {
     const page = await harness.open("/");
     await heading(page, "Deploy your first application");
     await page.getByText("npx slipway deploy path/to/your/application").waitFor();
@@ -34,7 +34,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("what has failed stands on top, with its sentence and what to do", async () => {
+  test("lists failures first, with the reason and a suggested fix", async () => {
     const { builder } = harness.world.machine;
     builder.failure = new TerminalError(HOSTILE, { code: "build_command_failed" });
     failed = await harness.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
@@ -51,7 +51,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("what ends again and again does not look live", async () => {
+  test("does not show a crash-looping deployment as healthy", async () => {
     const { ending } = harness.world.machine.regions[0];
     ending.add(first);
     const page = await harness.open("/");
@@ -65,7 +65,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("two hundred clicks roll back once, and say which addresses change", async () => {
+  test("rolls back once for two hundred clicks, and shows which addresses change", async () => {
     second = await harness.world.deploy();
     const page = await harness.open("/projects/shop");
     await heading(page, "shop is live");
@@ -89,7 +89,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("a deployment offers what is possible, by keyboard as well", async () => {
+  test("offers a deployment's available actions, including by keyboard", async () => {
     const page = await harness.open(`/deployments/${second}`);
     await heading(page, /^shop #2/);
     await page.getByText("Against what is live").waitFor();
@@ -109,7 +109,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("a log is live, can be searched, and leads to its first error", async () => {
+  test("streams a log, searches it, and jumps to its first error", async () => {
     harness.print(
       second,
       "build",
@@ -127,7 +127,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("variables are set, and secrets are never shown; a host name leads here", async () => {
+  test("sets variables without ever showing secrets, and adds a host name", async () => {
     const page = await harness.open("/projects/shop/production/variables");
     await page.getByLabel("Name").fill("STRIPE_KEY");
     await page.getByLabel("Value").fill("sk_live_1");
@@ -172,7 +172,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("a project is deleted only by its name, and the way back is on each of its pages", async () => {
+  test("deletes a project only after its name is typed, and offers to restore it on each of its pages", async () => {
     const page = await harness.open("/projects/shop");
     await page.getByRole("button", { name: "Delete this project…" }).click();
     const question = page.getByRole("dialog", { name: "Delete shop?" });
@@ -191,7 +191,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("a token is shown once, and lets nobody in when it is revoked", async () => {
+  test("shows a token once, and a revoked token no longer works", async () => {
     const page = await harness.open("/tokens");
     await page.getByText("There are none.").waitFor();
     await page.getByLabel("Who or what it is for").fill("ci");
@@ -212,21 +212,21 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("it says when the connection is lost, and catches up", async () => {
+  test("reports a lost connection, and catches up after reconnecting", async () => {
     const page = await harness.open("/");
     await heading(page, "1 project needs you");
     await harness.closeServer();
     await page.getByText(/^No connection to Slipway since/).waitFor();
     await harness.world.deploy({ name: "blog", origin: "/blog" });
     await harness.openServer();
-    // The button is gone if the page has tried by itself meanwhile.
+    // The button is gone if the page has already reconnected automatically.
     await page.getByRole("button", { name: "Try now" }).evaluateAll(([button]) => button?.click());
     await page.getByRole("link", { name: "blog", exact: true }).waitFor();
     await page.getByText(/^No connection to Slipway since/).waitFor({ state: "detached" });
     await page.context().close();
   });
 
-  test("it says when the database is away, and when it is back", async () => {
+  test("reports a database outage and its end", async () => {
     const { presence } = harness.world.machine.database;
     const page = await harness.open("/");
     await heading(page, "1 project needs you");
@@ -238,7 +238,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("no page is hard to read, to hear, or wider than the window", async () => {
+  test("has no page that is hard to read, inaccessible to screen readers, or wider than the window", async () => {
     const project = "/projects/shop/production";
     const tabs = ["variables", "domains", "switches"].map((tab) => `${project}/${tab}`);
     const pages = ["/", "/deployments", "/machine", "/audit", "/tokens", "/nowhere", project, ...tabs];
@@ -246,5 +246,5 @@ describe("the dashboard", IN_BROWSER, () => {
     assert.deepEqual(await harness.hardToUse(all), []);
   });
 
-  test("the browser had nothing to complain about", () => assert.deepEqual(harness.complaints, []));
+  test("caused no browser errors or warnings", () => assert.deepEqual(harness.complaints, []));
 });

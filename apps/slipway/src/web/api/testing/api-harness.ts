@@ -11,14 +11,14 @@ import { ApiServer, type ApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";
 import type { Product } from "../product.ts";
 
-/** The API over a Slipway without processes, on a port of its own. */
+/** Serves the API of an in-process Slipway on its own port. */
 export class ApiHarness implements AsyncDisposable {
   readonly world: World;
   readonly url: string;
   readonly client: SlipwayClient;
   readonly #server: ApiServer;
 
-  /** With a folder for each deployment. */
+  /** The log directory, with a subdirectory for each deployment. */
   readonly logs: string;
 
   private constructor(world: World, server: ApiServer, url: string, logs: string) {
@@ -55,7 +55,7 @@ export function productOf(world: World, logs: string): Product {
   const own: Omit<Product, keyof Operations> = {
     urlOf,
     acceptUpload: async (_upload, _pass, content) => {
-      for await (const _ of content); // The test says when a source has arrived.
+      for await (const _ of content); // The test decides when a source has arrived.
     },
     machine: (scope) =>
       viewMachine(world.core, { dataDirectory: import.meta.dirname, program: "npx slipway", urlOf }, scope),

@@ -1,4 +1,4 @@
-/** What people did, newest first. */
+/** The audit log page, newest entries first. */
 import { errorText, linkTo, Name, shownMoment, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 

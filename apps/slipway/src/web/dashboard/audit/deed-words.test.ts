@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { detailWords, didWords } from "./deed-words.ts";
 
-it("what people did is told in words, also what the page does not know", () => {
+it("formats audit entries, including unknown actions and details", () => {
   assert.equal(didWords("rollback"), "rolled back to");
   assert.equal(didWords("paint"), "paint");
   const rollback = { from: "shop-2", reason: "The prices were wrong" };

@@ -1,7 +1,7 @@
-/** What people did, in words. */
+/** Formats audit log entries. */
 import type { DeedView } from "../../../operations/audit.ts";
 
-/** Between who did it, and what it was done with. */
+/** The verb phrase between the actor and the target, by action. */
 const DID: Readonly<Record<string, string>> = {
   deploy: "deployed",
   promote: "promoted",
@@ -22,7 +22,7 @@ const DID: Readonly<Record<string, string>> = {
   "token create": "made a token for",
   "token remove": "revoked the token of",
 };
-/** Details that do not speak for themselves. */
+/** Formatters for details that need a label. */
 const DETAILS: Readonly<Record<string, (value: string, shownTime: (ms: number) => string) => string>> = {
   number: (number) => `#${number}`,
   trigger: (way) => `via ${way}`,

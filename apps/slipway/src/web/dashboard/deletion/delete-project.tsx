@@ -1,4 +1,4 @@
-/** Deletes a project, some days later: what goes, and its name as the key. */
+/** Schedules a project's deletion. The dialog lists what will be deleted, and asks the user to type the project's name. */
 import { errorText, Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

@@ -1,4 +1,4 @@
-/** A project that is to be deleted: until when, and the way back. */
+/** The notice for a project that is scheduled for deletion, with the due time and a button to restore it. */
 import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -46,7 +46,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
   );
 }
 
-/** For pages that know only the project's name. */
+/** The same notice, for pages that have only the project's name. */
 export function DeletionOf({ project }: { readonly project: string }): JSX.Element | null {
   const { value: projects } = useAnswer("projects", (api) => api.projects());
   const found = projects?.find(({ name }) => name === project);

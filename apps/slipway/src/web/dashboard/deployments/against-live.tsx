@@ -1,4 +1,4 @@
-/** What would change for visitors if this version went live. */
+/** Shows how this version differs from the live one. */
 import { Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 

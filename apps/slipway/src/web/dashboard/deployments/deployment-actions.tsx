@@ -1,4 +1,4 @@
-/** What can be done with a deployment at this moment. Each button says what it does. */
+/** The actions currently available for a deployment. Each button has a description of its effect. */
 import { goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -13,7 +13,7 @@ import { Doing, isBusy } from "../parts/doing.tsx";
 type Offer = {
   readonly name: string;
   readonly does: (deployment: DeploymentView) => string;
-  /** While it is being done. */
+  /** The label shown while the action is in progress. */
   readonly words: string;
 };
 
@@ -58,7 +58,7 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
   const { id, project, environment, actions, isLive } = deployment;
   const own = useDeed(`deployment ${id}`);
   const place = useDeed(`environment ${project} ${environment}`);
-  // Separate, because the request to cancel may be the one that this page is waiting for.
+  // Tracked separately, because the request being cancelled may be the one that this page is waiting for.
   const cancellation = useDeed(`cancel ${id}`);
   const [asked, setAsked] = useState<"promote" | "rollback">();
   const isOff = isBusy(own.deed) || isBusy(place.deed);

@@ -1,4 +1,4 @@
-/** Deployments as rows, newest first. */
+/** A list of deployments, newest first. */
 import { linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -10,7 +10,7 @@ import { At, Took } from "../parts/times.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];
-  /** The rows say of which project they are. */
+  /** If true, each row shows its project. */
   readonly isOfMany?: boolean;
 };
 

@@ -1,4 +1,4 @@
-/** One deployment: what it does or why it ended, what can be done, its steps, its instances and its log. */
+/** The page of one deployment: its status or failure, available actions, steps, instances and log. */
 import { errorText, linkTo, Name, StateMark, type Place } from "@holdfast/ui";
 import { shownLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
@@ -26,7 +26,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
   const { value: deployment, error } = useAnswer(
     `deployment ${id}`,
     (api) => api.deployment(id),
-    // What else happens in its environment can make it live, or end that.
+    // Other deployments' events matter too, because they can change whether this one is live.
     ({ deploymentId, kind }) => deploymentId === undefined || deploymentId === id || kind !== "step",
   );
   if (deployment === undefined) {
@@ -71,7 +71,7 @@ type LogOfProps = { readonly deployment: DeploymentDetail; readonly wanted: stri
 function LogOf({ deployment, wanted }: LogOfProps): JSX.Element {
   const { id, regions, workers, steps, failure, unwell } = deployment;
   const sources = ["build", ...regions, ...labelsOf(workers).map(workerLog)];
-  // Where somebody finds what they came for: in the build's log until it was built, then in that of an instance.
+  // Default to the most relevant log: the build log until the build has succeeded, and an instance's log after that.
   const isBuilt = steps.some(
     ({ name, status }) => (name === "build" || name === "image") && status === "done",
   );
@@ -153,7 +153,7 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
   );
 }
 
-/** Why it does not go on at this moment, or what it does. */
+/** Shows what the deployment is currently doing or waiting for. */
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
   const forImage = waitForImage(deployment);

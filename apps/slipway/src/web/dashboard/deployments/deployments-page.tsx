@@ -1,4 +1,4 @@
-/** The deployments of all projects, newest first. The address has the filter. */
+/** Lists the deployments of all projects, newest first. The filter is stored in the URL. */
 import { errorText, goTo, linkTo, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 

@@ -1,4 +1,4 @@
-/** What runs of a deployment, by region, and its workers. */
+/** Lists a deployment's instances by region, and its workers. */
 import { Name, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 

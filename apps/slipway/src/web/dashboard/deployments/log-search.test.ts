@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { firstErrorIn, matchesOf } from "./log-search.ts";
 
-it("finds the first error of several tools, and no line that says that there is none", () => {
+it("finds the first error of several tools, and skips lines that report zero errors", () => {
   const before = ["> build", "found 0 errors", "Compiled with no errors"];
   for (const line of [
     "src/main.ts(3,7): error TS2322: Type 'string' is not assignable",
@@ -17,7 +17,7 @@ it("finds the first error of several tools, and no line that says that there is 
   assert.equal(firstErrorIn(before), undefined);
 });
 
-it("finds lines by a text in any letter case", () => {
+it("searches lines case-insensitively", () => {
   const lines = ["Listening on 3000", "GET /", "listening again"];
   assert.deepEqual(matchesOf(lines, "LISTEN"), [0, 2]);
   assert.deepEqual(matchesOf(lines, ""), [0, 1, 2]);

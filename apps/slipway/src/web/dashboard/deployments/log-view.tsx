@@ -1,4 +1,4 @@
-/** The log of the build, of the instances in one region, or of a worker: live, searchable, with a way to the first error. */
+/** A live, searchable view of the log of a build, a region's instances or a worker. It can jump to the first error. */
 import { errorText, Name, shownCount } from "@holdfast/ui";
 import { shownLine } from "@holdfast/ui/text";
 import type { JSX } from "preact";
@@ -7,19 +7,19 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { useSession } from "../frame/session.ts";
 import { firstErrorIn, matchesOf } from "./log-search.ts";
 
-/** More than that is no reading. The command line has the whole log. */
+/** The maximum number of lines shown. The CLI can show the whole log. */
 const LINES_MAX = 2_000;
-/** So many are asked for at once. */
+/** The number of lines in the initial request. */
 const LINES_FIRST = 500;
-/** Lines that come within this time are shown together, ms. */
+/** Lines that arrive within this many milliseconds are rendered together. */
 const TOGETHER_MS = 100;
-/** So near to its end, the log follows what is written, px. */
+/** The view scrolls automatically while it is within this many pixels of the end. */
 const NEAR = 40;
 
 type LogViewProps = {
   readonly deployment: string;
   readonly sources: readonly string[];
-  /** What is shown at first. */
+  /** The initially selected source. */
   readonly source: string;
 };
 
@@ -91,7 +91,7 @@ export function LogView({ deployment, sources, source: given }: LogViewProps): J
 type Log = { readonly lines: readonly string[]; readonly problem: unknown };
 const EMPTY: Log = { lines: [], problem: undefined };
 
-/** Follows a log as long as it is on the page. */
+/** Follows a log while the component is mounted. */
 function useLog(deployment: string, source: string): Log {
   const { api } = useSession();
   const [log, setLog] = useState(EMPTY);
