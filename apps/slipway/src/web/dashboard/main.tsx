@@ -1,4 +1,4 @@
-/** Slipway's dashboard, in the style of Holdfast's console. tools/package/console.mjs makes one page of it. */
+/** Slipway's dashboard, styled like Holdfast's console. tools/package/console.mjs bundles it into a single page. */
 import { render } from "preact";
 
 import { Dashboard } from "./frame/dashboard.tsx";

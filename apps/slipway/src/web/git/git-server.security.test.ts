@@ -6,7 +6,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { Repositories } from "../../sources/repositories.ts";
 import { GitServer } from "./git-server.ts";
 
-test("a web page cannot push, and no name leads out of the folder of repositories", async () => {
+test("a web page cannot push, and no project name escapes the repositories directory", async () => {
   const repositories = new Repositories(new TemporaryDirectory().path);
   const fail = (): never => assert.fail("it was let in");
   const server = new GitServer({ target: { refs: fail, accept: fail }, onWarning: fail });

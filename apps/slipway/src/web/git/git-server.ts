@@ -10,17 +10,17 @@ import { banded, Band, FLUSH, packet } from "./packets.ts";
 import { readRequest, writeRefs, writeReport, type PushRequest, type Ref } from "./push-protocol.ts";
 
 const SERVICE = "git-receive-pack";
-/** Proxies end connections on which nothing is said. */
+/** The keep-alive interval. Proxies close idle connections. */
 const SIGN_OF_LIFE_MS = 15_000;
 
-/** What becomes of what was pushed. */
+/** Processes pushes. */
 export interface PushTarget {
-  /** What a client is told before it pushes. */
+  /** Returns the refs to advertise to a client before it pushes. */
   refs(project: string): Promise<readonly Ref[]>;
   /**
-   * Deploys or removes what was pushed. Resolves at the end of that, with the reason for each ref that is refused.
+   * Deploys or removes the pushed branches. Resolves when that has finished, with the reason for each rejected ref.
    *
-   * @throws PackError if the objects cannot be taken.
+   * @throws PackError if the objects cannot be accepted.
    */
   accept(pushed: Pushed): Promise<ReadonlyMap<string, string>>;
 }
@@ -29,7 +29,7 @@ export interface Pushed extends PushRequest {
   readonly project: string;
   readonly actor: string;
   readonly scope: Scope;
-  /** Tells whoever pushes how it goes on. */
+  /** Sends a progress message to the pushing client. */
   readonly say: (text: string) => void;
 }
 
@@ -38,7 +38,10 @@ export interface GitServerOptions {
   readonly onWarning: (message: string) => void;
 }
 
-/** Answers `git push` over HTTP. The report comes when the deployment has ended, so that a push whose deployment fails is a push that fails. */
+/**
+ * Handles `git push` over HTTP. The status report is sent after the deployment has finished, so a failed deployment fails
+ * the push.
+ */
 export class GitServer {
   readonly #options: GitServerOptions;
 
@@ -46,12 +49,12 @@ export class GitServer {
     this.#options = options;
   }
 
-  /** Answers requests below /git/. The caller has checked who it is. */
+  /** Handles requests under /git/. The caller must have authenticated the request. */
   async answer(request: Request, actor: string, scope: Scope): Promise<Response> {
     if (isFromPage(request)) return new Response("This address is not for web pages.\n", { status: 403 });
     const { pathname, searchParams } = new URL(request.url);
     const [, project = "", action = ""] = /^\/git\/([^/]+?)(?:\.git)?\/(.+)$/.exec(pathname) ?? [];
-    // Git shows a plain text to its user.
+    // Git shows a plain-text response to the user.
     if (scope !== undefined && !scope.includes(project))
       return new Response(`${outsideScope(scope, project)}\n`, { status: 403 });
     if (request.method === "GET" && action === "info/refs") {
@@ -73,10 +76,10 @@ export class GitServer {
     return new Response("This address is for git push.\n", { status: 404 });
   }
 
-  /** Says which commits are there. */
+  /** Returns the ref advertisement. */
   async #greet(project: string, service: string): Promise<Uint8Array> {
     const start = [packet(`# service=${service}\n`), FLUSH];
-    // Git shows such a text to its user, and no other answer.
+    // Git shows an ERR packet to the user, unlike other responses.
     const refuse = (reason: string): Buffer => Buffer.concat([...start, packet(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
       return refuse("Slipway takes what is pushed, and gives nothing back. Clone it from elsewhere.");
@@ -92,9 +95,9 @@ export class GitServer {
   #receive(wanted: Omit<Pushed, "say">): ReadableStream<Uint8Array> {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const writer = writable.getWriter();
-    // Whoever pushes may go away. What was pushed is deployed all the same.
+    // The client may disconnect. The push is deployed anyway.
     const write = (bytes: Uint8Array): void => void writer.write(bytes).catch(() => undefined);
-    // A client without a side band hears nothing but the report.
+    // A client without side-band support receives only the report.
     const hasBands = wanted.capabilities.includes("side-band-64k");
     const say = (text: string): void => {
       if (hasBands) write(banded(Band.progress, text));
@@ -116,7 +119,7 @@ export class GitServer {
     const refuseAll = (unpack: string, reason: string): Buffer =>
       writeReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
     try {
-      // Before a large push, Git sends an empty one to see whether it is let in.
+      // Before a large push, Git sends an empty one to check its authorization.
       const refusals = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
       return writeReport("ok", updates, refusals);
     } catch (error) {
@@ -129,22 +132,22 @@ export class GitServer {
 
 function bodyOf({ body, headers }: Request): AsyncIterable<Uint8Array> {
   const bytes = Readable.from(body ?? []);
-  // Whoever reads the result gets the error.
+  // The consumer of the returned stream receives any error.
   return headers.get("content-encoding") === "gzip"
     ? pipeline(bytes, createGunzip(), () => undefined)
     : bytes;
 }
 
 /**
- * A foreign page in the user's browser can reach this machine, too. It can neither hide what it is, nor send Git's type of content
- * without being asked for its permission, which it does not have.
+ * Returns true if the request may come from a web page. A page in the user's browser can reach this machine, but it cannot
+ * hide its origin. It also cannot send Git's content type without a CORS preflight, which is never granted.
  */
 function isFromPage({ method, headers }: Request): boolean {
   const isGits = method !== "POST" || headers.get("content-type") === `application/x-${SERVICE}-request`;
   return !isGits || headers.has("origin") || headers.has("sec-fetch-site");
 }
 
-/** Only such names are names of projects, and of folders. */
+/** Returns true for a valid project name, which is also safe as a directory name. */
 function isName(project: string): boolean {
   return hostLabel(project) === project;
 }

@@ -12,7 +12,7 @@ async function read(bytes: Buffer, pieceBytes: number) {
   return { lines, rest: Buffer.concat(await Readable.from(rest).toArray()).toString() };
 }
 
-it("packets and what follows them are read, however they arrive", async () => {
+it("reads packets and the bytes after them, however the input is chunked", async () => {
   const bytes = Buffer.concat([packet("one\n"), packet(""), packet("é"), FLUSH, Buffer.from("PACK0000")]);
   for (const pieceBytes of [1, 3, 100])
     assert.deepEqual(await read(bytes, pieceBytes), { lines: ["one", "", "é"], rest: "PACK0000" });
@@ -20,7 +20,7 @@ it("packets and what follows them are read, however they arrive", async () => {
   for (const text of ["<html>", "0003"]) await assert.rejects(read(Buffer.from(text), 100), /no packets/);
 });
 
-it("a long text takes several packets", async () => {
+it("splits long content into several packets", async () => {
   const { lines } = await read(Buffer.concat([banded(2, "x".repeat(100_000)), FLUSH]), 70_000);
   assert.deepEqual(
     lines.map((text) => text[0]),

@@ -1,14 +1,17 @@
-/** Git's packets: four hexadecimal digits with the length, those included, and the content. "0000" ends a part. */
+/**
+ * Git's pkt-line format: a four-digit hexadecimal length, which includes those digits, followed by the content. "0000" ends
+ * a section.
+ */
 
 const HEAD_BYTES = 4;
-/** The longest packet, and its first byte is the band. */
+/** The maximum payload per packet, leaving one byte for the band. */
 const PIECE_BYTES = 65_519 - HEAD_BYTES;
-/** Of the packets in one part: enough for a push of a hundred thousand tags. */
+/** The maximum total size of the packets in one section. It is enough for a push of 100,000 tags. */
 const PART_BYTES_MAX = 16 * 1024 * 1024;
 
 export const FLUSH: Uint8Array = Buffer.from("0000");
 
-/** Several streams in one, by the first byte of each packet. */
+/** Side-band channels. The first byte of each packet selects the channel. */
 export const Band = { result: 1, progress: 2 } as const;
 
 export function packet(content: string | Uint8Array): Buffer {
@@ -19,7 +22,7 @@ export function packet(content: string | Uint8Array): Buffer {
   ]);
 }
 
-/** A text of any length for one of the bands. */
+/** Splits content of any length into packets for one band. */
 export function banded(band: number, content: string | Uint8Array): Buffer {
   const bytes = Buffer.from(content);
   const pieces: Buffer[] = [];
@@ -28,7 +31,7 @@ export function banded(band: number, content: string | Uint8Array): Buffer {
   return Buffer.concat(pieces);
 }
 
-/** The packets of a stream up to the first "0000", as lines, and the bytes that follow them. */
+/** Reads packets up to the first "0000". Returns them as lines, along with the remaining bytes. */
 export async function readPart(
   stream: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly lines: readonly string[]; readonly rest: AsyncIterable<Uint8Array> }> {

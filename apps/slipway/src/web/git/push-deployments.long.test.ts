@@ -21,7 +21,7 @@ import { PushDeployments } from "./push-deployments.ts";
 const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no git: apt-get install git";
 const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: "1", GIT_CONFIG_GLOBAL: "/dev/null" };
 
-/** The real Git pushes to a Slipway without processes, in which a commit whose page begins with "bad" fails. */
+/** Pushes with real Git to an in-process Slipway. A deployment fails if its commit's page starts with "bad". */
 async function openHarness() {
   const root = new TemporaryDirectory().path;
   const [world, closing, pages] = [await World.open(), new AbortController(), new Map()];
@@ -75,14 +75,14 @@ async function openHarness() {
       await git("commit", "--quiet", "--message", page);
       return git("rev-parse", "HEAD");
     },
-    /** The page that is live, by branch. */
+    /** Returns the live page of each branch. */
     async live() {
       const [{ environments }] = await world.views.projects();
       const branches = [...(await world.views.branches("shop"))];
       const pageOf = (id) => pages.get(environments.find((each) => each.id === id).live);
       return Object.fromEntries(branches.map(([name, { environmentId }]) => [name, pageOf(environmentId)]));
     },
-    /** A push by a client without a side band. Resolves with the answer. */
+    /** Pushes as a client without side-band support. Resolves with the response. */
     async send(from, to, pack) {
       const body = Buffer.concat([packet(`${from} ${to} refs/heads/main\0 report-status`), FLUSH, pack]);
       const headers = { "content-type": "application/x-git-receive-pack-request" };
@@ -100,7 +100,7 @@ async function openHarness() {
 }
 
 describe("git push", { skip, concurrency: true }, () => {
-  it("leaves a branch where it was when its deployment fails, and can delete it", async () => {
+  it("does not move a branch when its deployment fails, and can still delete it", async () => {
     await using harness = await openHarness();
     const good = await harness.commit("good");
     await harness.push("main:master", "main", "main:a");
@@ -123,7 +123,7 @@ describe("git push", { skip, concurrency: true }, () => {
     assert.equal((await harness.live()).a, "mended");
   });
 
-  it("takes several pushes at the same time, also the first ones, and goes on without its repository", async () => {
+  it("accepts concurrent pushes, including the first ones, and recovers from losing its repository", async () => {
     await using harness = await openHarness();
     await harness.commit("one");
     await harness.git("tag", "v1");
@@ -138,7 +138,7 @@ describe("git push", { skip, concurrency: true }, () => {
     assert.deepEqual(await harness.live(), { main: "two", "x-y": "one" });
   });
 
-  it("gives variables to the preview of the branch that is named, where two names have one address", async () => {
+  it("sets variables on the named branch's preview when two branch names map to the same host name", async () => {
     await using harness = await openHarness();
     await harness.commit("one");
     for (const ref of ["main:x-y", "main:x/y"]) await harness.push(ref);
@@ -149,7 +149,7 @@ describe("git push", { skip, concurrency: true }, () => {
     assert.deepEqual(await variables.list(owner("x-y")), []);
   });
 
-  it("takes one shallow clone after another, and then what came before them", async () => {
+  it("accepts pushes from successive shallow clones, and then an older commit", async () => {
     await using harness = await openHarness();
     const old = await harness.commit("old");
     for (const page of ["one", "two"]) {
@@ -161,7 +161,7 @@ describe("git push", { skip, concurrency: true }, () => {
     assert.deepEqual(await harness.live(), { main: "two", old: "old" });
   });
 
-  it("answers a client without a side band, and refuses what is damaged, incomplete or overtaken", async () => {
+  it("responds to a client without side-band support, and rejects corrupt, incomplete or outdated pushes", async () => {
     await using harness = await openHarness();
     const [one, two] = [await harness.commit("one"), await harness.commit("two")];
     const pack = harness.pack(`${two}\n`, "--revs");

@@ -16,7 +16,7 @@ import { styleOf } from "../../text/style.ts";
 import type { Pushed, PushTarget } from "./git-server.ts";
 import { HAVE, type Ref } from "./push-protocol.ts";
 
-/** Git puts "remote: " in front of each line. */
+/** Leaves room for the "remote: " prefix that Git adds to each line. */
 const COLUMNS = 72;
 const HEADS = "refs/heads/";
 const LOOK_AGAIN_MS = 50;
@@ -27,27 +27,28 @@ export interface PushParts {
   readonly environments: Environments;
   readonly repositories: Repositories;
   readonly logs: Logs;
-  /** Address for visitors. */
+  /** Returns the public URL of a host name. */
   readonly urlOf: (host: string) => string;
-  /** Ends when Slipway stops. */
+  /** Aborts when Slipway stops. */
   readonly signal: AbortSignal;
   readonly onWarning: (message: string) => void;
 }
 
-/** Why a ref is refused. Undefined: it is taken. */
+/** The reason a ref is rejected, or undefined if it is accepted. */
 type Refusal = string | undefined;
-/** Makes the change that an update asks for. What it resolves with waits for the end of that. */
+/** Starts the change that a ref update requests. Resolves with a function that waits for the change to finish. */
 type Begin = () => Promise<() => Promise<Refusal>>;
 
 /**
- * Deploys what is pushed: the main branch to production, every other one to a preview of its own.
+ * Deploys pushed branches: the main branch to production, and every other branch to its own preview.
  *
- * Crash argument: no branch is a ref in the repository. The objects of a push are stored, then one transaction writes its deployment and
- * moves its branch. A crash before that leaves objects that nobody uses. After it, the next start goes on with the deployment.
+ * Crash safety: branches are not refs in the repository. The objects of a push are stored first. One transaction then
+ * records the deployment and moves the branch. A crash before that transaction leaves only unused objects. After it, Slipway
+ * resumes the deployment at its next start.
  */
 export class PushDeployments implements PushTarget {
   readonly #parts: PushParts;
-  /** The last turn that was asked for, by project. */
+  /** The most recently queued operation for each project. */
   readonly #turns = new Map<string, Promise<unknown>>();
 
   constructor(parts: PushParts) {
@@ -83,7 +84,7 @@ export class PushDeployments implements PushTarget {
     return refusals;
   }
 
-  /** Pushes to one project look at its branches and change them one at a time. Their objects arrive, and are built, side by side. */
+  /** Serializes reading and updating a project's branches. Receiving objects and building still run concurrently. */
   #inTurn<Result>(project: string, work: () => Promise<Result>): Promise<Result> {
     const turn = (this.#turns.get(project) ?? Promise.resolve()).then(work, work);
     this.#turns.set(project, turn);
@@ -97,7 +98,7 @@ export class PushDeployments implements PushTarget {
     const branches = await this.#parts.views.branches(project);
     const { whole } = await this.#parts.repositories.contents(project);
     const begins = new Map<string, Begin>();
-    // "main" goes first, so that a "master" beside it is a preview.
+    // Process "main" first, so that a "master" in the same push becomes a preview.
     const isMain = ({ name }: RefUpdate): number => Number(name === HEADS + MAIN);
     for (const update of updates.toSorted((one, other) => isMain(other) - isMain(one))) {
       const name = update.name.slice(HEADS.length);
@@ -175,7 +176,7 @@ export class PushDeployments implements PushTarget {
 
   #judgeOther({ project, isShallow, say }: Pushed, update: RefUpdate): Begin {
     return async () => {
-      // A ref promises the whole history.
+      // A ref requires the full history, which a shallow push lacks.
       const isKept = !isShallow || update.to === NO_OBJECT;
       if (isKept) await this.#parts.repositories.store(project, update);
       if (update.to !== NO_OBJECT)
@@ -184,7 +185,10 @@ export class PushDeployments implements PushTarget {
     };
   }
 
-  /** The engine carries the removal out, also after a crash. Its first transaction deletes the branch and sends visitors away. */
+  /**
+   * The engine completes the removal, even after a crash. Its first transaction deletes the branch and stops routing
+   * traffic.
+   */
   async #remove({ project, actor, say }: Pushed, { environmentId, environment }: Branch) {
     const { deployments, environments, views, signal } = this.#parts;
     const { host } = await views.place(project, environment);
@@ -231,20 +235,21 @@ export class PushDeployments implements PushTarget {
     return ended.status === "failed" ? "the deployment has failed" : undefined;
   }
 
-  /** Builds can take minutes, in which a push that says nothing seems to hang. */
+  /** Streams the build log. Builds can take minutes, and a silent push would appear to hang. */
   async #showBuild(deployment: string, view: ProgressView, signal: AbortSignal): Promise<void> {
     try {
       for await (const { lines } of this.#parts.logs.follow(deployment, "build", { signal }))
         for (const line of lines) view.printOutput(line);
     } catch {
-      // A log that cannot be read is no reason not to show the steps.
+      // Keep showing the steps even if the log cannot be read.
     }
   }
 }
 
 /**
- * What clients are told about a push. They leave out the whole history of such a commit, and without `--force` push only what follows
- * from it, which the next shallow clone cannot know. A ref with zeros can be deleted, and takes every commit.
+ * Returns the commit to advertise for a push, or zeros if its history is incomplete. Clients omit an advertised commit's
+ * whole history. Without `--force` they push only its descendants, which a later shallow clone cannot verify. A ref
+ * advertised as zeros accepts any commit and can still be deleted.
  */
 function shownCommit(push: Push | undefined, whole: ReadonlySet<string>): string {
   const { commit = NO_OBJECT, isShallow = false } = push?.source ?? {};

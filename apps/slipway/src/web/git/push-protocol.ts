@@ -1,31 +1,31 @@
-/** The three messages of a push: which refs the server has, what the client wants of them, and what has become of that. */
+/** The three messages of a push: the server's ref advertisement, the client's update request, and the status report. */
 
 import { NO_OBJECT, type RefUpdate } from "../../sources/repositories.ts";
 import { FLUSH, packet, readPart } from "./packets.ts";
 
 const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";
-/** Every Git has this object, also in an empty repository. */
+/** Git always has this object, even in an empty repository. */
 const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
 const UPDATE = /^([\da-f]{40}) ([\da-f]{40}) (refs\/[!-~\u0080-\u{10ffff}]+)$/u;
 
-/** In the place of a name: the client need not send this commit. */
+/** A pseudo-ref name that tells the client that it need not send this commit. */
 export const HAVE = ".have";
 
 export type Ref = readonly [name: string, object: string];
 
 export interface PushRequest {
   readonly updates: readonly RefUpdate[];
-  /** The client has only the newest part of the history. */
+  /** True if the client is a shallow clone. */
   readonly isShallow: boolean;
   readonly capabilities: readonly string[];
-  /** The objects. Nothing, if refs are only deleted. */
+  /** The packed objects. Empty if the push only deletes refs. */
   readonly pack: AsyncIterable<Uint8Array>;
 }
 
 export function writeRefs(refs: readonly Ref[]): Buffer {
   const real = refs.filter(([, object]) => object !== NO_OBJECT);
   const empty = refs.filter(([, object]) => object === NO_OBJECT);
-  // Zeros in the first line tell some clients that there are no refs at all.
+  // Some clients take zeros in the first line to mean that there are no refs at all.
   if (real.length === 0) real.push(empty.length === 0 ? ["capabilities^{}", NO_OBJECT] : [HAVE, EMPTY_TREE]);
   const lines = [...real, ...empty].map(
     ([name, object], index) => `${object} ${name}${index === 0 ? `\0${CAPABILITIES}` : ""}\n`,
@@ -46,7 +46,7 @@ export async function readRequest(body: AsyncIterable<Uint8Array>): Promise<Push
   return { updates, isShallow: commands.length < lines.length, capabilities, pack };
 }
 
-/** `unpack` is "ok", or why the objects were not taken. `refusals` has the reason for each ref that was not. */
+/** `unpack` is "ok", or the reason the objects were rejected. `refusals` contains the reason for each rejected ref. */
 export function writeReport(
   unpack: string,
   updates: readonly RefUpdate[],

@@ -7,14 +7,14 @@ import { requireFreeSpace } from "../../storage/free-space.ts";
 import { RegistryError } from "./registry-error.ts";
 
 const MB = 1024 * 1024;
-/** The disk is looked at after this many bytes. */
+/** Free space is checked each time this many bytes have been written. */
 const LOOK_BYTES = 32 * MB;
 const PRIVATE_FILE = 0o600;
 
 export interface UploadLimits {
   readonly blobBytes: number;
   readonly atOnce: number;
-  /** An upload to which nothing was sent for this time is given up. */
+  /** An upload is discarded after it has been idle for this long. */
   readonly idleMs: number;
 }
 
@@ -25,14 +25,17 @@ type Content = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 interface Upload {
   readonly project: string;
   readonly file: string;
-  /** Of the `bytes` that the file has. */
+  /** The running hash of the `bytes` bytes in the file. */
   readonly hash: Hash;
   readonly idle: NodeJS.Timeout;
   bytes: number;
   isBusy: boolean;
 }
 
-/** Blobs on their way into the registry. They are files of the work directory, so a crash forgets them, and the client sends them again. */
+/**
+ * Tracks in-progress blob uploads. They are temporary files in the work directory, so a crash discards them and the client
+ * resends them.
+ */
 export class BlobUploads {
   readonly #imageStore: ImageStore;
   readonly #directory: string;
@@ -68,22 +71,25 @@ export class BlobUploads {
     return id;
   }
 
-  /** An upload exists only in the repository in which it began. */
+  /** Throws unless the upload was started in this repository. */
   requireIn(project: string, id: string): void {
     if (this.#find(id).project !== project) throw unknownUpload();
   }
 
-  /** How much has arrived. */
+  /** Returns the number of bytes received. */
   bytesOf(id: string): number {
     return this.#find(id).bytes;
   }
 
-  /** What has arrived of a content that breaks off stays: the client can ask how much, and go on from there. */
+  /**
+   * Appends content. If the transfer is interrupted, the received bytes are kept, so the client can query the offset and
+   * resume.
+   */
   append(id: string, content: Content): Promise<void> {
     return this.#alone(id, (upload) => this.#write(id, upload, content, false));
   }
 
-  /** Takes the last bytes, and stores the blob if it has that digest. */
+  /** Appends the final bytes, and stores the blob if it matches `digest`. */
   finish(id: string, content: Content, digest: string): Promise<void> {
     return this.#alone(id, async (upload) => {
       await this.#write(id, upload, content, true);
@@ -120,7 +126,7 @@ export class BlobUploads {
         }
         await file.appendFile(piece);
       } catch (error) {
-        await this.#drop(id); // The file may have a part of the piece.
+        await this.#drop(id); // The file may contain part of this chunk.
         throw error;
       }
       upload.hash.update(piece);

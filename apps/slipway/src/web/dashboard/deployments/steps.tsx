@@ -1,4 +1,4 @@
-/** The steps of a deployment with every attempt, and those that are still to come. */
+/** Lists a deployment's steps with all their attempts, followed by the upcoming steps. */
 import { Name, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -60,7 +60,7 @@ export function Steps({ deployment }: { readonly deployment: DeploymentDetail })
 type StepProps = {
   readonly name: string;
   readonly attempts: readonly StepView[];
-  /** The deployment has ended: nobody works on a step that had begun. */
+  /** True if the deployment has finished, so a step that had started is no longer running. */
   readonly isOver: boolean;
 };
 

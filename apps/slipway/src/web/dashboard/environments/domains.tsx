@@ -1,4 +1,4 @@
-/** The host names of an environment that are the user's own, with their certificates. */
+/** An environment's custom domains and their certificates. */
 import { errorText, fieldOf, Name, Question, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -85,7 +85,7 @@ type RowProps = {
   readonly domain: DomainView;
   readonly isOff: boolean;
   readonly onRemove: () => void;
-  /** Tries again to get a certificate. */
+  /** Retries ordering a certificate. */
   readonly onOrder: () => void;
 };
 

@@ -1,4 +1,4 @@
-/** Versions that an environment can be rolled back to: first those that were live before, then other older ones. */
+/** Returns the versions that an environment can be rolled back to: previously live ones first, then other older ones. */
 import { wayBack } from "../../../model/activation.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { useAnswer, useDeployments } from "../frame/session.ts";

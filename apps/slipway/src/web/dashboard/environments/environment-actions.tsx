@@ -1,4 +1,4 @@
-/** What can be done with an environment as a whole. */
+/** The actions available for an environment. */
 import { goTo, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

@@ -1,4 +1,4 @@
-/** One environment of a project: where it is, what is live, what can be done, and its settings. */
+/** The page of one environment: its address, live version, available actions and settings. */
 import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -97,7 +97,7 @@ export function EnvironmentPage({ project, environment, tab = "" }: EnvironmentP
   );
 }
 
-/** Why it does not work, and where to read more. */
+/** Explains why the environment is not serving, with a link to the details. */
 function Trouble({ environment }: { readonly environment: EnvironmentView }): JSX.Element | null {
   const { live, instances, isStopped, awaited } = environment;
   if (awaited !== undefined) {
@@ -132,7 +132,7 @@ function Heading({ project, environment }: HeadingProps): JSX.Element {
 
 type EnvironmentsProps = { readonly project: ProjectView; readonly shown: string };
 
-/** The way to the previews, and back. */
+/** Links between a project's production environment and its previews. */
 function Environments({ project: { name, environments }, shown }: EnvironmentsProps): JSX.Element | null {
   if (environments.length < 2) return null;
   return (

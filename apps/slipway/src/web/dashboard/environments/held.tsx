@@ -1,4 +1,4 @@
-/** After a roll back: why deployments do not go live by themselves, and the way out. */
+/** The notice after a rollback. It explains why deployments do not go live automatically, and offers to lift the hold. */
 import { Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 

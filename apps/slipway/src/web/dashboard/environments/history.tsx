@@ -1,4 +1,4 @@
-/** Who led the visitors of an environment where, when and why. */
+/** Lists an environment's traffic switches: who switched to which version, when and why. */
 import { errorText, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -22,7 +22,7 @@ export function History({
     <ol class="lines">
       {history?.map(({ id, kind, fromId, toId, actor, reason, at }) => (
         <li key={id}>
-          <At time={at} /> {/* A deployment goes live by itself. */}
+          <At time={at} /> {/* A deployment goes live automatically, so no actor is shown. */}
           {kind !== "deploy" && (
             <>
               <Name>{actor}</Name> {didWords(kind)}{" "}

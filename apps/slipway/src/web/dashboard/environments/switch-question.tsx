@@ -1,4 +1,4 @@
-/** Before visitors are led to another version: which host names that changes, from what to what. */
+/** The confirmation dialog for a traffic switch. It shows the affected host names, and the old and new versions. */
 import { Question, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -11,7 +11,7 @@ import { useEarlierVersions } from "./earlier-versions.ts";
 type SwitchQuestionProps = {
   readonly project: string;
   readonly environment: string;
-  /** Where visitors shall go. Undefined: to an earlier version, which somebody chooses. */
+  /** The target version. If undefined, the user chooses an earlier version. */
   readonly to?: DeploymentView;
   readonly onEnd: () => void;
 };

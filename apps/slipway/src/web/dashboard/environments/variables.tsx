@@ -1,4 +1,4 @@
-/** The variables of an environment. Values of secrets can be set, and never read. */
+/** An environment's variables. Secret values can be set but never read. */
 import { errorText, fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

@@ -7,7 +7,7 @@ import { Answers } from "./answers.ts";
 
 const noErrors = (error: unknown): void => assert.fail(String(error));
 
-it("a page that is opened again has its last answer at once, and gets a new one", async () => {
+it("a reopened page gets its cached response immediately, and then a fresh one", async () => {
   const answers = new Answers(noErrors);
   let count = 0;
   const question = { ask: () => Promise.resolve(++count), concerns: () => true };
@@ -23,7 +23,7 @@ it("a page that is opened again has its last answer at once, and gets a new one"
   assert.equal(answers.get("shop").value, Number(last) + 1);
 });
 
-it("a change while a request is under way leads to another one, and a hundred changes to no more than that", async () => {
+it("changes during an in-flight request cause exactly one more request", async () => {
   const answers = new Answers(noErrors);
   const begun: Array<PromiseWithResolvers<string>> = [];
   const ask = (): Promise<string> => {
@@ -42,7 +42,7 @@ it("a change while a request is under way leads to another one, and a hundred ch
   assert.equal(begun.length, 2);
 });
 
-it("an error leaves the last answer on the page", async () => {
+it("an error keeps the last response on the page", async () => {
   const seen: unknown[] = [];
   const answers = new Answers((error) => seen.push(error));
   const failure = new Error("no connection");

@@ -1,15 +1,15 @@
 /**
- * The last answer to every question that a page has asked. A page that is opened again shows it at once, and asks anew. While a question
- * is on the page, it is asked again when something has changed.
+ * Caches the last response to each query. A reopened page shows the cached response immediately and refetches it. While a
+ * page uses a query, the query is refetched after each relevant change.
  */
 
 export type Answer<Value> = {
   readonly value: Value | undefined;
-  /** Of the last request, if it failed. `value` is then an older one. */
+  /** The error of the last request, if it failed. `value` is then from an earlier request. */
   readonly error: unknown;
 };
 
-/** What has changed: all that is known of it. */
+/** Describes a change, as far as it is known. */
 export type Change = {
   readonly projectId?: string | undefined;
   readonly environmentId?: string | undefined;
@@ -26,15 +26,18 @@ type Entry = {
   question: Question;
   answer: Answer<unknown>;
   readonly listeners: Set<() => void>;
-  /** The request that is under way. */
+  /** The in-flight request. */
   asking: Promise<void> | undefined;
-  /** Something has changed since that was sent. */
+  /** True if something has changed since the in-flight request was sent. */
   isOld: boolean;
 };
 
-/** Between two requests for the same, ms: a hundred changes in a second are a few requests. */
+/**
+ * The delay between two requests for the same query, in milliseconds. A hundred changes in a second cause only a few
+ * requests.
+ */
 const REST_MS = 250;
-/** Answers that no page shows are forgotten from this number on. */
+/** Unused entries are evicted once the cache reaches this size. */
 const KEPT = 60;
 const NONE: Answer<never> = { value: undefined, error: undefined };
 
@@ -50,7 +53,7 @@ export class Answers {
     return this.#entries.get(key)?.answer ?? NONE;
   }
 
-  /** Asks, and again after each change that concerns the question, until the returned function is called. */
+  /** Runs the query, and reruns it after each relevant change until the returned function is called. */
   watch(key: string, question: Question, listener: () => void): () => void {
     const entry = this.#entries.get(key) ?? this.#add(key, question);
     entry.question = question;
@@ -60,7 +63,7 @@ export class Answers {
     return () => entry.listeners.delete(listener);
   }
 
-  /** Resolves when the pages show the news. */
+  /** Refetches the affected queries. Resolves when the pages show the new data. */
   async changed(change?: Change): Promise<void> {
     const asked = [...this.#entries.values()].filter(
       ({ listeners, question }) => listeners.size > 0 && (change === undefined || question.concerns(change)),
@@ -89,7 +92,7 @@ export class Answers {
       entry.asking = this.#askOnce(entry);
       return entry.asking;
     }
-    // What is under way may have been answered before the change.
+    // The in-flight request may return data from before the change.
     entry.isOld = true;
     return entry.asking;
   }

@@ -1,4 +1,4 @@
-/** The API's client, as the page uses it. */
+/** Sets up the API client for the dashboard. */
 import { SlipwayClient, SlipwayError } from "../../api/client.ts";
 
 const STATUS_UNAUTHORIZED = 401;

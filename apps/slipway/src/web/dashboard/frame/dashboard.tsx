@@ -1,4 +1,4 @@
-/** What is around every page: the connection, the ways to the pages, and the sign-in. */
+/** The frame around every page: the connection, navigation and sign-in. */
 import {
   ADDRESS,
   linkTo,
@@ -86,7 +86,7 @@ function Frame(): JSX.Element {
   );
 }
 
-/** What is on the page may be old while there is no connection. */
+/** Warns that the page may be stale while there is no connection. */
 function Connection(): JSX.Element {
   const { live } = useSession();
   const [, renew] = useReducer<number, void>((count) => count + 1, 0);

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { Deeds } from "./deeds.ts";
 
-it("two hundred presses are one request, which is shown at once", async () => {
+it("two hundred clicks send one request, which is shown immediately", async () => {
   const deeds = new Deeds();
   const answer = Promise.withResolvers<void>();
   let requests = 0;
@@ -20,7 +20,7 @@ it("two hundred presses are one request, which is shown at once", async () => {
   assert.equal(deeds.get("shop"), undefined);
 });
 
-it("what fails is taken back with its reason, and can be tried again", async () => {
+it("a failed action keeps its error, and can be retried", async () => {
   const deeds = new Deeds();
   const reason = new Error("it is live already");
   assert.equal(await deeds.perform("shop", "Stopping it", () => Promise.reject(reason)), false);

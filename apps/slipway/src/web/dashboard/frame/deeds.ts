@@ -1,10 +1,10 @@
 /**
- * What somebody has pressed and the server has not answered yet. Pages say so at once. The same thing is asked for once, however often
- * its button is pressed. If it fails, its reason stays until the next try.
+ * Tracks user actions that the server has not responded to yet, so that pages can show them immediately. Repeated clicks
+ * send only one request. If an action fails, its error is kept until the next attempt.
  */
 
 export type Deed = {
-  /** As a sentence without an end: "Stopping it". */
+  /** A label without a final period, such as "Stopping it". */
   readonly words: string;
   readonly problem?: unknown;
 };
@@ -13,12 +13,12 @@ export class Deeds {
   readonly #deeds = new Map<string, Deed>();
   readonly #listeners = new Set<() => void>();
 
-  /** `target`: only one thing is done with it at a time. */
+  /** Returns the action for `target`. Each target has at most one action at a time. */
   get(target: string): Deed | undefined {
     return this.#deeds.get(target);
   }
 
-  /** Resolves when it has ended, with whether it went well. */
+  /** Resolves when the action has finished, with true if it succeeded. */
   async perform(target: string, words: string, work: () => Promise<unknown>): Promise<boolean> {
     const other = this.#deeds.get(target);
     if (other !== undefined && other.problem === undefined) return false;

@@ -1,18 +1,18 @@
-/** The one connection over which Slipway tells this tab what happens. */
+/** The single connection over which this tab receives Slipway's events. */
 import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
 import type { Change } from "./answers.ts";
 
-/** A shorter interruption is not worth a word, ms. */
+/** Interruptions shorter than this many milliseconds are not reported. */
 const UNNOTICED_MS = 1_500;
 
 export class Live {
   readonly #api: SlipwayClient;
-  /** Without a change: much may have happened. */
+  /** Called without an argument if anything may have changed. */
   readonly #onChange: (change?: Change) => void;
   readonly #listeners = new Set<() => void>();
   #lostAt: number | undefined;
   #outage: string | undefined;
-  /** The last event that came: after a pause, it goes on behind that. */
+  /** The last event received. The stream resumes after it. */
   #last: number | undefined;
   #stop: AbortController | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -22,12 +22,12 @@ export class Live {
     this.#onChange = onChange;
   }
 
-  /** Since when there is no connection, ms since the epoch. Undefined while there is one. */
+  /** When the connection was lost, in epoch milliseconds. Undefined while connected. */
   get lostAt(): number | undefined {
     return this.#lostAt;
   }
 
-  /** Why the database is away, if that is the reason. */
+  /** The error message, if the connection was lost because of a database outage. */
   get outage(): string | undefined {
     return this.#outage;
   }
@@ -37,7 +37,7 @@ export class Live {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Returns a function that ends it. */
+  /** Connects, and returns a function that disconnects. */
   start(): () => void {
     document.addEventListener("visibilitychange", this.#follow);
     this.#follow();
@@ -52,7 +52,7 @@ export class Live {
     this.#follow();
   };
 
-  /** A hidden tab has no connection: browsers allow six to a server, for all tabs. */
+  /** A hidden tab disconnects, because browsers allow only six connections per server across all tabs. */
   readonly #follow = (): void => {
     if (document.hidden) this.#close();
     else if (this.#stop === undefined) {
@@ -78,7 +78,7 @@ export class Live {
       }
       if (isThere) {
         this.#setLost(undefined);
-        // What happened before the connection was there has not been told.
+        // Events from before the connection was established may have been missed.
         this.#onChange();
       } else if (this.#lostAt === undefined) {
         const at = Date.now();
@@ -92,7 +92,7 @@ export class Live {
         this.#onChange(event);
       }
     } catch {
-      // Refused, for example because the token is no longer known. The requests of the page find out why.
+      // The request was rejected, for example because the token was revoked. The page's own requests will report the reason.
       if (signal.aborted) return;
       this.#stop = undefined;
       this.#setLost(Date.now());

@@ -12,15 +12,15 @@ import { ProjectsPage } from "../projects/projects-page.tsx";
 import { TokensPage } from "../tokens/tokens-page.tsx";
 
 type PageInfo = {
-  /** In the navigation. */
+  /** The label in the navigation. */
   readonly name: string;
-  /** First part of its addresses. */
+  /** The first segment of the page's paths. */
   readonly section: string;
-  /** Undefined if there is no such page. `rest` is what follows the section in the address. */
+  /** Returns undefined if there is no such page. `rest` holds the path segments after the section. */
   readonly show: (rest: readonly string[], query: Place["query"]) => JSX.Element | undefined;
 };
 
-/** In the order of the navigation. */
+/** The pages, in navigation order. */
 export const PAGES: readonly PageInfo[] = [
   {
     name: "Projects",

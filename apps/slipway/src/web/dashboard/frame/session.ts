@@ -1,4 +1,4 @@
-/** What all parts of the page share: the connection to Slipway, its last answers, and what is being done. */
+/** State shared by all components: the connection to Slipway, cached responses and pending actions. */
 import { defineSession } from "@holdfast/ui";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 
@@ -14,7 +14,7 @@ export type Session = {
   readonly deeds: Deeds;
   readonly live: Live;
   readonly hasToken: boolean;
-  /** Forgets the token, and asks for one. */
+  /** Discards the token and shows the sign-in form. */
   readonly end: () => void;
 };
 
@@ -22,8 +22,8 @@ export const { SessionProvider, useSession, storedToken, storeToken } =
   defineSession<Session>("slipway.token");
 
 /**
- * @param key What is asked. The same key is the same answer, on every page.
- * @param concerns Which changes make it old. Default: all.
+ * @param key The cache key. Queries with the same key share a response across all pages.
+ * @param concerns Selects the changes that invalidate the response. Defaults to all changes.
  */
 export function useAnswer<Value>(
   key: string,
@@ -49,7 +49,7 @@ export function useAnswer<Value>(
   return answers.get(key) as Answer<Value>;
 }
 
-/** The newest deployments of an environment. */
+/** Returns an environment's newest deployments. */
 export function useDeployments(project: string, environment: string): Answer<readonly DeploymentView[]> {
   return useAnswer(`deployments ${project} ${environment}`, (api) =>
     api.deployments({ project, environment }),
@@ -58,7 +58,7 @@ export function useDeployments(project: string, environment: string): Answer<rea
 
 type Doing = {
   readonly deed: Deed | undefined;
-  /** `then` follows if it went well. */
+  /** Runs an action, and calls `then` if it succeeds. */
   readonly perform: (
     words: string,
     work: (api: SlipwayClient) => Promise<unknown>,
@@ -66,7 +66,7 @@ type Doing = {
   ) => void;
 };
 
-/** What is done with one thing, such as a deployment. */
+/** Tracks the action on one target, such as a deployment. */
 export function useDeed(target: string): Doing {
   const { api, answers, deeds } = useSession();
   const renew = useRenewal();
@@ -75,7 +75,7 @@ export function useDeed(target: string): Doing {
     const whole = async (): Promise<void> => {
       await work(api);
       then?.();
-      // It is under way until the page shows what has come of it.
+      // The action stays pending until the page shows its result.
       await answers.changed();
     };
     void deeds.perform(target, words, whole);

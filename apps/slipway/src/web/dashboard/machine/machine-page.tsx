@@ -1,4 +1,4 @@
-/** The machine that Slipway runs on: what runs where, and how much room is left. */
+/** The page for the machine that runs Slipway: the instances in each region and the remaining capacity. */
 import { errorText, Name, shownCount, StateMark } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
@@ -7,7 +7,7 @@ import { Page } from "../frame/page.tsx";
 import { useAnswer } from "../frame/session.ts";
 
 const BYTES_PER_GB = 1_000_000_000;
-/** From this share on, somebody should make room. */
+/** Usage at or above this fraction is shown as a warning. */
 const HIGH = 0.9;
 
 export function MachinePage(): JSX.Element {

@@ -7,7 +7,7 @@ type DeploymentNameProps = {
   readonly deployment: Pick<DeploymentView, "project" | "environment" | "number">;
 };
 
-/** "shop #2". Each environment counts for itself, so that of a preview has its name, too. */
+/** Renders "shop #2". Numbers are per environment, so a preview's deployment also shows the preview's name. */
 export function DeploymentName({ deployment }: DeploymentNameProps): JSX.Element {
   const { project, environment, number } = deployment;
   return (

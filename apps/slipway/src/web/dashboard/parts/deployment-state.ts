@@ -1,4 +1,4 @@
-/** What a deployment is doing, as a mark and in words. */
+/** Maps a deployment's state to an icon and a label. */
 import type { State } from "@holdfast/ui";
 
 import { UNDER_WAY, type DeploymentStatus } from "../../../model/deployment-status.ts";
@@ -32,7 +32,7 @@ export function stateOf({ status, isLive, awaited, isDown, unwell }: Facts): Sta
   return isLive && status === "stopped" ? ASLEEP : STATES[status];
 }
 
-/** Behind its name: "is being built". */
+/** Returns a phrase that follows the deployment's name, such as "is being built". */
 export function stateWords(deployment: Facts): string {
   const { word } = stateOf(deployment);
   const words = `${word.charAt(0).toLowerCase()}${word.slice(1)}`;

@@ -1,4 +1,4 @@
-/** What has been pressed: that it is under way, or why it failed. */
+/** Shows that a user action is in progress, or why it failed. */
 import { errorText, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 

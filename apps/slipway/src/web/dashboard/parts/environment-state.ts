@@ -1,10 +1,10 @@
-/** What visitors of an environment find, as a mark and in words. */
+/** Maps an environment's serving state to an icon and a label. */
 import type { State } from "@holdfast/ui";
 
 import { troubleWords } from "../../../model/instance-trouble.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 
-/** `words` follow its name. */
+/** `words` is a phrase that follows the environment's name. */
 type Life = State & { readonly words: string };
 
 const NEVER: Life = {

@@ -1,4 +1,4 @@
-/** A host name as a link to what answers there. */
+/** Renders a host name as a link to its application. */
 import type { JSX } from "preact";
 
 import { useAnswer } from "../frame/session.ts";

@@ -1,4 +1,4 @@
-/** Host names that something changes for. */
+/** Lists the host names that an action affects. */
 import type { JSX } from "preact";
 
 export function HostList({ hosts }: { readonly hosts: readonly string[] }): JSX.Element {

@@ -29,7 +29,7 @@ const well: EnvironmentView = {
   isStopped: false,
 };
 
-it("only what runs badly, has failed or is held needs somebody", () => {
+it("only unhealthy, failed or held environments need attention", () => {
   assert.equal(needOf(well), undefined);
   assert.equal(needOf({ ...well, isStopped: true, instances: { all: 0, healthy: 0 } }), undefined);
   assert.match(needOf({ ...well, instances: { all: 2, healthy: 0 } })?.word ?? "", /None/);

@@ -1,4 +1,4 @@
-/** What of an environment needs somebody, as a mark and a sentence. The most urgent comes first. */
+/** Returns an environment's most urgent problem that needs attention, as an icon and a message. */
 import type { State } from "@holdfast/ui";
 
 import { troubleWords } from "../../../model/instance-trouble.ts";

@@ -6,7 +6,7 @@ import type { DeploymentView } from "../../../operations/views.ts";
 
 type PlaceNameProps = Pick<DeploymentView, "project" | "environment">;
 
-/** "shop", and of a preview "shop next". */
+/** Renders "shop" for production, or "shop next" for a preview. */
 export function PlaceName({ project, environment }: PlaceNameProps): JSX.Element {
   return (
     <>

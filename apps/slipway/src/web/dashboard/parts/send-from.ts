@@ -1,8 +1,8 @@
 type Field = HTMLInputElement | HTMLTextAreaElement;
 
 /**
- * Empties a form as soon as its request is sent, so that nothing is lost that somebody types meanwhile. If it fails, the texts come back,
- * unless there are new ones.
+ * Clears a form as soon as its request is sent, so that input typed in the meantime is not lost. If the request fails, the
+ * values are restored, unless the user has typed new ones.
  */
 export async function sendFrom<Result>(form: HTMLFormElement, request: Promise<Result>): Promise<Result> {
   const fields = [...form.querySelectorAll<Field>("input:not([type=checkbox]), textarea")];

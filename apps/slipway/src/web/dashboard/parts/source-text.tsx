@@ -1,4 +1,4 @@
-/** Where a deployment comes from. */
+/** Shows a deployment's source. */
 import { linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 

@@ -1,10 +1,10 @@
-/** Moments and durations, with the exact time for whoever points at them. */
+/** Components for timestamps and durations. Hovering over them shows the exact time. */
 import { shownDuration, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useNow } from "../frame/use-now.ts";
 
-/** "14:32:20", on another day "19 Dec 14:32". */
+/** Renders "14:32:20" for today, or "19 Dec 14:32" for another day. */
 export function At({ time }: { readonly time: number }): JSX.Element {
   const exact = new Date(time).toISOString();
   return (
@@ -14,7 +14,7 @@ export function At({ time }: { readonly time: number }): JSX.Element {
   );
 }
 
-/** How long ago, or until when: a running clock. */
+/** Renders the time since or until `time`, updated every second. */
 export function Since({ time }: { readonly time: number }): JSX.Element {
   const now = useNow();
   const exact = new Date(time).toISOString();
@@ -25,13 +25,13 @@ export function Since({ time }: { readonly time: number }): JSX.Element {
   );
 }
 
-/** From one moment to another, or until now. */
+/** Renders the duration between two times, or until now. */
 export function Took({ from, to }: { readonly from: number; readonly to?: number | undefined }): JSX.Element {
   const now = useNow(to === undefined);
   return <>{shownDuration(to === undefined ? wholeSeconds(now - from) : to - from)}</>;
 }
 
-/** A clock that ticks once a second shows no tenths. */
+/** Rounds to whole seconds, because the timer updates only once a second. */
 function wholeSeconds(ms: number): number {
   const rounded = Math.round(ms / 1_000) * 1_000;
   return rounded < 1_000 ? 1_000 : rounded;

@@ -1,4 +1,4 @@
-/** Deploys a folder of the machine that Slipway runs on. */
+/** A form that deploys a directory on the machine that runs Slipway. */
 import { fieldOf, goTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 

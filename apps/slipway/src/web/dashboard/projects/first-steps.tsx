@@ -1,4 +1,4 @@
-/** What somebody sees who has deployed nothing yet. */
+/** The page shown before the first deployment. */
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";

@@ -1,4 +1,4 @@
-/** All projects, those that need somebody first. */
+/** Lists all projects, starting with those that need attention. */
 import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 

@@ -1,4 +1,4 @@
-/** The dashboard in a browser, with the real API and operations over a machine that remembers. */
+/** Runs the dashboard in a browser, against the real API and operations on a fake machine. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ export class DashboardHarness implements AsyncDisposable {
   readonly world: World;
   readonly browser: Browser;
   readonly #logs = new TemporaryDirectory();
-  /** What the browser complained about. */
+  /** The errors and warnings that the browser reported. */
   readonly complaints: string[] = [];
   #server: ApiServer;
   #port = 0;
@@ -45,7 +45,7 @@ export class DashboardHarness implements AsyncDisposable {
     this.#logs[Symbol.dispose]();
   }
 
-  /** What a build or the instances in a region have printed. */
+  /** Appends text to the log of a build or of a region's instances. */
   print(deployment: string, source: string, text: string): void {
     const folder = join(this.#logs.path, deployment);
     mkdirSync(folder, { recursive: true });
@@ -60,13 +60,13 @@ export class DashboardHarness implements AsyncDisposable {
     return this.#server.close();
   }
 
-  /** On the same port each time. */
+  /** Starts the server, always on the same port. */
   async openServer(): Promise<void> {
     this.#server = serverOf(this.world, this.#logs.path);
     await this.#server.listen(this.#port);
   }
 
-  /** A tab at the place behind "#". */
+  /** Opens a tab at the given URL fragment. */
   async open(hash: string, look?: BrowserContextOptions, blocked: readonly string[] = []): Promise<Page> {
     const { browser, complaints } = this;
     const page = await openTab({ browser, complaints, blocked, ...(look === undefined ? {} : { look }) });

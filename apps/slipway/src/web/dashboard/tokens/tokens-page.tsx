@@ -1,4 +1,4 @@
-/** Tokens, with which people and programs on other machines use this Slipway. */
+/** The page for tokens, which give users and programs on other machines access to this Slipway. */
 import { CopyButton, errorText, fieldOf, Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -21,7 +21,7 @@ export function TokensPage(): JSX.Element {
   const { value: tokens, error } = useAnswer(
     "tokens",
     (api) => api.tokens(),
-    () => false, // No event speaks of them.
+    () => false, // There are no events for tokens.
   );
   const { deed, perform } = useDeed("tokens");
   const [made, setMade] = useState<NewToken>();
