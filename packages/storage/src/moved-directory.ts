@@ -1,6 +1,6 @@
 /**
- * Marks a data directory whose work goes on elsewhere: it was moved into a shared log, or is only a copy of one. A server that used it alone
- * would do everything twice.
+ * Marks a data directory whose work continues elsewhere, because it was moved into a shared log or is only a copy of one. A
+ * server that ran on it alone would execute everything twice.
  */
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,7 +13,7 @@ export class DirectoryMovedError extends Error {
   override readonly name = "DirectoryMovedError";
 }
 
-/** `to`: where the work goes on, for messages. */
+/** Marks the directory as moved. `to` is the new location, which is used in error messages. */
 export function noteMoved(directory: string, to: string): void {
   writeFileSync(join(directory, MOVED_FILE), to, { mode: FILE_MODE, flush: true });
 }

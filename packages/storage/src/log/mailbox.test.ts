@@ -15,7 +15,7 @@ function mailbox(): { sender: MailboxSender; taker: MailboxTaker } {
 }
 
 describe("the mailbox of the log's thread", () => {
-  it("hands over requests in their order, each payload where its frame will be", () => {
+  it("delivers requests in order, with each payload at its frame's offset", () => {
     const { sender, taker } = mailbox();
     assert.equal(sender.send([batchOf(7, 10), batchOf(8, 600)]), undefined);
     assert.equal(sender.send([batchOf(9, 0)]), undefined);
@@ -33,7 +33,7 @@ describe("the mailbox of the log's thread", () => {
     assert.equal(taker.take(), undefined);
   });
 
-  it("keeps the place of a request that is too large for a slot", () => {
+  it("preserves the order of a request that is too large for a slot", () => {
     const { sender, taker } = mailbox();
     sender.send([batchOf(1, 10)]);
     const large = sender.send([batchOf(2, 2 * 1024 * 1024)]);
@@ -45,7 +45,7 @@ describe("the mailbox of the log's thread", () => {
     assert.ok(typeof taker.take() === "object");
   });
 
-  it("takes more batches than a slot can list as a message", () => {
+  it("falls back to a message for more batches than a slot can list", () => {
     const { sender, taker } = mailbox();
     const batches = Array.from({ length: 200 }, (_, index) => batchOf(index + 1, 8));
     assert.equal(sender.send(batches)?.payloadBytes.length, 200);
@@ -53,7 +53,7 @@ describe("the mailbox of the log's thread", () => {
     assert.equal(taker.take(), "message");
   });
 
-  it("has no room while every slot waits for an answer, and uses freed ones again", () => {
+  it("is full while every slot awaits a response, and reuses freed slots", () => {
     const { sender, taker } = mailbox();
     let position = 1;
     for (let round = 0; round < 3; round++) {
@@ -72,7 +72,7 @@ describe("the mailbox of the log's thread", () => {
     }
   });
 
-  it("carries positions of 53 bits", () => {
+  it("carries 53-bit positions", () => {
     const { sender, taker } = mailbox();
     for (const position of [2 ** 31, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER]) {
       sender.send([batchOf(position, 1)]);
@@ -84,7 +84,7 @@ describe("the mailbox of the log's thread", () => {
     }
   });
 
-  it("does not sleep through a bell that rang after it had listened", () => {
+  it("does not miss a bell that rang between listen and wait", () => {
     const { sender, taker } = mailbox();
     taker.listen();
     assert.equal(taker.take(), undefined);
@@ -94,7 +94,7 @@ describe("the mailbox of the log's thread", () => {
     assert.ok(typeof taker.take() === "object");
   });
 
-  it("sleeps no longer than it was told when nothing comes", () => {
+  it("times out when nothing arrives", () => {
     const { taker } = mailbox();
     taker.listen();
     assert.ok(!taker.wait(1));

@@ -1,29 +1,29 @@
 /**
  * Sends append requests to the log's thread through shared memory and a futex. Posting a message would cost the two threads
- * together more than the write does. The sender lays out the frames in shared memory, and the writer completes them there and
- * passes them to the kernel. The writer sleeps on the futex instead of an event loop.
+ * more than the write itself. The sender lays out the frames in shared memory, and the writer completes them there and
+ * passes them to the kernel. The writer sleeps on the futex instead of in an event loop.
  *
- * There is one sender and one taker. A slot belongs to the sender until it is sent, then to the taker until the sender learns
- * that the request was answered (`freed`). Words that both write or wait on are accessed only with Atomics. The plain words of a
- * slot are published by the counter that is stored after them.
+ * There is one sender and one taker. A slot belongs to the sender until it is sent, and then to the taker until the sender
+ * learns that the request has a response (`freed`). Words that both threads write or wait on are accessed only with Atomics.
+ * The other words of a slot are published by the counter that is stored after them.
  *
- * The bell is a counter that increases with each announcement, also of requests that travel another way. A taker that reads it
- * before it looks for requests and then sleeps cannot miss a wake-up.
+ * The bell is a counter that is incremented for every notification, including those for requests that are sent as messages.
+ * A taker that reads the bell before it checks for requests and then sleeps cannot miss a wake-up.
  */
 
 import { packGroup, type FrameGroup } from "./frame-group.ts";
 import type { LogBatch } from "./log.ts";
 
-/** Largest number of requests under way. */
+/** The maximum number of requests in flight. */
 export const MAILBOX_SLOTS = 4;
 /**
- * Size of a slot. A larger request travels as a message, in memory of its own. Batches of the usual largest size fit. Only the
- * used part of a slot takes up memory and processor cache.
+ * The size of a slot, which is enough for batches of the usual maximum size. A larger request is sent as a message with its
+ * own buffer. Only the used part of a slot takes up memory and CPU cache.
  */
 const SLOT_BYTES = 1280 * 1024;
 const BATCHES_MAX = 32;
 
-/** Positions have up to 53 bits: the high words come second. */
+/** The words that describe a slot: the batch count, the first position as a low and a high word, and the payload lengths. */
 const SLOT_WORDS = 3 + BATCHES_MAX;
 const HEADER_WORDS = 2;
 const BELL = 0;
@@ -54,8 +54,8 @@ export class MailboxSender {
   }
 
   /**
-   * Puts the batches into the next slot, which must be free. If they do not fit, returns them as a group: the slot then only
-   * keeps their place in the order, and the caller must send the group by message before it calls `ring`.
+   * Puts the batches into the next slot, which must be free. If they do not fit, returns them as a group. The slot then only
+   * reserves their place in the order, and the caller must send the group as a message before calling `ring`.
    */
   send(batches: readonly LogBatch[]): FrameGroup | undefined {
     const slot = this.#sent % MAILBOX_SLOTS;
@@ -72,14 +72,14 @@ export class MailboxSender {
     return fits ? undefined : group;
   }
 
-  /** Publishes what was sent, and wakes the taker. Call it after sending a message, too. */
+  /** Publishes the sent requests and wakes the taker. Also call this after sending a message. */
   ring(): void {
     Atomics.store(this.#words, SENT, this.#sent | 0);
     Atomics.add(this.#words, BELL, 1);
     Atomics.notify(this.#words, BELL);
   }
 
-  /** Call when the oldest `requests` requests were answered. Frees their slots. */
+  /** Frees the slots of the oldest `requests` requests. Call this when their responses have arrived. */
   freed(requests: number): void {
     this.#freed += requests;
   }
@@ -96,17 +96,17 @@ export class MailboxTaker {
     for (let slot = 0; slot < MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(memory, slot));
   }
 
-  /** Sleeps until the bell rings, or has rung since the last `listen`. Returns false after `timeoutMs`. */
+  /** Sleeps until the bell rings. Returns immediately if it has rung since the last `listen`. Returns false on timeout. */
   wait(timeoutMs: number): boolean {
     return Atomics.wait(this.#words, BELL, this.#heard, timeoutMs) !== "timed-out";
   }
 
-  /** Call before looking for requests: any later announcement then ends the next `wait` at once. */
+  /** Call this before checking for requests, so that any later notification ends the next `wait` immediately. */
   listen(): void {
     this.#heard = Atomics.load(this.#words, BELL);
   }
 
-  /** Returns the next request, or "message" if it was sent as one. Valid until it is answered. */
+  /** Returns the next request, or "message" if it was sent as a message. The result is valid until the writer responds to it. */
   take(): FrameGroup | "message" | undefined {
     if (Atomics.load(this.#words, SENT) === (this.#taken | 0)) return undefined;
     const slot = this.#taken % MAILBOX_SLOTS;

@@ -7,19 +7,19 @@ import {
 } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 
-/** The "disk" of a memory log. A log opened on it again sees the durable batches, in a later epoch, as after a crash. */
+/** The "disk" of a memory log. Reopening a log on it recovers the durable batches in a later epoch, as after a crash. */
 export class LogMemory {
   epoch = 0;
   head = 1;
   readonly payloads: Uint8Array[] = [];
-  /** Limits the bytes stored; appends beyond are "full". */
+  /** The maximum number of stored bytes. Appends beyond it return "full". */
   capacityBytes: number = Number.POSITIVE_INFINITY;
   usedBytes = 0;
 }
 
 export type MemoryLogOptions = {
   readonly memory?: LogMemory;
-  /** Schedules the end of an append. Default: a microtask. A test can pass its own scheduler. */
+  /** Schedules the completion of an append. Defaults to a microtask. A test can pass its own scheduler. */
   readonly defer?: (run: () => void) => void;
 };
 
@@ -29,7 +29,7 @@ type Waiting = {
   readonly reject: (reason: Error) => void;
 };
 
-/** The log for tests and the test engine: the whole contract, without files. */
+/** An in-memory log for tests and the test engine. It implements the whole contract without files. */
 export class MemoryLog implements PartitionLog {
   readonly epoch: number;
   readonly #memory: LogMemory;
@@ -108,7 +108,7 @@ export class MemoryLog implements PartitionLog {
     await this.close();
   }
 
-  /** Stores everything that was appended until now as one group, like one sync. */
+  /** Stores all pending appends as one group, like a single sync. */
   #store(): void {
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -1,2 +1,2 @@
-/** The runtime's own, also in a test that has replaced the global by a fake one, as Jest does. */
+/** The runtime's real `queueMicrotask`, captured so that it still works when a test fakes the global, as Jest does. */
 export const { queueMicrotask } = globalThis;

@@ -16,19 +16,19 @@ import { dirname, resolve } from "node:path";
 
 import type { Disk, DiskFile } from "./disk.ts";
 
-/** Files hold what callers sent: only the server's own user may read them. */
+/** The files contain caller data, so only the server's own user may read them. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
 const FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 
-/** The real disk. On macOS libuv's fsync is F_FULLFSYNC, so it is as durable there, only slower. */
+/** The real disk. On macOS, libuv's fsync uses F_FULLFSYNC, so it is equally durable there, but slower. */
 export class NodeDisk implements Disk {
   #kept: { readonly directory: string; readonly fd: number } | undefined;
 
   /**
-   * Keeps this directory open until `close`, so that syncing it needs no free file descriptor. If none were free between a rename
-   * and its sync, the log could neither go on nor go back.
+   * Keeps this directory open until `close`, so that syncing it needs no free file descriptor. If none were free between a
+   * rename and its sync, the log could neither continue nor undo the rename.
    */
   keepOpen(directory: string): void {
     if (process.platform !== "win32") this.#kept = { directory, fd: openSync(directory, "r") };
@@ -59,7 +59,7 @@ export class NodeDisk implements Disk {
     const created = mkdirSync(directory, { recursive: true, mode: DIRECTORY_MODE });
     if (created === undefined) return;
 
-    // A new directory is an entry of its parent: walk up from the new one to the first parent that existed before.
+    // A new directory is an entry in its parent, so sync each parent up to the first one that already existed.
     let child = resolve(directory);
     const outermost = resolve(created);
     for (;;) {
@@ -70,7 +70,7 @@ export class NodeDisk implements Disk {
   }
 
   syncDirectory(directory: string): void {
-    // Windows can neither open nor sync a directory; NTFS journals names by itself.
+    // Windows can neither open nor sync a directory. NTFS journals directory entries automatically.
     if (process.platform === "win32") return;
     if (this.#kept?.directory === directory) {
       fsyncSync(this.#kept.fd);

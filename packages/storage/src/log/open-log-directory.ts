@@ -17,28 +17,28 @@ export type LogWriterOptions = {
   readonly minimumTail: number | undefined;
   readonly tailWitness?: TailWitness | undefined;
   readonly crc32: Crc32;
-  /** 8 random bytes, new ones at each call. */
+  /** Returns 8 new random bytes on each call. */
   readonly nonce: () => Uint8Array;
 };
 
 export type ActiveSegment = {
   readonly file: DiskFile;
   readonly header: SegmentHeader;
-  /** Where the next frame goes. */
+  /** The offset of the next frame. */
   offset: number;
 };
 
-/** What opening found and did, for the server's log. */
+/** A report of what was found and done while opening the log, for the server's logging output. */
 export type LogOpenReport = {
   readonly directory: string;
   readonly epoch: number;
   readonly head: number;
   readonly tail: number;
-  /** Unfinished write behind the last batch, which was cut off. */
+  /** The unfinished write after the last batch, which was discarded. */
   readonly tornTail: TornTail | undefined;
-  /** Number of batches that were written again, because nothing proved that they were durable. */
+  /** The number of batches that were rewritten because nothing proved that they were durable. */
   readonly rewrittenBatches: number;
-  /** Files in the directory that are not the log's. */
+  /** Files in the directory that do not belong to the log. */
   readonly ignoredFiles: readonly string[];
 };
 
@@ -50,16 +50,17 @@ export type OpenedDirectory = {
 };
 
 /**
- * Recovers the log and starts a new segment in a new epoch. Works in any state of the directory: after a crash, after a clean
- * stop, and at the first start.
+ * Recovers the log and starts a new segment in a new epoch. Works in any state of the directory: after a crash, after a
+ * clean stop, and on the first start.
  *
- * Crash argument: until the new segment has its name (phase 3), only spare files have changed, so a start after a crash repeats
- * everything. From then on the segment holds a durable copy of every unproven batch, and its header proves that they are durable.
- * Later recoveries therefore reach the same result. Only then are the files removed that it replaces.
+ * Crash argument: until the new segment has its name (phase 3), only spare files have changed, so a start after a crash
+ * repeats everything. From then on, the segment holds a durable copy of every unproven batch, and its header proves that
+ * they are durable. Later recoveries therefore reach the same result. The files that it replaces are removed only after
+ * that.
  *
- * The rewriting is necessary. After a failed sync the kernel may return bytes that are not on the disk. A process that reads them
- * and acts on them would lose them in a power cut. The rest of the old segment is never read again: it lies behind the last
- * position that counts there, under a nonce that is never reused.
+ * The rewrite is necessary because, after a failed sync, the kernel may return bytes that are not on disk. A process that
+ * read them and acted on them would lose them in a power cut. The rest of the old segment is never read again, because it
+ * follows that segment's last valid position and has a nonce that is never reused.
  */
 export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
   const { disk, directory, crc32, minimumTail } = options;
@@ -122,16 +123,16 @@ function startSegment(
   const previous = recovery.segments.findLast((segment) => segment.header.firstPosition < firstPosition);
   const nonce = options.nonce();
 
-  // 1. Frames of the rewritten batches, as of the new epoch.
+  // 1. Encode the rewritten batches as frames of the new epoch.
   const frames = packFrames(unproven, epoch, nonce, crc32, recovery.durable);
 
-  // 2. A file of zeros. Small: a process that restarts in a loop must not fill the disk.
+  // 2. Create a zero-filled file. Keep it small, so that a process that restarts in a loop does not fill the disk.
   const needed = SEGMENT_HEADER_BYTES + frames.length + SEAL_BYTES;
   const wanted = Math.max(alignUp(Math.min(segmentBytes, OPENING_BYTES)), needed);
   const sequence = recovery.lastSequence + 1;
   const spare = createSpare(disk, directory, sequence, { wanted, needed });
 
-  // 3. Contents, sync, name. The header vouches for the rewritten batches: they are durable before the name is.
+  // 3. Write, sync and rename. The header is proof for the rewritten batches, because they are durable before the name is.
   const header = {
     sequence,
     previous: previous?.header.sequence ?? 0,
@@ -142,7 +143,7 @@ function startSegment(
   };
   const promoted = spare.promote(header, frames, crc32);
 
-  // 4. The name is durable: from here on the epoch has begun.
+  // 4. Make the name durable. The new epoch starts here.
   disk.syncDirectory(directory);
 
   const active = {
@@ -153,7 +154,10 @@ function startSegment(
   return { active, fileName: promoted.fileName };
 }
 
-/** On a full disk, tries a smaller file: the server must be able to start, checkpoint and trim. */
+/**
+ * Creates the zero-filled file. On a full disk, settles for a smaller file, because the server must be able to start,
+ * checkpoint and trim.
+ */
 function createSpare(
   disk: Disk,
   directory: string,

@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { probeDisk } from "./probe.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
 
-/** A clock that advances by `micros` at each look. */
+/** Returns a clock that advances by `micros` on each read. */
 function stepping(micros: number): () => number {
   let now = 0;
   return () => (now += micros);
@@ -26,7 +26,7 @@ describe("the disk probe", () => {
     assert.deepEqual(readdirSync(dir), []);
   });
 
-  it("syncs twenty times, and fewer on a disk so slow that the start would wait", () => {
+  it("syncs twenty times, or fewer on a disk so slow that startup would be delayed", () => {
     const quick = newDisk();
     assert.deepEqual(probeDisk({ dir: "/data", disk: quick, nowMicros: stepping(100), mounts: "" }), {
       p50Micros: 100,
@@ -39,13 +39,13 @@ describe("the disk probe", () => {
     assert.deepEqual(slow.list("/data"), []);
   });
 
-  it("warns of a sync that is faster than any drive", () => {
+  it("warns about a sync that is faster than any drive", () => {
     const { warnings } = probeDisk({ dir: "/data", disk: newDisk(), nowMicros: stepping(5), mounts: "" });
     assert.equal(warnings.length, 1);
     assert.match(warnings[0] ?? "", /sync in \/data takes 5 µs/);
   });
 
-  it("warns of file systems that are memory, a container's layer or on a network", () => {
+  it("warns about in-memory, container overlay and network file systems", () => {
     const mounts = [
       "/dev/sda / ext4 rw 0 0",
       "none /data tmpfs rw 0 0",

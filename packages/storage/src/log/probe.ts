@@ -8,10 +8,10 @@ const PROBE_FILE = "probe.tmp";
 const PROBE_WRITES = 20;
 const PROBE_BYTES = 4096;
 
-/** Longest duration of the measurement. On a slow disk it stops early, so that the start does not wait. */
+/** The time budget for the measurement. On a slow disk it stops early, so that it does not delay startup. */
 const PROBE_MICROS_MAX = 80_000;
 
-/** No drive makes 4 KiB durable this fast. A disk that reports less keeps the data in memory. */
+/** No drive makes 4 KiB durable this fast. A disk that appears faster is keeping the data in memory. */
 const SUSPICIOUS_MICROS = 20;
 
 const MOUNTS_FILE = "/proc/self/mounts";
@@ -31,18 +31,18 @@ const DOUBTFUL_FILE_SYSTEMS: Readonly<Record<string, string>> = {
 };
 
 export type DiskProbe = {
-  /** Median time of a 4 KiB write with its sync, microseconds. */
+  /** The median time of a 4 KiB write and its sync, in microseconds. */
   readonly p50Micros: number;
-  /** Sentences for the server's log. */
+  /** Warning messages for the server to log. */
   readonly warnings: readonly string[];
 };
 
 export type ProbeOptions = {
-  /** Existing directory for a temporary file. */
+  /** An existing directory in which to create a temporary file. */
   readonly dir: string;
   readonly disk?: Disk;
   readonly nowMicros?: () => number;
-  /** The text of /proc/self/mounts. */
+  /** The contents of /proc/self/mounts. */
   readonly mounts?: string;
 };
 
@@ -91,7 +91,7 @@ function measure(disk: Disk, path: string, nowMicros: () => number): number {
   }
 }
 
-/** Replaces the file of an earlier probe, which a crash may have left. */
+/** Creates the probe file, replacing one that a crash may have left behind. */
 function createFresh(disk: Disk, path: string): ReturnType<Disk["open"]> {
   try {
     return disk.open(path, "create");
@@ -105,19 +105,22 @@ function readMounts(): string {
   try {
     return readFileSync(MOUNTS_FILE, "utf8");
   } catch {
-    // Not Linux: nothing is known about the file system.
+    // This is not Linux, so the file system type is unknown.
     return "";
   }
 }
 
-/** The type of the mount that holds the directory: the longest mount point above it, and of equal ones the last. */
+/**
+ * Returns the file system type of the mount that contains the directory. The longest matching mount point wins, and the last
+ * one wins a tie.
+ */
 function fileSystemOf(directory: string, mounts: string): string | undefined {
   const path = realPathOf(directory);
   let found: { point: string; type: string } | undefined;
   for (const line of mounts.split("\n")) {
     const [, escaped, type] = line.split(" ");
     if (escaped === undefined || type === undefined) continue;
-    // Blanks and the like are written as three octal digits.
+    // Spaces and similar characters are escaped as three octal digits.
     const point = escaped.replace(/\\(\d{3})/g, (_, digits: string) =>
       String.fromCharCode(Number.parseInt(digits, 8)),
     );

@@ -32,7 +32,7 @@ function readRecovered(disk: FaultDisk, recovery: Recovery): LogBatch[] {
   return readLog(disk, { segments, tail: recovery.tail });
 }
 
-/** Two epochs, segments of several sizes, seals, and a last batch that no witness vouches for. */
+/** Writes a log with two epochs, segments of several sizes, seals, and a last batch that has no witness. */
 function writeSample(): { disk: FaultDisk; sizes: Map<number, number>; proven: number } {
   const { disk, options } = newLab(3, SEGMENT_BYTES);
   const sizes = new Map<number, number>();
@@ -58,27 +58,27 @@ function writeSample(): { disk: FaultDisk; sizes: Map<number, number>; proven: n
 }
 
 describe("recovery", () => {
-  it("takes any single damaged byte for a shorter log or stops, and never loses what a witness vouches for", () => {
+  it("handles any single damaged byte by shortening the log or stopping, and never loses a batch with a witness", () => {
     const { disk, sizes, proven } = writeSample();
     const outcomes = { whole: 0, shorter: 0, stopped: 0 };
     for (const fileName of disk.list(DIRECTORY)) {
       const path = `${DIRECTORY}/${fileName}`;
       const length = disk.contents(path).length;
       for (let offset = 0; offset < length; offset++) {
-        // Every byte of the headers, which begin at sectors. `frame.test.ts` changes every byte of a payload.
+        // Test every byte of the headers, which start at sector boundaries. `frame.test.ts` covers every byte of a payload.
         if (offset % 512 >= 72 && offset % 13 !== 0) continue;
         disk.corrupt(path, offset, 1 << (offset % 8));
         outcomes[checkDamaged(disk, sizes, proven, `${fileName} byte ${offset}`)] += 1;
         disk.corrupt(path, offset, 1 << (offset % 8));
       }
     }
-    // Each of them happened, or the test has shown nothing.
+    // Each outcome must have occurred, or the test proves nothing.
     assert.ok(outcomes.whole > 100, JSON.stringify(outcomes));
     assert.ok(outcomes.shorter > 50, JSON.stringify(outcomes));
     assert.ok(outcomes.stopped > 500, JSON.stringify(outcomes));
   });
 
-  it("takes any damaged sector, any cut and any missing file the same way", () => {
+  it("handles any damaged sector, truncation or missing file in the same way", () => {
     const { disk, sizes, proven } = writeSample();
     const random = seededRandom(1);
     for (const fileName of disk.list(DIRECTORY)) {
@@ -100,7 +100,7 @@ describe("recovery", () => {
     assert.equal(recover(disk).tail, sizes.size);
   });
 
-  it("finds any missing segment: by the next one, or by the checkpoint", () => {
+  it("detects any missing segment, through the next segment or the checkpoint", () => {
     const { disk, sizes } = writeSample();
     const names = disk.list(DIRECTORY).toSorted();
     for (const [index, name] of names.entries()) {
@@ -120,7 +120,7 @@ describe("recovery", () => {
     }
   });
 
-  it("takes an unfinished group for a torn tail, whichever of its sectors are there", () => {
+  it("treats an unfinished group as a torn tail, whichever of its sectors were written", () => {
     for (let seed = 1; seed <= 60; seed++) {
       const { disk, options } = newLab(seed, SEGMENT_BYTES);
       const writer = LogWriter.open({ ...options, segmentBytes: 16_384 });
@@ -135,7 +135,7 @@ describe("recovery", () => {
     }
   });
 
-  it("an intact frame behind a torn one of the same group does not make it damage", () => {
+  it("an intact frame after a torn frame of the same group is not evidence of damage", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open({ ...options, segmentBytes: 8192 });
     appendTo(writer, 10);
@@ -146,7 +146,7 @@ describe("recovery", () => {
     assert.deepEqual(recovery.tornTail, { file: onlyFile(disk), offset: 1024, position: 2 });
   });
 
-  it("a damaged frame is damage when a frame of a later group follows", () => {
+  it("an unreadable frame is damage when a frame of a later group follows", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open({ ...options, segmentBytes: 8192 });
     appendTo(writer, 10);
@@ -161,7 +161,7 @@ describe("recovery", () => {
     });
   });
 
-  it("the last frame is a torn tail before the idle seal and damage after it", () => {
+  it("an unreadable last frame is a torn tail before the idle seal, and damage after it", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
@@ -174,7 +174,7 @@ describe("recovery", () => {
     assert.match(corruption(() => recover(disk)).report.witness, /offset 1536 says that 2 was durable/);
   });
 
-  it("what was rewritten when the log was opened is damage when it cannot be read, without any later frame", () => {
+  it("an unreadable batch that was rewritten on open is damage, even without a later frame", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
@@ -186,14 +186,14 @@ describe("recovery", () => {
     assert.match(report.witness, /header of the file says that 1 was durable/);
   });
 
-  it("a segment file that became shorter is damage, even where it only held zeros", () => {
+  it("a truncated segment file is damage, even if only zeros were cut off", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     appendTo(LogWriter.open(options), 10);
     disk.place(onlyFile(disk), disk.contents(onlyFile(disk)).slice(0, -1));
     assert.match(corruption(() => recover(disk)).message, /2559 bytes but was made with 2560/);
   });
 
-  it("a frame of an older file or an older epoch is no frame, however well it fits", () => {
+  it("a frame from an older file or epoch is ignored, even if it otherwise matches", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10, 20);
@@ -218,7 +218,7 @@ describe("recovery", () => {
     assert.equal(recover(other.disk).tail, 2);
   });
 
-  it("an intact frame in another one's place is no frame, for recovery and for a reader", () => {
+  it("an intact frame at another frame's offset is rejected by both recovery and readers", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     appendTo(LogWriter.open({ ...options, segmentBytes: 8192 }), 10, 20, 30);
     const before = recover(disk);
@@ -229,7 +229,7 @@ describe("recovery", () => {
     assert.throws(() => readRecovered(disk, before), LogCorruptError);
   });
 
-  it("the checkpoint is a witness for what it contains", () => {
+  it("the checkpoint is a witness for the batches that it contains", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
@@ -243,7 +243,7 @@ describe("recovery", () => {
     assert.match(message, /holdfast doctor/);
   });
 
-  it("a log that is gone or begins behind the checkpoint is damage", () => {
+  it("a log that is missing or starts after the checkpoint is damage", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     assert.equal(recover(disk, 0).tail, 0);
@@ -257,7 +257,7 @@ describe("recovery", () => {
     assert.match(corruption(() => recover(disk, head - 2)).message, new RegExp(`begins at position ${head}`));
   });
 
-  it("a segment of an unknown version stops it by name", () => {
+  it("a segment of an unknown version stops recovery with an error that names the file", () => {
     const { disk } = writeSample();
     const path = `${DIRECTORY}/${String(disk.list(DIRECTORY).toSorted()[1])}`;
     const bytes = disk.contents(path);
@@ -271,7 +271,7 @@ describe("recovery", () => {
     );
   });
 
-  it("a frame of an unknown version stops it by name, also at the end, and is not cut off", () => {
+  it("a frame of an unknown version stops recovery and is not discarded, even at the end", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     const writer = LogWriter.open(options);
     appendTo(writer, 10);
@@ -283,7 +283,7 @@ describe("recovery", () => {
     assert.throws(() => recover(disk), LogVersionError);
   });
 
-  it("files that are not the log's are left alone and named", () => {
+  it("files that do not belong to the log are reported and left untouched", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     disk.makeDirectory(DIRECTORY);
     for (const name of ["notes.txt", "0000000000000001.segment", "00000001-1.segment"]) {
@@ -299,7 +299,7 @@ describe("recovery", () => {
   });
 });
 
-/** Recovers a damaged log and holds the result against what was written. */
+/** Recovers a damaged log and compares the result with what was written. */
 function checkDamaged(
   disk: FaultDisk,
   sizes: ReadonlyMap<number, number>,

@@ -1,20 +1,21 @@
 /**
- * Recovery reads all segment files and decides what the log holds. It writes nothing.
+ * Recovery reads all segment files and determines what the log contains. It writes nothing.
  *
- * The main question is what an unreadable place means. Either a crash interrupted a write: it was never acknowledged, and the log
- * ends before it. Or the place was durable and is damaged now: callers may have acted on it, and cutting the log there would
- * silently take back acknowledged batches. The bytes look the same in both cases. They differ by a witness, something that could
- * only be written after the place had been durable:
+ * The main problem is how to interpret an unreadable region. If a crash interrupted a write, the data was never
+ * acknowledged, and the log ends before it. If the region was durable and is now damaged, callers may have acted on it, and
+ * truncating the log there would silently drop acknowledged batches. The bytes look the same in both cases. What
+ * distinguishes them is a witness: something that could only have been written after the region was durable. The witnesses
+ * are:
  *
- * - a later intact frame, batch or seal, that states a durable position at or behind the place;
- * - a later segment file: a segment gets its name only when everything before it is durable;
+ * - a later intact frame (a batch or a seal) whose durable position is at or after the region;
+ * - a later segment file, because a segment gets its name only once everything before it is durable;
  * - the header of the segment itself, for batches that were rewritten into it when the log was opened;
- * - the checkpoint: `minimumTail` is a position that it contains, and only durable batches are applied;
- * - a `TailWitness`: a file outside of the log, which survives damage that also takes the last frames and their seal.
+ * - the checkpoint, because it includes `minimumTail` and only durable batches are applied;
+ * - a `TailWitness`, which is a file outside the log that survives damage to the last frames and their seal.
  *
- * With a witness the place is damaged: recovery stops, changes nothing and reports it. Without one it is a torn tail. The frames of
- * a group are written together and reach the disk in any order, so an intact frame behind a torn one proves nothing by itself: its
- * durable position is the one from before the group.
+ * If there is a witness, the region is damaged, and recovery stops, changes nothing and reports it. Otherwise the region is
+ * a torn tail. The frames of a group are written together and reach the disk in any order, so an intact frame after a torn
+ * one proves nothing by itself. Its durable position is the one from before the group.
  */
 
 import { join } from "node:path";
@@ -40,33 +41,33 @@ export type SurveyedSegment = {
 };
 
 export type LogSurvey = {
-  /** In the order in which they were made. */
+  /** The segments, in creation order. */
   readonly segments: readonly SurveyedSegment[];
   readonly spares: readonly string[];
-  /** Files that are not the log's. Left alone. */
+  /** Files that do not belong to the log. They are left untouched. */
   readonly ignoredFiles: readonly string[];
 };
 
 export type RecoveredSegment = {
   readonly fileName: string;
   readonly header: SegmentHeader;
-  /** Last position that is read from this segment; later ones may have been rewritten into the next. */
+  /** The last position that is read from this segment. Later batches may have been rewritten into the next segment. */
   readonly lastPosition: number;
 };
 
-/** A file that states that the log has been durable up to `position`. */
+/** A file that records that the log was durable up to `position`. */
 export type TailWitness = { readonly file: string; readonly position: number };
 
 export type TornTail = { readonly file: string; readonly offset: number; readonly position: number };
 
 export type Recovery = {
-  /** The last epoch; 0 when there is no log yet. */
+  /** The last epoch, or 0 if there is no log yet. */
   readonly epoch: number;
   readonly tail: number;
-  /** Last position that is proven to be durable. Batches between it and the tail are intact but unproven. */
+  /** The last position that is proven to be durable. Batches between it and the tail are intact but unproven. */
   readonly durable: number;
   readonly segments: readonly RecoveredSegment[];
-  /** Segment files whose every batch is also in a later one. */
+  /** Segment files whose batches are all contained in a later segment. */
   readonly redundantFiles: readonly string[];
   readonly lastSequence: number;
   readonly tornTail: TornTail | undefined;
@@ -91,7 +92,8 @@ export function surveyLog(disk: Disk, directory: string, crc32: Crc32): LogSurve
       ignoredFiles.push(fileName);
     }
   }
-  // `inspectLog` reads while an engine may be trimming the log. The file of a trimmed segment soon holds another one.
+  // Drop files that have disappeared. `inspectLog` may run while an engine trims the log, and a trimmed segment's file is
+  // soon reused.
   const left = new Set(disk.list(directory));
   const present = segments.filter(({ fileName }) => left.has(fileName));
   return { segments: present.toSorted((a, b) => a.sequence - b.sequence), spares, ignoredFiles };
@@ -128,7 +130,7 @@ function surveySegment(
     }
     return { kind: "scanned", header, scan: scanSegment(file, header, crc32) };
   } catch (error) {
-    // A sector that the drive cannot read any more.
+    // The drive can no longer read a sector.
     if (errorCode(error) === "EIO") return { kind: "damaged", reason: "the disk cannot read it" };
     throw error;
   } finally {
@@ -137,8 +139,8 @@ function surveySegment(
 }
 
 /**
- * Decides what the log holds, or throws `LogCorruptError` or `LogVersionError`.
- * `minimumTail`: a position that the caller knows to have been durable, usually the one its checkpoint reflects.
+ * Determines what the log contains, or throws `LogCorruptError` or `LogVersionError`. `minimumTail` is a position that the
+ * caller knows to have been durable, usually the one that its checkpoint reflects.
  */
 export function recoverLog(
   survey: LogSurvey,
@@ -198,8 +200,8 @@ function requireScanned(segment: SurveyedSegment, directory: string): Scanned {
 }
 
 /**
- * Drops the batches that a later segment holds again. An opened log starts a new segment and rewrites the unproven batches into
- * it. The segment gets its name when they are durable there, so it is right about all positions from its first one on.
+ * Drops the segments that a later segment supersedes. Opening a log starts a new segment and rewrites the unproven batches
+ * into it. That segment gets its name only once they are durable there, so it is authoritative from its first position on.
  */
 function dropSuperseded(scanned: readonly Scanned[]): { kept: Scanned[]; redundantFiles: string[] } {
   const kept: Scanned[] = [];
@@ -215,7 +217,7 @@ function dropSuperseded(scanned: readonly Scanned[]): { kept: Scanned[]; redunda
   return { kept, redundantFiles };
 }
 
-/** Every segment must hold all positions up to the first one of the next. */
+/** Checks that every segment holds all positions before the first position of the next segment. */
 function requireChain(kept: readonly Scanned[], directory: string): void {
   for (const [index, segment] of kept.entries()) {
     const next = kept[index + 1];

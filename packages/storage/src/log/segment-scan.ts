@@ -12,11 +12,11 @@ import {
 } from "./frame.ts";
 import { SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 
-/** Large enough that reading is cheap, small enough that a start does not need a segment's worth of memory. */
+/** Large enough to make reads cheap, and small enough that startup does not need a whole segment in memory. */
 const WINDOW_BYTES = 1024 * 1024;
 const ZEROS = new Uint8Array(64 * 1024);
 
-/** Reads a file from start to end through a window. A view is valid until the next call. */
+/** Reads a file from start to end through a sliding window. A view is valid until the next call. */
 export class SegmentCursor {
   readonly #file: DiskFile;
   readonly #capacity: number;
@@ -24,13 +24,13 @@ export class SegmentCursor {
   #start = 0;
   #length = 0;
 
-  /** `capacity` is the size of the file: nothing longer is ever allocated. */
+  /** `capacity` is the size of the file. No larger buffer is ever allocated. */
   constructor(file: DiskFile, capacity: number) {
     this.#file = file;
     this.#capacity = capacity;
   }
 
-  /** The bytes from `offset`, fewer than `length` where the file ends. */
+  /** Returns `length` bytes from `offset`, or fewer at the end of the file. */
   view(offset: number, length: number): Uint8Array {
     const wanted = Math.max(0, Math.min(length, this.#capacity - offset));
     if (offset < this.#start || offset + wanted > this.#start + this.#length) this.#load(offset, wanted);
@@ -55,28 +55,28 @@ export class SegmentCursor {
   }
 }
 
-/** An intact frame behind an unreadable place. It proves that everything up to its `durable` position was durable. */
+/** An intact frame after an unreadable region. It proves that everything up to its `durable` position was durable. */
 export type LaterFrame = { readonly offset: number; readonly position: number; readonly durable: number };
 
 export type SegmentScan = {
-  /** Position of the last batch of the intact run from the beginning; `firstPosition - 1` when there is none. */
+  /** The position of the last batch in the initial run of intact frames, or `firstPosition - 1` if there is none. */
   readonly lastPosition: number;
-  /** Where the intact run ends. */
+  /** The offset at which the intact run ends. */
   readonly endOffset: number;
-  /** The largest durable position that a frame of the run states; 0 when none does. */
+  /** The highest durable position recorded in a frame of the run, or 0 if there is none. */
   readonly durable: number;
   /**
-   * A write behind the run was interrupted. In a reused file this is seen only if the header of a frame survived: otherwise what
-   * follows looks like the old contents.
+   * True if a write after the run was interrupted. In a reused file, this is detectable only if a frame header survived.
+   * Otherwise the remaining bytes look like the old contents.
    */
   readonly isTorn: boolean;
-  /** Of the intact frames behind the run, the one that states the largest durable position. */
+  /** The intact frame after the run that records the highest durable position. */
   readonly laterFrame: LaterFrame | undefined;
-  /** The run ends at a frame of this unknown version. */
+  /** The version of the frame at which the run ends, if that version is unsupported. */
   readonly unsupportedVersion: number | undefined;
 };
 
-/** Reads a whole segment file. Never throws because of its contents. */
+/** Scans a whole segment file. Never throws because of the file's contents. */
 export function scanSegment(file: DiskFile, segment: SegmentHeader, crc32: Crc32): SegmentScan {
   const cursor = new SegmentCursor(file, segment.capacity);
   let lastPosition = segment.firstPosition - 1;
@@ -106,8 +106,8 @@ function continues(frame: FrameHeader, segment: SegmentHeader, lastPosition: num
 }
 
 /**
- * Looks for frames behind the intact run. Frames begin at multiples of 512, and only those with this segment's nonce count, so
- * the contents of a payload cannot be mistaken for a frame.
+ * Searches for frames after the intact run. Frames start at multiples of 512, and only those with this segment's nonce
+ * count, so payload bytes cannot be mistaken for a frame.
  */
 function scanBehind(
   cursor: SegmentCursor,

@@ -1,18 +1,18 @@
 /**
- * The segment: one file of the log. Its first 512 bytes are the header below, then frames follow, then zeros up to its end. In a
- * file that was a segment before ("reused"), old frames follow instead of zeros. They carry another nonce. Format 1,
- * little-endian:
+ * A segment is one file of the log. It consists of the 512-byte header below, then frames, then zeros up to the end. In a
+ * reused file, which previously held another segment, the frames are followed by old frames with a different nonce instead
+ * of zeros. This is format 1. All numbers are little-endian.
  *
  *     0  magic "HFSG"            32  epoch, 8 bytes
- *     4  version, 1 byte         40  durable position when the segment was made, 8 bytes
+ *     4  version, 1 byte         40  durable position when the segment was created, 8 bytes
  *     5  1 = reused, 1 byte      48  capacity: size of the file in bytes, 8 bytes
  *     6  header length, 2 bytes  56  nonce, 8 bytes
  *     8  sequence, 8 bytes       64  zero, 4 bytes
  *    16  previous, 8 bytes       68  crc32 of the header up to here
  *    24  first position, 8
  *
- * A file gets its segment name only when its header and its first contents are durable. So a segment file with a bad header is
- * damaged. It cannot be an unfinished write.
+ * A file gets its segment name only once its header and initial contents are durable. A segment file with a bad header is
+ * therefore damaged, and cannot be an unfinished write.
  *
  * History: 1 = first version.
  */
@@ -22,13 +22,13 @@ import { FRAME_ALIGNMENT, NONCE_BYTES, SEAL_BYTES, getUint53, setUint53, type Cr
 export const SEGMENT_VERSION = 1;
 export const SEGMENT_HEADER_BYTES: number = FRAME_ALIGNMENT;
 
-/** The smallest segment: a header, one small frame and the room kept for a seal. */
+/** The minimum segment size: a header, one small frame and the space reserved for a seal. */
 export const SEGMENT_BYTES_MIN: number = SEGMENT_HEADER_BYTES + FRAME_ALIGNMENT + SEAL_BYTES;
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 
 /**
- * Size of the first segment after opening. It is small, because the server waits while it is filled, and each restart leaves it
- * behind.
+ * The size of the first segment after opening. It is small because the server waits while it is zero-filled, and because
+ * every restart leaves one behind.
  */
 export const OPENING_BYTES: number = 1024 * 1024;
 
@@ -37,17 +37,17 @@ const ENCODED_BYTES = 72;
 const HEADER_BYTES_MAX = 512;
 
 export type SegmentHeader = {
-  /** Number of this file, counted over all files that the log ever made. */
+  /** The sequence number of this file, counted over all files that the log has ever created. */
   readonly sequence: number;
-  /** Sequence of the segment that holds the positions before; 0 for the first of all. */
+  /** The sequence number of the segment that holds the preceding positions, or 0 for the very first segment. */
   readonly previous: number;
   readonly firstPosition: number;
   readonly epoch: number;
-  /** Positions up to this one were durable, here or in earlier segments, before the file got its name. */
+  /** All positions up to this one were durable, in this or earlier segments, before the file got its name. */
   readonly durable: number;
   readonly capacity: number;
   readonly nonce: Uint8Array;
-  /** The file held another segment before: what follows the last frame is what is left of that one. */
+  /** True if the file previously held another segment. The bytes after the last frame are then left over from that segment. */
   readonly isReused: boolean;
 };
 
@@ -74,7 +74,7 @@ export function encodeSegmentHeader(header: SegmentHeader, crc32: Crc32): Uint8A
   return bytes;
 }
 
-/** Decodes any bytes without throwing. */
+/** Decodes a segment header. Never throws, whatever the bytes are. */
 export function decodeSegmentHeader(bytes: Uint8Array, crc32: Crc32): SegmentHeaderResult {
   if (bytes.length < ENCODED_BYTES) return { kind: "damaged" };
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -108,7 +108,7 @@ export function decodeSegmentHeader(bytes: Uint8Array, crc32: Crc32): SegmentHea
 
 export type SegmentName = { readonly sequence: number; readonly firstPosition: number };
 
-/** Sorts by first position, then by age. */
+/** Returns a segment's file name. The names sort by first position, then by age. */
 export function segmentFileName(name: SegmentName): string {
   return `${String(name.firstPosition).padStart(16, "0")}-${String(name.sequence).padStart(8, "0")}.segment`;
 }
@@ -122,7 +122,7 @@ export function parseSegmentFileName(fileName: string): SegmentName | undefined 
   return { firstPosition, sequence };
 }
 
-/** Name of a file that is being prepared as the next segment. Worthless after a crash. */
+/** Returns the name of a file that is being prepared as the next segment. Such a file is useless after a crash. */
 export function spareFileName(number: number): string {
   return `${String(number).padStart(8, "0")}.spare`;
 }

@@ -7,8 +7,8 @@ import { encodeSegmentHeader, segmentFileName, spareFileName, type SegmentHeader
 const ZEROS_BYTES = 256 * 1024;
 
 /**
- * A file that can become the next segment: one that is being filled with zeros, or a trimmed segment. Syncs are cheaper when they
- * do not change the file's size, and a full disk is noticed here, where no batch waits.
+ * A file that can become the next segment: either a new file that is being zero-filled, or a trimmed segment. Preallocation
+ * makes syncs cheaper, because they do not change the file's size. It also detects a full disk while no batch is waiting.
  */
 export class SpareSegment {
   readonly #disk: Disk;
@@ -27,18 +27,18 @@ export class SpareSegment {
     this.#filled = reusedBytes;
   }
 
-  /** `number`: one that no spare of this process had before. */
+  /** Creates an empty spare. `number` must not have been used by an earlier spare in this process. */
   static create(disk: Disk, directory: string, number: number): SpareSegment {
     const path = join(directory, spareFileName(number));
     return new SpareSegment(disk, directory, path, disk.open(path, "create"), 0);
   }
 
   /**
-   * Takes the name from a segment that the log does not need any more. Returns undefined if its file does not have `bytes` bytes;
-   * it is then unchanged.
+   * Turns a segment that the log no longer needs into a spare by renaming it. If the file's size is not `bytes`, leaves it
+   * unchanged and returns undefined.
    *
-   * The caller syncs the directory before it uses the spare. Otherwise a power cut could bring back the segment's name, with
-   * contents that are not its own.
+   * The caller must sync the directory before using the spare. Otherwise a power cut could restore the segment's old name
+   * with another segment's contents.
    */
   static reuse(
     disk: Disk,
@@ -62,12 +62,12 @@ export class SpareSegment {
     return undefined;
   }
 
-  /** Bytes of the file so far. */
+  /** The current size of the file, in bytes. */
   get filled(): number {
     return this.#filled;
   }
 
-  /** Writes zeros up to `size`. If it throws for want of space, `filled` has the size reached. */
+  /** Writes zeros up to `size`. If it throws for lack of space, `filled` is the size that was reached. */
   fill(size: number): void {
     const zeros = new Uint8Array(Math.min(ZEROS_BYTES, Math.max(0, size - this.#filled)));
     while (this.#filled < size) {
@@ -84,11 +84,11 @@ export class SpareSegment {
   }
 
   /**
-   * Makes the file a segment. `frames` are durable positions that are rewritten into it, right behind the header.
+   * Turns the file into a segment. `frames` holds the batches that are rewritten into it, directly after the header.
    *
-   * Crash argument: until phase 3 is complete the file is only a spare, which the next open removes. Once it has the segment's
-   * name, its contents are durable, because phase 2 came first. If a crash loses the name before the directory is synced, the
-   * spare is left, and nothing in it was acknowledged.
+   * Crash argument: until phase 3 completes, the file is only a spare, which the next open removes. Once it has the
+   * segment's name, its contents are durable, because phase 2 came first. If a crash loses the name before the directory is
+   * synced, the spare remains, and nothing in it was acknowledged.
    */
   promote(
     header: Omit<SegmentHeader, "capacity" | "isReused">,
@@ -98,27 +98,27 @@ export class SpareSegment {
     const complete: SegmentHeader = { ...header, capacity: this.#filled, isReused: this.#isReused };
     const fileName = segmentFileName(complete);
 
-    // 1. Contents.
+    // 1. Write the contents.
     const encoded = encodeSegmentHeader(complete, crc32);
     pwriteAll(this.#file, encoded, 0);
     if (frames.length > 0) pwriteAll(this.#file, frames, encoded.length);
 
-    // 2. Contents are durable.
+    // 2. Make the contents durable.
     this.#file.datasync();
 
-    // 3. The name.
+    // 3. Give the file its segment name.
     this.#disk.rename(this.#path, join(this.#directory, fileName));
 
     return { file: this.#file, header: complete, fileName };
   }
 
-  /** Deletes the file. If another program prevents that, the next start does it: nothing depends on a spare. */
+  /** Deletes the file. If another program prevents that, the next start deletes it. Nothing depends on a spare. */
   discard(): void {
     this.#file.close();
     try {
       this.#disk.unlink(this.#path);
     } catch {
-      // It takes space until then.
+      // The file takes up space until the next start.
     }
   }
 
@@ -127,7 +127,7 @@ export class SpareSegment {
   }
 }
 
-/** The caller syncs the directory before it writes to the file. */
+/** A spare that has become a segment. The caller must sync the directory before writing to the file. */
 export type PromotedSegment = {
   readonly file: DiskFile;
   readonly header: SegmentHeader;

@@ -9,7 +9,7 @@ export type WriterRequest =
   | { readonly kind: "append"; readonly group: FrameGroup }
   | { readonly kind: "trim"; readonly upTo: number }
   | { readonly kind: "seal" }
-  /** Has no answer. */
+  /** This request gets no reply. */
   | { readonly kind: "make-room" }
   | { readonly kind: "close" };
 
@@ -23,35 +23,35 @@ export type WriterReply =
     }
   | {
       readonly kind: "appended";
-      /** Number of append requests that this answers, in their order. */
+      /** The number of append requests that this reply covers, oldest first. */
       readonly groups: number;
-      /** With "ok" all of them are durable, with "full" none is. */
+      /** "ok" means that all of them are durable, and "full" means that none is. */
       readonly outcome: "ok" | "full";
-      /** The segments, when they changed. */
+      /** The current segments, if they have changed. */
       readonly segments: readonly SegmentEntry[] | undefined;
     }
   | {
       readonly kind: "trimmed";
       readonly segments: readonly SegmentEntry[];
-      /** Why some segments are still there. */
+      /** The reason that some segments could not be removed. */
       readonly failure: WriterFailure | undefined;
     }
   | { readonly kind: "sealed" }
   | { readonly kind: "failed"; readonly failure: WriterFailure };
 
-/** An error in plain fields, because errors lose their class between threads. */
+/** An error as plain fields, because errors lose their class when they are sent between threads. */
 export type WriterFailure = {
   readonly name: string;
   readonly message: string;
-  /** The system's, "EIO" for example. */
+  /** The system error code, such as "EIO". */
   readonly code: string | undefined;
   readonly report: LogCorruptionReport | undefined;
 };
 
-/** Limit for merging, so that one write stays bounded when many batches have waited. */
+/** The maximum size of merged groups, so that one write stays bounded when many batches are waiting. */
 const MERGED_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Carries out a queue of requests with the writer, with or without a thread. */
+/** Executes queued requests on the writer, with or without a thread. */
 export class WriterHost {
   readonly #writer: LogWriter;
   readonly #reply: (reply: WriterReply) => void;
@@ -78,7 +78,7 @@ export class WriterHost {
     }
   }
 
-  /** Returns whether there is more to prepare. */
+  /** Prepares part of the next segment. Returns true if there is more to prepare. */
   prepare(): boolean {
     return this.#guard(() => this.#writer.prepare()) === true;
   }
@@ -93,7 +93,7 @@ export class WriterHost {
 
   #append(groups: readonly FrameGroup[]): void {
     const group = mergeGroups(groups);
-    // Refuses appends that were under way when an earlier one found the disk full.
+    // Reject appends that were in flight when an earlier one found the disk full.
     const isNext = group.firstPosition === this.#writer.tail + 1;
     const outcome = isNext ? this.#writer.append(group) : "full";
     const { segments } = this.#writer;
@@ -139,7 +139,7 @@ export class WriterHost {
     this.#reply({ kind: "trimmed", segments: this.#knownSegments, failure });
   }
 
-  /** After a failure the writer refuses all requests, so the rest of the queue fails, too. */
+  /** Runs `step` and reports any failure. A failed writer rejects all requests, so the rest of the queue fails too. */
   #guard<T>(step: () => T): T | undefined {
     try {
       return step();
@@ -150,7 +150,7 @@ export class WriterHost {
   }
 }
 
-/** The longest run of appends from `index` that continue each other. */
+/** Returns the longest run of appends with consecutive positions that starts at `index`. */
 function appendsFrom(requests: readonly WriterRequest[], index: number): FrameGroup[] {
   const groups: FrameGroup[] = [];
   let bytes = 0;

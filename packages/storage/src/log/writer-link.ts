@@ -11,25 +11,25 @@ import type { LogWriterOptions } from "./open-log-directory.ts";
 import type { TailWitness } from "./recover.ts";
 import { describeFailure, WriterHost, type WriterReply, type WriterRequest } from "./writer-host.ts";
 
-/** Connection to the writer. It answers requests in their order. */
+/** The connection to the writer, which replies to requests in order. */
 export interface WriterLink {
-  /** True if `append` may be called. Changes with each answer. */
+  /** True if `append` may be called. Each reply can change this. */
   readonly canAppend: boolean;
-  /** Sends one request to append consecutive batches. Copies them. */
+  /** Sends one request to append consecutive batches. The batches are copied. */
   append(batches: readonly LogBatch[]): void;
   post(request: ControlRequest): void;
   /** Keeps the process alive until `release`. */
   hold(): void;
   release(): void;
-  /** Ends the writer after all earlier requests were answered. Resolves when its thread has ended. */
+  /** Stops the writer after it has replied to all earlier requests. Resolves when its thread has exited. */
   close(): Promise<void>;
 }
 
 export type ControlRequest = Exclude<WriterRequest, { readonly kind: "append" }>;
 
 /**
- * Message of the thread: a reply, or only the number of appended requests if there is nothing else to report. A number costs a
- * third of an object.
+ * A message from the thread: either a reply, or just the number of completed append requests if there is nothing else to
+ * report. Sending a number costs a third as much as sending an object.
  */
 export type WorkerMessage = WriterReply | number;
 
@@ -41,7 +41,7 @@ export type WorkerOptions = {
   readonly mailbox: SharedArrayBuffer;
 };
 
-/** The writer in a thread of its own: a slow disk stops nothing but the log. */
+/** Runs the writer in its own thread, so that a slow disk blocks only the log. */
 export class ThreadLink implements WriterLink {
   readonly #worker: Worker;
   readonly #mailbox = new MailboxSender();
@@ -110,15 +110,15 @@ export class ThreadLink implements WriterLink {
   }
 }
 
-/** Runs a function later. Functions keep their order. */
+/** Schedules a function to run later. Functions run in the order in which they were scheduled. */
 export type Defer = (run: () => void) => void;
 
-/** The same number as with a thread, so that both links behave alike. */
+/** The same limit as with a thread, so that both links behave alike. */
 const LOCAL_REQUESTS_MAX = MAILBOX_SLOTS;
 
 /**
- * Runs the writer in the caller's thread, for a disk that cannot be sent to another one, and for determinism. `defer` schedules
- * the requests and the replies.
+ * Runs the writer in the caller's thread, for determinism and for a disk that cannot be sent to another thread. `defer`
+ * schedules the requests and the replies.
  */
 export class LocalLink implements WriterLink {
   readonly #host: WriterHost | undefined;

@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 
 import type { Disk, DiskFile } from "../disk.ts";
 
-/** Default unit that a power cut can split: each sector of an unsynced write survives or is lost on its own. */
+/** The default sector size. In a power cut, each sector of an unsynced write independently survives or is lost. */
 const SECTOR_BYTES = 512;
 
 /**
@@ -11,25 +11,25 @@ const SECTOR_BYTES = 512;
  */
 export type FailedSyncLeaves = "what was written" | "what was there";
 
-/** Code of the errors of a machine that has stopped. */
+/** The error code that a stopped machine throws. */
 export const STOPPED = "STOPPED";
 
-/** Faults that a test can inject: the process stops within a change, or a sync, open, read or write fails. */
+/** The faults that a test can inject: the process stops during a change, or a sync, open, read or write fails. */
 export type InjectedFault = "stop" | "sync" | "open" | "read" | "full";
 
 export type FaultDiskOptions = {
-  /** Random number, 0 ≤ x < 1. Decides what survives a power cut. */
+  /** Returns a random number, 0 ≤ x < 1. It determines what survives a power cut. */
   readonly random: () => number;
-  /** Bytes that all files together may take. */
+  /** The maximum total size of all files, in bytes. */
   readonly capacityBytes?: number;
   /** 512 or 4096. */
   readonly sectorBytes?: number;
 };
 
 type PowerCutOptions = {
-  /** Probability that a sector of an unsynced write is on the disk. Each one is drawn by itself. */
+  /** The probability that a sector of an unsynced write reaches the disk, drawn independently for each sector. */
   readonly survival?: number;
-  /** Probability that a sector that was being written holds garbage instead. */
+  /** The probability that a sector that was being written contains garbage instead. */
   readonly garbage?: number;
 };
 
@@ -43,15 +43,15 @@ class Inode {
 
 type NameChange = { readonly name: string; readonly inode: Inode | undefined };
 
-/** A directory: its names as processes see them, and as they survive a power cut. */
+/** A directory, with both the names that processes see and the names that would survive a power cut. */
 class Directory {
   readonly names = new Map<string, Inode>();
   readonly durable = new Map<string, Inode>();
-  /** Changes since the last sync. Those of one element survive together or not at all. */
+  /** The changes since the last sync. The changes within one element survive atomically. */
   pending: NameChange[][] = [];
 }
 
-/** A disk in memory that can lose what was not synced, fill up, fail and rot. For tests. */
+/** An in-memory disk for tests. It can lose unsynced data, fill up, fail and corrupt data. */
 export class FaultDisk implements Disk {
   readonly #random: () => number;
   readonly #directories = new Map<string, Directory>();
@@ -66,14 +66,14 @@ export class FaultDisk implements Disk {
   #refuseWrite = false;
   #operationsLeft: number = Number.POSITIVE_INFINITY;
 
-  /** Calls that change something, so far: where `stopAfter` can stop. */
+  /** The number of mutating calls so far. `stopAfter` can stop at any of them. */
   operations = 0;
-  /** Number of faults that occurred, by kind. Faults that were only prepared do not count. */
+  /** The number of faults that occurred, by kind. Faults that were scheduled but never triggered do not count. */
   readonly injected = new Map<InjectedFault, number>();
   /** Counters for tests that limit the number of disk operations. */
   writes = 0;
   syncs = 0;
-  /** Most bytes that one pwrite accepts. A small value makes writes short. */
+  /** The maximum number of bytes that one pwrite accepts. A small value causes short writes. */
   writeBytesMax: number = Number.POSITIVE_INFINITY;
 
   constructor(options: FaultDiskOptions) {
@@ -135,13 +135,13 @@ export class FaultDisk implements Disk {
     for (const [name, inode] of directory.names) directory.durable.set(name, inode);
   }
 
-  /** Simulates the death of the process: its writes stay in the kernel's cache, its open files are closed. */
+  /** Simulates the death of the process. Its writes stay in the kernel's cache, and its open files are closed. */
   killProcess(): void {
     this.#life += 1;
     this.#operationsLeft = Number.POSITIVE_INFINITY;
   }
 
-  /** Simulates a power cut: an arbitrary part of all unsynced changes survives. */
+  /** Simulates a power cut. An arbitrary subset of the unsynced changes survives. */
   cutPower(options: PowerCutOptions = {}): void {
     this.killProcess();
     const survival = options.survival ?? this.#random();
@@ -153,31 +153,32 @@ export class FaultDisk implements Disk {
   }
 
   /**
-   * Stops the machine within the `count`th change from now. That change may happen in part, and every later one fails with
-   * `STOPPED`. Call `killProcess` or `cutPower` next.
+   * Stops the machine during the `count`th change from now. That change may be partially applied, and every later one fails
+   * with `STOPPED`. Call `killProcess` or `cutPower` next.
    */
   stopAfter(count: number): void {
     this.#operationsLeft = count;
   }
 
-  /** Makes the `count`th datasync from now fail and lose its data. 0: none. */
+  /** Makes the `count`th datasync from now fail and lose its data. 0 disables the fault. */
   failSync(count: number, leaves: FailedSyncLeaves = "what was written"): void {
     this.#syncsUntilFailure = count;
     this.#failedSyncLeaves = leaves;
   }
 
-  /** Makes the `count`th open from now fail for want of a file descriptor. 0: none. */
+  /** Makes the `count`th open from now fail for lack of file descriptors. 0 disables the fault. */
   failOpen(count: number): void {
     this.#opensUntilFailure = count;
   }
 
-  /** Makes the `count`th read from now fail. 0: none. */
+  /** Makes the `count`th read from now fail. 0 disables the fault. */
   failRead(count: number): void {
     this.#readsUntilFailure = count;
   }
 
   /**
-   * Makes the `count`th write from now short, and the next one fail for want of space, even in a place that was written before.
+   * Makes the `count`th write from now a short write, and makes the next one fail for lack of space, even if it overwrites
+   * existing data.
    */
   fillAtWrite(count: number): void {
     this.#writesUntilFull = count;
@@ -216,7 +217,7 @@ export class FaultDisk implements Disk {
     directory.durable.set(path, inode);
   }
 
-  /** An independent copy of the disk as it is. */
+  /** Returns an independent copy of the disk in its current state. */
   clone(): FaultDisk {
     const copy = new FaultDisk({ random: this.#random, capacityBytes: this.#capacity });
     for (const [path, directory] of this.#directories) {
@@ -226,7 +227,10 @@ export class FaultDisk implements Disk {
     return copy;
   }
 
-  /** Throws if the machine has stopped. Returns true if it stops within this change, which then happens only in part. */
+  /**
+   * Counts a change, and throws if the machine has stopped. Returns true if it stops during this change, which is then only
+   * partially applied.
+   */
   #change(path: string): boolean {
     this.operations += 1;
     this.#operationsLeft -= 1;
@@ -290,7 +294,7 @@ export class FaultDisk implements Disk {
     const stopping = this.#change(path);
     let length = Math.min(bytes.length, this.writeBytesMax);
     if (this.#writesUntilFull > 0 && --this.#writesUntilFull === 0) {
-      // The next write, for the rest of the bytes, is refused.
+      // The next write, which carries the remaining bytes, will fail.
       length = Math.floor(length * this.#random());
       this.#refuseWrite = length > 0;
       if (length === 0) throw this.#inject("full", "ENOSPC", path);

@@ -1,4 +1,4 @@
-/** A log's writer on a simulated disk. */
+/** Test helpers for a log writer on a simulated disk. */
 
 import { crc32 } from "node:zlib";
 
