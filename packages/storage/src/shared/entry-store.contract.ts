@@ -1,4 +1,4 @@
-/** Tests that every system for a shared log must pass. */
+/** The tests that every backend for a shared log must pass. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -8,7 +8,7 @@ import type { EntryStore, PutOutcome } from "./entry-store.ts";
 import { SharedLog } from "./shared-log.ts";
 
 export interface EntriesUnderTest {
-  /** A connection of its own, like that of another server. */
+  /** Opens a separate connection, as another server would. */
   open(): Promise<EntryStore>;
   dispose(): Promise<void>;
 }
@@ -16,7 +16,10 @@ export interface EntriesUnderTest {
 const ROUNDS = 30;
 const CONTENDERS = 8;
 
-/** Both contracts, for a system that tests cannot fill. `open` connects to the log of that name. */
+/**
+ * Runs the entry store contract and the log contract for a backend that tests cannot fill. `open` connects to the log with
+ * the given name.
+ */
 export function testSharedLogIn(system: string, open: (name: string) => Promise<EntryStore>): void {
   let count = 0;
   testEntryStore(system, async () => {
@@ -44,7 +47,7 @@ export async function leading(store: EntryStore): Promise<SharedLog> {
 }
 
 export function testEntryStore(name: string, factory: () => Promise<EntriesUnderTest>): void {
-  describe(`${name} keeps the contract of a shared log's system:`, () => {
+  describe(`${name} keeps the entry store contract:`, () => {
     const check = (
       title: string,
       body: (system: EntriesUnderTest, store: EntryStore) => Promise<void>,
@@ -109,7 +112,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(await store.range(), { first: 13, last: 20 });
       const other = await system.open();
       assert.deepEqual(await positionsFrom(other, 1), sequence(13, 20));
-      // A copy of an old request may arrive that late.
+      // A duplicate of an old request may arrive even after its position was trimmed.
       assert.equal(await store.put(1, bytesOf(1)), "refused");
       assert.equal(await store.put(12, bytesOf(12)), "refused");
       await store.trim(20);

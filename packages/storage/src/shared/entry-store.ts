@@ -1,52 +1,62 @@
 /**
- * The port to a system that keeps a shared log: a database or a messaging system of somebody else, which orders and replicates. It
- * keeps entries with the numbers 1, 2, 3 ... ("positions"), a few values that all servers agree on, and files for checkpoints.
+ * The interface to the backend that stores a shared log: an external database or messaging system that provides ordering and
+ * replication. It stores entries numbered 1, 2, 3 ... ("positions"), a few values that all servers agree on, and checkpoint
+ * files.
  *
- * Contract, proven for every implementation by `entry-store.contract.ts`:
- * - `put` stores an entry only as the exact next one, decided where the system orders its writes. Of several writers, one wins.
- * - What was stored is durable on as many disks as the system is set up for. It is never changed, and only `trim` removes it.
- * - The same holds for the entries and values that `range`, `read`, `agree` and `recall` report. A system may have an entry that is not on
- *   enough disks yet, and may still lose it: these methods then wait, or reject. Such an entry may make a `put` "refused".
- * - A method that rejects has an unknown outcome: its request may still be carried out, also much later.
- * - No method waits for ever. What takes longer than a few seconds rejects.
+ * `entry-store.contract.ts` tests every implementation against this contract:
+ * - `put` stores an entry only at the next position, as decided where the backend orders its writes. If several
+ *   writers compete, one wins.
+ * - A stored entry is durable on as many disks as the backend is configured for. It never changes, and only `trim`
+ *   removes it.
+ * - The same holds for the entries and values that `range`, `read`, `agree` and `recall` return. If the backend has
+ *   an entry that is not yet on enough disks and could still be lost, these methods wait or reject. Such an entry may
+ *   cause a `put` to return "refused".
+ * - If a method rejects, its outcome is unknown. Its request may still be executed, even much later.
+ * - No method waits indefinitely. A call that takes longer than a few seconds rejects.
  */
 
 export type EntryRange = {
-  /** Position of the oldest entry; that of the first one to come if there is none. */
+  /** The position of the oldest entry. If there is none, the position that the first entry will have. */
   readonly first: number;
-  /** Position of the newest entry; `first - 1` if there is none. */
+  /** The position of the newest entry, or `first - 1` if there is none. */
   readonly last: number;
 };
 
 export type StoredEntry = { readonly position: number; readonly bytes: Uint8Array };
 
-/** "refused": the position is not the next one. "full": there is no space. Nothing was stored in both cases. */
+/**
+ * "refused" means that the position is not the next one, and "full" means that there is no space. In both cases, nothing was
+ * stored.
+ */
 export type PutOutcome = "stored" | "refused" | "full";
 
 export interface EntryStore {
-  /** Address of this machine in the network in which the system was reached. */
+  /** This machine's address on the network over which it reached the backend. */
   readonly localAddress: string;
-  /** What an operator has to know: a setting of the system with which it loses entries. */
+  /** A warning for the operator, if the backend is configured in a way that can lose entries. */
   readonly caution?: string | undefined;
-  /** Space that the entries may take. Undefined: as much as the disks have. */
+  /** The space available for entries, in bytes. Undefined if only the disks limit it. */
   readonly bytesMax?: number | undefined;
   range(): Promise<EntryRange>;
-  /** For a log that continues another one: its first entry gets this position. Only before it is stored; later calls change nothing. */
+  /** Sets the position of the first entry, for a log that continues another one. Has no effect once an entry has been stored. */
   beginAt(position: number): Promise<void>;
-  /** The first entry of all is stored at `EntryRange.first`. */
+  /** Stores an entry. The very first entry must be stored at `EntryRange.first`. */
   put(position: number, bytes: Uint8Array): Promise<PutOutcome>;
   /**
-   * Entries from `from` on, in order, some megabytes at most. Empty if there are none yet. If the first one is not `from`, that was
-   * trimmed, or is missing from the copy that answered.
+   * Returns up to a few megabytes of entries, in order, starting at `from`. The result is empty if there are none yet. If
+   * the first entry is not at `from`, that position was trimmed or is missing from the replica that responded.
    */
   read(from: number): Promise<readonly StoredEntry[]>;
-  /** Like `read`, from another copy of the data. Absent if the system hides its copies, and keeps them equal by itself. */
+  /**
+   * Like `read`, but reads from another replica. Absent if the backend hides its replicas and keeps them consistent
+   * automatically.
+   */
   readElsewhere?(from: number): Promise<readonly StoredEntry[]>;
-  /** Removes entries up to this one. The newest entry always stays. */
+  /** Removes the entries up to this position. The newest entry is always kept. */
   trim(upTo: number): Promise<void>;
-  /** The value of this name. The first caller of all sets it, and it never changes. */
+  /** Returns the agreed value with this name. The very first caller sets it, and it never changes. */
   agree(name: string, value: Uint8Array): Promise<Uint8Array>;
-  /** The same without setting it. */
+  /** Returns the agreed value with this name without setting it. */
   recall(name: string): Promise<Uint8Array | undefined>;
   readonly files: SharedFiles;
   close(): Promise<void>;
@@ -54,9 +64,9 @@ export interface EntryStore {
 
 /** Large files that all servers can read. */
 export interface SharedFiles {
-  /** Names of complete files, in their order. */
+  /** Returns the names of the complete files, in sorted order. */
   list(): Promise<readonly string[]>;
-  /** The file exists when this has resolved, and not before. `bytes`: its length. */
+  /** Writes a file of `bytes` bytes. The file exists once this resolves, and not before. */
   write(name: string, contents: AsyncIterable<Uint8Array>, bytes: number): Promise<void>;
   read(name: string): AsyncIterable<Uint8Array>;
   remove(name: string): Promise<void>;

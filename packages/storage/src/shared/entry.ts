@@ -1,5 +1,5 @@
 /**
- * An entry of a shared log as bytes. Numbers are big-endian.
+ * The binary encoding of a shared log entry. Numbers are big-endian.
  *
  *     0  "HFE" and the version of this format, 1
  *     4  kind, see ENTRY_KINDS
@@ -7,12 +7,13 @@
  *     6  edition, 2 bytes
  *     8  epoch, a 64-bit float
  *    16  position, a 64-bit float
- *    24  mark of the entry before, 16 bytes; zeros in the first one
+ *    24  mark of the previous entry, 16 bytes; zeros in the first entry
  *    40  writer, UTF-8
  *        payload
  *        mark: the first 16 bytes of the SHA-256 hash of everything before it
  *
- * The marks form a chain. A system that loses, reorders or exchanges entries breaks it, even if every single one is intact.
+ * The marks form a hash chain. A backend that loses, reorders or replaces entries breaks the chain, even if each entry is
+ * intact.
  */
 
 import { hash } from "node:crypto";
@@ -20,31 +21,34 @@ import { hash } from "node:crypto";
 import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
 
 /**
- * `records`: a batch of the engine, which may be empty. `begin`: its writer leads from here on, in this epoch. `end`: its writer
- * leads no more, and does not want to. `moved`: the log has ended; its payload says where it goes on.
+ * The kinds of entry:
+ * - `records`: a batch from the engine, which may be empty.
+ * - `begin`: the writer is the leader from here on, in this epoch.
+ * - `end`: the writer has resigned as leader.
+ * - `moved`: the log has ended, and the entry's `writer` names where it continues.
  */
 export const ENTRY_KINDS = ["records", "begin", "end", "moved"] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
 export type Entry = {
   readonly kind: EntryKind;
-  /** Programs that know only lower ones would come to other results from the records. */
+  /** The edition of the records. A program that supports only lower editions would compute different results from them. */
   readonly edition: number;
   readonly epoch: number;
   readonly position: number;
-  /** Mark of the entry before. */
+  /** The mark of the previous entry. */
   readonly previous: string;
-  /** The server that wrote it, with the address at which the others reach it. */
+  /** The server that wrote the entry, with the address at which the other servers can reach it. */
   readonly writer: string;
   readonly payload: Uint8Array;
 };
 
-/** 16 bytes as Latin-1 characters, which compare faster than buffers. */
+/** A 16-byte hash as a Latin-1 string, which is faster to compare than a buffer. */
 export type Mark = string;
 
 export const NO_MARK: Mark = "\0".repeat(16);
 const MARK_BYTES = 16;
-/** What a checkpoint keeps that stands before the first entry. */
+/** The mark stored in a checkpoint that precedes the first entry. */
 export const NO_MARK_BYTES: Uint8Array = new Uint8Array(MARK_BYTES);
 const HEADER_BYTES = 40;
 const MAGIC = 0x48464501;
@@ -70,7 +74,7 @@ export function encodeEntry(entry: Entry): { readonly bytes: Uint8Array; readonl
   return { bytes, mark };
 }
 
-/** `position`: where the entry was found. Fails with `LogCorruptError`, or with `LogVersionError` for a newer format. */
+/** Decodes the entry that was found at `position`. Throws `LogCorruptError`, or `LogVersionError` for a newer format. */
 export function decodeEntry(stored: Uint8Array, position: number): Entry & { readonly mark: Mark } {
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
   const markAt = bytes.length - MARK_BYTES;
@@ -96,7 +100,7 @@ export function decodeEntry(stored: Uint8Array, position: number): Entry & { rea
   };
 }
 
-/** What a shared log did that it must never do. */
+/** Creates the error for a shared log that has violated its guarantees. */
 export function damaged(position: number, what: string): LogCorruptError {
   return new LogCorruptError(`The shared log is damaged at position ${position}: ${what}`, {
     file: SHARED_LOG,

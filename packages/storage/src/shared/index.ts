@@ -1,4 +1,4 @@
-/** A log that several servers share, kept in a system of somebody else. */
+/** A log that several servers share, stored in an external system. */
 export type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "./entry-store.ts";
 export { decodeEntry, NO_MARK_BYTES } from "./entry.ts";
 export { EntryMemory, MemoryEntries, type Carry } from "./memory-entries.ts";

@@ -1,22 +1,25 @@
-/** A shared log's system in memory, for tests and simulations: the whole contract, over a network that loses what it likes. */
+/**
+ * An in-memory backend for a shared log, for tests and simulations. It implements the whole contract over an unreliable
+ * network.
+ */
 
 import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "./entry-store.ts";
 
-/** Entries of one answer. */
+/** The maximum number of entries in one response. */
 const READ_MAX = 64;
 
-/** What is stored. Every server has a `MemoryEntries` on the same one. */
+/** The stored data. Each server has its own `MemoryEntries` on the same `EntryMemory`. */
 export class EntryMemory {
   first: number;
   readonly entries = new Map<number, Uint8Array>();
   readonly values = new Map<string, Uint8Array>();
   readonly files = new Map<string, readonly Uint8Array[]>();
-  /** Limits the bytes of all entries. */
+  /** The maximum total size of all entries, in bytes. */
   capacityBytes: number = Number.POSITIVE_INFINITY;
   usedBytes = 0;
-  /** The standby of the system is away, and an administrator ends each session that waits for it. */
+  /** True if the backend's standby is unavailable, and an administrator terminates every session that waits for it. */
   isStandbyAway = false;
-  /** The next entry, written by such a session. It is in the way of others, and not durable. */
+  /** The next entry, if a terminated session wrote it. It blocks other writers but is not durable. */
   doubtful: Uint8Array | undefined;
 
   constructor(first = 1) {
@@ -32,22 +35,22 @@ export class EntryMemory {
     this.usedBytes += bytes.length;
   }
 
-  /** The standby catches up, or is promoted without what it lacks. */
+  /** Ends the outage. The standby either catches up, or is promoted without the entry that it lacks. */
   standbyReturns(how: "catches up" | "is promoted"): void {
     if (this.doubtful !== undefined && how === "catches up") this.add(this.doubtful);
     this.doubtful = undefined;
     this.isStandbyAway = false;
   }
 
-  /** Before an answer that has to be durable. */
+  /** Throws if the standby is unavailable. Call this before a response that implies durability. */
   requireStandby(): void {
     if (this.isStandbyAway) throw new Error("an administrator has ended the session");
   }
 }
 
 /**
- * Brings a request to the system, and its answer back. It may do so late, twice or never, and rejects if no answer comes, or the request throws.
- * Default: at once.
+ * Delivers a request to the backend and returns its response. It may deliver late, twice or never. It rejects if no response
+ * arrives or the request throws. The default delivers immediately.
  */
 export type Carry = <T>(request: () => T) => Promise<T>;
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { partsOf } from "./parts-of.ts";
 
-/** Like a writer that has one piece of memory for everything. */
+/** Yields chunks like a producer that reuses a single buffer. */
 async function* inPieces(lengths: readonly number[]): AsyncGenerator<Uint8Array, void, undefined> {
   const memory = new Uint8Array(Math.max(0, ...lengths));
   let next = 0;
@@ -13,7 +13,7 @@ async function* inPieces(lengths: readonly number[]): AsyncGenerator<Uint8Array,
   }
 }
 
-test("contents are cut into parts of one size, whatever their pieces were", async () => {
+test("contents are split into equal parts, regardless of the chunk sizes", async () => {
   for (const [pieces, parts] of [
     [[], []],
     [[0], []],

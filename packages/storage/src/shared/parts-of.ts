@@ -1,4 +1,4 @@
-/** Cuts contents that come in pieces of any size into parts of this size; the last one may be shorter. */
+/** Splits a stream of chunks of any size into parts of `partBytes` bytes. The last part may be shorter. */
 export async function* partsOf(
   contents: AsyncIterable<Uint8Array>,
   partBytes: number,
@@ -6,7 +6,7 @@ export async function* partsOf(
   let part = new Uint8Array(partBytes);
   let length = 0;
   for await (const piece of contents) {
-    // Copied, because the writer may use its memory again.
+    // Copy the bytes, because the producer may reuse its buffer.
     for (let at = 0; at < piece.length;) {
       const taken = piece.subarray(at, at + partBytes - length);
       part.set(taken, length);

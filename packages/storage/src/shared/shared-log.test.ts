@@ -25,7 +25,7 @@ async function append(log: SharedLog, size = 50): Promise<string> {
   return log.append(batchOf(log.tail() + 1, size), log.tail());
 }
 
-test("who has not read everything cannot lead, and an old leader cannot write", async () => {
+test("a server that has not read everything cannot lead, and a former leader cannot write", async () => {
   const memory = new EntryMemory();
   const one = await leading(memory);
   const two = await openLog(memory, "two");
@@ -51,7 +51,7 @@ test("who has not read everything cannot lead, and an old leader cannot write", 
   assert.equal(await one.lead(), true, "it may lead again");
 });
 
-test("who has read what the system has forgotten cannot lead behind what took its place", async () => {
+test("a server that has read entries that the backend lost cannot lead after their replacements", async () => {
   const memory = new EntryMemory();
   const one = await leading(memory);
   await append(one);
@@ -63,14 +63,14 @@ test("who has read what the system has forgotten cannot lead behind what took it
   });
   memory.entries.delete(2);
   await leading(memory, "three");
-  // It stores its first entry, and does not learn what is before that.
+  // The server stores its `begin` entry, but fails to read the entry before it.
   requests = 0;
   await assert.rejects(two.lead(), /no answer/);
   assert.equal((await two.next()).length, 1);
   await assert.rejects(two.lead(), LogCorruptError);
 });
 
-test("a leader that was frozen learns from a late answer that another one leads", async () => {
+test("a frozen leader detects from a late response that another server leads", async () => {
   const memory = new EntryMemory();
   let now = 0;
   let answered = Promise.resolve();
@@ -91,7 +91,7 @@ test("a leader that was frozen learns from a late answer that another one leads"
   assert.equal(await late, "fenced");
 });
 
-test("a leader that was frozen while it sent an entry again learns that another one leads", async () => {
+test("a leader that was frozen while resending an entry detects that another server leads", async () => {
   const memory = new EntryMemory();
   let now = 0;
   let puts = 0;
@@ -100,7 +100,7 @@ test("a leader that was frozen while it sent an entry again learns that another 
     store: Object.assign(store, {
       put: async (position: number, bytes: Uint8Array) => {
         puts += 1;
-        // The first one gets lost. The answer to the second one finds the process frozen.
+        // The first attempt is lost. The process is frozen when the response to the second arrives.
         if (puts === 2) throw new Error("lost");
         const outcome = await new MemoryEntries(memory).put(position, bytes);
         if (puts === 3) {
@@ -121,7 +121,7 @@ test("a leader that was frozen while it sent an entry again learns that another 
 
 for (const isUnderWay of [false, true]) {
   const when = isUnderWay ? "during an append" : "between two appends";
-  test(`a leader that was frozen ${when} does not go on behind what took the place of its entries`, async () => {
+  test(`a leader that was frozen ${when} does not append after entries that replaced its own`, async () => {
     const memory = new EntryMemory();
     let now = 0;
     let thawed = Promise.resolve();
@@ -144,7 +144,7 @@ async function memoryLedBy(writer: string): Promise<EntryMemory> {
   return memory;
 }
 
-test("who resigns says so, and a moved log is led by nobody", async () => {
+test("a resigning leader writes an end entry, and no server can lead a moved log", async () => {
   const memory = new EntryMemory();
   const one = await leading(memory);
   await one.resign();
@@ -157,7 +157,7 @@ test("who resigns says so, and a moved log is led by nobody", async () => {
     await assert.rejects(go, (error) => error instanceof LogMovedError && /\.\/data/.test(error.message));
 });
 
-test("who cannot lead because the log is full is told so", async () => {
+test("an attempt to lead a full log fails with that reason", async () => {
   const memory = new EntryMemory();
   const log = await openLog(memory);
   memory.capacityBytes = 0;
@@ -166,7 +166,7 @@ test("who cannot lead because the log is full is told so", async () => {
   assert.equal(await log.lead(), true);
 });
 
-test("a system that has lost, changed or exchanged entries is found out", async () => {
+test("lost, changed or replaced entries in the backend are detected", async () => {
   const lost = new EntryMemory();
   const log = await leading(lost);
   for (let count = 0; count < 5; count++) await append(log);
@@ -174,14 +174,14 @@ test("a system that has lost, changed or exchanged entries is found out", async 
   const mark = follower.markOf(6);
   const late = await openLog(lost, "late");
 
-  // A failover to a copy that lacked the newest entries.
+  // Simulate a failover to a replica that lacks the newest entries.
   for (const position of [5, 6]) lost.entries.delete(position);
   await assert.rejects(append(log), LogCorruptError);
   await assert.rejects(follower.lead(), LogCorruptError);
   await assert.rejects(late.continues(4, log.markOf(4)), /position 5: an entry is missing/);
   const restarted = await openLog(lost, "three");
   await assert.rejects(restarted.continues(6, mark), /a checkpoint is newer/);
-  // Others have gone on from there.
+  // Another server continues from the truncated log.
   await restarted.lead();
   for (let count = 0; count < 5; count++) await append(restarted);
   await assert.rejects(follower.next(), /does not continue the entry before/);
@@ -195,7 +195,7 @@ test("a system that has lost, changed or exchanged entries is found out", async 
   await assert.rejects(openLog(lost), /it had entries, and has none now/);
 });
 
-test("a damaged copy is passed over if another one is intact", async () => {
+test("a damaged replica is skipped if another one is intact", async () => {
   const memory = new EntryMemory();
   const log = await leading(memory);
   for (let count = 0; count < 5; count++) await append(log);
@@ -218,7 +218,7 @@ test("a server that is older than the leader does not misread its records", asyn
   await assert.rejects(reader.next(), LogVersionError);
 });
 
-test("a checkpoint may be newer than the log was when it was opened", async () => {
+test("a checkpoint may be newer than the log's tail at the time it was opened", async () => {
   const memory = new EntryMemory();
   const leader = await leading(memory);
   await append(leader);
@@ -232,7 +232,7 @@ test("a checkpoint may be newer than the log was when it was opened", async () =
   assert.deepEqual(rest, [6, 7]);
 });
 
-test("a log whose first leader died at once does not begin anew when it is empty", async () => {
+test("a log whose first leader died immediately does not start over when its entries are lost", async () => {
   const memory = new EntryMemory();
   const dying = await openLog(memory, "one", async (request) => {
     const answer = request();
@@ -245,7 +245,7 @@ test("a log whose first leader died at once does not begin anew when it is empty
   await assert.rejects(openLog(memory, "three"), /it had entries, and has none now/);
 });
 
-test("only the leader trims, and not beyond what others still need", async () => {
+test("only the leader trims, and it keeps the entries that other servers still need", async () => {
   const memory = new EntryMemory();
   let needed = 0;
   const store = new MemoryEntries(memory);
@@ -274,10 +274,10 @@ test("only the leader trims, and not beyond what others still need", async () =>
 const SEED = Number(process.env["HOLDFAST_SEED"] ?? 1);
 
 for (let seed = SEED; seed < SEED + 20; seed++) {
-  test(`what was acknowledged is there once and in order, whatever the network does (seed ${seed})`, async () => {
+  test(`acknowledged appends are stored once and in order on a faulty network (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const memory = new EntryMemory();
-    /** Loses requests and answers, delays them, and brings some twice. Now and then the standby is away. */
+    /** Drops, delays and duplicates requests and responses. The standby is occasionally unavailable. */
     const carry: Carry = async (request) => {
       const luck = random();
       if (random() < 0.02) memory.isStandbyAway = true;
@@ -314,7 +314,7 @@ for (let seed = SEED; seed < SEED + 20; seed++) {
             if (outcomes.includes("fenced")) break;
           }
         } catch (error) {
-          // Lost on the way. The next life begins anew.
+          // The request was lost. The next incarnation starts over.
           assert.match(String(error), /was lost|is closed|ended the session/);
         }
       }

@@ -1,18 +1,18 @@
 /**
- * A log that several servers share. One of them leads and writes; the others read, and any of them can take over.
+ * A log that several servers share. One server leads and writes. The others read, and any of them can take over.
  *
- * Safety rests on three things, and on no clock, lease or lock:
- * - An entry is stored only as the exact next one (`EntryStore.put`).
- * - Who wants to lead stores an entry `begin` behind everything that it has read. From then on every append of an older leader is
- *   refused, because it expects another position.
- * - The marks of the entries form a chain, which shows if the system has lost or exchanged some.
+ * Safety does not depend on any clock, lease or lock. It rests on three things:
+ * - An entry is stored only at the next position (`EntryStore.put`).
+ * - To become leader, a server stores a `begin` entry directly after everything that it has read. From then on, every
+ *   append by an older leader is rejected, because it expects a different position.
+ * - The marks of the entries form a hash chain, which reveals if the backend has lost or replaced entries.
  *
- * The outcome of a `put` may be unknown: its connection broke, or its answer never came. It is then looked up, and if the entry is not
- * there, the same bytes are sent again to the same position. So an old copy that arrives late is either refused, or is the entry itself.
- * For this, an entry has nothing that changes from one attempt to the next.
+ * The outcome of a `put` may be unknown, because its connection broke or its response never arrived. The entry is then
+ * looked up. If it is absent, the same bytes are sent again for the same position. A delayed duplicate is therefore either
+ * rejected or identical to the intended entry. This requires that nothing in an entry changes between attempts.
  *
- * One `put` is under way at a time. Of two, the first may get lost and the second arrive late, when a new leader has stored one entry: the
- * second would then be the exact next one, and would be stored.
+ * Only one `put` is in flight at a time. With two, the first could be lost and the second could arrive after a new leader
+ * has stored one entry. The second would then be at the next position, and would be stored.
  */
 
 import { randomBytes } from "node:crypto";
@@ -37,37 +37,37 @@ import {
   type Mark,
 } from "./entry.ts";
 
-/** Pauses before an unknown outcome is looked up again, ms. */
+/** The range of delays before an unknown outcome is looked up again, in milliseconds. */
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 500;
 /**
- * An answer that comes later than this may have found the process frozen, and another one may lead by now. The log then looks before it
- * reports the append, ms.
+ * If a response takes longer than this many milliseconds, the process may have been frozen, and another server may have
+ * become leader. The log then verifies the append before reporting it.
  */
 const LATE_MS = 1_000;
-/** The same for a look, which takes several requests, ms. */
+/** The same threshold for a verification, which takes several requests, in milliseconds. */
 const LOOKED_LATE_MS = 3 * LATE_MS;
-/** How often other copies are asked for an entry that is damaged or missing in one. */
+/** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
 const EMPTY = new Uint8Array(0);
-/** Name of a value that is there once the log has had an entry. */
+/** The name of an agreed value that exists once the log has had an entry. */
 const USED = "is used";
 
 export type SharedLogOptions = {
   readonly store: EntryStore;
-  /** The name and the address of this server, for the others. At most 255 bytes. */
+  /** This server's name and address, for the other servers. At most 255 bytes. */
   readonly writer: string;
-  /** Highest edition of records that this program understands, and writes. */
+  /** The highest record edition that this program supports, which is also the one that it writes. */
   readonly edition: number;
-  /** Entries behind this position are kept, whatever the caller trims. Default: no limit. */
+  /** Returns the highest position that may be trimmed, whatever the caller requests. By default, there is no limit. */
   readonly trimMax?: () => number;
-  /** Eight random bytes. They tell one begin from another one of the same server. */
+  /** Returns eight random bytes, which distinguish `begin` entries from the same server. */
   readonly nonce?: () => Uint8Array;
   readonly now?: () => number;
   readonly wait?: (ms: number) => Promise<void>;
 };
 
-/** The newest entry that this process knows, which says who leads. */
+/** The newest entry that this process has seen, which identifies the leader. */
 export type LogEnd = Pick<Entry, "kind" | "epoch" | "position" | "writer"> & { readonly mark: Mark };
 
 type Append = {
@@ -78,7 +78,7 @@ type Append = {
   readonly reject: (reason: Error) => void;
 };
 
-/** The log was moved elsewhere, and nobody may write to it any more. */
+/** The log was moved elsewhere and no longer accepts writes. */
 export class LogMovedError extends Error {
   override readonly name = "LogMovedError";
 }
@@ -91,18 +91,21 @@ export class SharedLog implements PartitionLog {
   readonly #wait: (ms: number) => Promise<void>;
   #first: number;
   #end: LogEnd;
-  /** Marks of entries that a checkpoint may still ask for. */
+  /** The marks of the entries that a checkpoint may still need. */
   readonly #marks = new Map<number, Mark>();
   #epoch = 0;
   #isLeading = false;
   #isFenced = false;
-  /** Behind this position, it has stored a `begin` of which it is not known whether it continues the entry before. */
+  /** A position after which this process stored a `begin` without yet verifying that it continues the previous entry. */
   #unproved: number | undefined;
-  /** When it last began to store an entry, ms. A leader does so twice a second, unless it is frozen. */
+  /**
+   * The time at which this process last started to store an entry, in milliseconds. A leader does so twice per second unless
+   * it is frozen.
+   */
   #putAt = 0;
   /** Appends that have not resolved, oldest first. */
   #appends: Append[] = [];
-  /** What the next append has to follow. */
+  /** The entry that the next append must follow. */
   #last: LogEnd;
   #working: Promise<void> | undefined;
   #isClosed = false;
@@ -110,10 +113,10 @@ export class SharedLog implements PartitionLog {
   #failure: Error | undefined;
   #onFailed: ((reason: Error) => void) | undefined;
 
-  /** Reads where the log ends. Fails with `LogCorruptError` if it has had entries before and has none now. */
+  /** Opens the log by reading its last entry. Fails with `LogCorruptError` if the log once had entries and now has none. */
   static async open(options: SharedLogOptions): Promise<SharedLog> {
     const { store } = options;
-    // Asked first: another server may write the first entry in between.
+    // Read the flag before the range, because another server may write the first entry in between.
     const isUsed = (await store.recall(USED)) !== undefined;
     const { first, last } = await store.range();
     if (last >= first) {
@@ -143,12 +146,12 @@ export class SharedLog implements PartitionLog {
     this.#marks.set(end.position, end.mark);
   }
 
-  /** The epoch that this process leads in; 0 before `lead`. */
+  /** The epoch in which this process leads, or 0 before `lead`. */
   get epoch(): number {
     return this.#epoch;
   }
 
-  /** The newest entry that this process knows. */
+  /** The newest entry that this process has seen. */
   get end(): LogEnd {
     return this.#end;
   }
@@ -163,7 +166,7 @@ export class SharedLog implements PartitionLog {
 
   readonly isShared: boolean = true;
 
-  /** This process may write. False also after another one has taken over. */
+  /** True if this process may write. Becomes false when it finds that another process has taken over. */
   get isLeading(): boolean {
     return this.#isLeading;
   }
@@ -172,12 +175,12 @@ export class SharedLog implements PartitionLog {
     return this.#trouble;
   }
 
-  /** Another process has taken over from this one. */
+  /** True if another process has taken over from this one. */
   get isFenced(): boolean {
     return this.#isFenced;
   }
 
-  /** Mark of a position that was not trimmed. */
+  /** Returns the mark of a position that has not been trimmed. */
   markOf(position: number): Uint8Array {
     const mark = this.#marks.get(position);
     if (mark === undefined) throw new Error(`Cannot mark position ${position} of the shared log`);
@@ -185,12 +188,13 @@ export class SharedLog implements PartitionLog {
   }
 
   /**
-   * Whether the log goes on from a checkpoint that was taken at `position`. False if the entries behind it were trimmed. Fails with
-   * `LogCorruptError` if that is a checkpoint of another history. Call it before anything is read.
+   * Returns true if the log continues from a checkpoint that was taken at `position`, or false if the entries after it were
+   * trimmed. Fails with `LogCorruptError` if the checkpoint belongs to a different history. Call this before reading
+   * anything.
    */
   async continues(position: number, markOfCheckpoint: Uint8Array): Promise<boolean> {
     const mark = Buffer.from(markOfCheckpoint).toString("latin1");
-    // Others may have gone on since this log was opened, and have taken the checkpoint then.
+    // Other servers may have appended entries and taken the checkpoint since this log was opened.
     while (position > this.tail()) {
       if ((await this.next()).length === 0)
         throw damaged(position, `it ends at ${this.tail()}, and a checkpoint is newer`);
@@ -222,12 +226,12 @@ export class SharedLog implements PartitionLog {
     }
   }
 
-  /** Nothing follows an entry that says where the log goes on. */
+  /** Throws if the log has moved, because nothing can follow a `moved` entry. */
   #requireHere(): void {
     if (this.#end.kind === "moved") throw new LogMovedError(`The log has moved to ${this.#end.writer}`);
   }
 
-  /** The entries that others have stored since. Empty if there are none. Only for a server that does not lead. */
+  /** Returns the entries that other servers have stored since the last read, if any. Only a follower may call this. */
   async next(): Promise<readonly LogBatch[]> {
     this.#requireHere();
     const stored = await this.#store.read(this.tail() + 1);
@@ -241,7 +245,7 @@ export class SharedLog implements PartitionLog {
     return entries.map(batchOf);
   }
 
-  /** Reads and checks entries from `at` on, at least one. `stored`: what was read already. */
+  /** Reads and verifies at least one entry, starting at `at`. `stored` holds the entries if they were already read. */
   async #entriesAt(
     at: number,
     previous: Mark | undefined,
@@ -259,7 +263,7 @@ export class SharedLog implements PartitionLog {
     throw new LogTrimmedError(at, this.#first);
   }
 
-  /** Fails if an entry that cannot be found was not trimmed. Resolves with the first position that is left. */
+  /** Fails if an entry that cannot be found was not trimmed. Otherwise returns the first remaining position. */
   async #requireTrimmed(position: number): Promise<number> {
     const { first } = await this.#store.range();
     if (first <= position) throw damaged(position, "an entry is missing");
@@ -267,8 +271,8 @@ export class SharedLog implements PartitionLog {
   }
 
   /**
-   * Tries to become the one that writes. False if another entry was stored behind those that this process knows: read it with `next`.
-   * Fails with `LogCorruptError` if the log has another history than the one that this process has read.
+   * Tries to become the leader. Returns false if another entry was stored after the ones that this process has seen; read it
+   * with `next`. Fails with `LogCorruptError` if the log's history differs from the one that this process has read.
    */
   async lead(): Promise<boolean> {
     this.#requireHere();
@@ -280,11 +284,11 @@ export class SharedLog implements PartitionLog {
       if (outcome === "refused") await this.#requireTail();
       return false;
     }
-    // A system that has forgotten entries may have others in their place, and the next position is the same.
+    // Verify the chain. A backend that has lost entries may have other entries in their place, with the same next position.
     this.#unproved ??= this.tail();
     if (this.#unproved >= this.#first) await readWhole(this.#store, this.#unproved);
     this.#unproved = undefined;
-    // Each time: the first one may have died before it could.
+    // Set the flag every time, because the first leader may have died before it could.
     await this.#store.agree(USED, EMPTY);
     this.#epoch = begin.end.epoch;
     this.#isLeading = true;
@@ -308,14 +312,17 @@ export class SharedLog implements PartitionLog {
     return this.#append("records", payload);
   }
 
-  /** Stops leading, and says so to the others, so that one of them can take over at once. Call it when no append is under way. */
+  /**
+   * Stops leading and writes an `end` entry, so that another server can take over immediately. Call this only when no append
+   * is in flight.
+   */
   async resign(): Promise<void> {
     if (!this.#isLeading || this.#failure !== undefined) return;
     await this.#append("end", EMPTY);
     this.#isLeading = false;
   }
 
-  /** Ends the log for ever. `to`: where it goes on. False if another server leads by now. */
+  /** Ends the log permanently. `to` is where it continues. Returns false if another server has become leader in the meantime. */
   async move(to: string): Promise<boolean> {
     const outcome = await this.#append("moved", EMPTY, to);
     this.#isLeading = false;
@@ -353,7 +360,7 @@ export class SharedLog implements PartitionLog {
     return { bytes, end: { kind, epoch, position, writer, mark } };
   }
 
-  /** Resolves appends in their order, until there are none. */
+  /** Processes the pending appends in order until there are none. */
   async #work(): Promise<void> {
     try {
       for (let append = this.#appends[0]; append !== undefined; append = this.#appends[0]) {
@@ -371,7 +378,7 @@ export class SharedLog implements PartitionLog {
     this.#working = undefined;
   }
 
-  /** Ends all appends that are waiting. After "full", they may be repeated. */
+  /** Resolves all pending appends with this outcome. After "full", they may be retried. */
   #giveBack(outcome: Exclude<AppendOutcome, "ok">): void {
     const given = this.#appends;
     this.#appends = [];
@@ -383,7 +390,7 @@ export class SharedLog implements PartitionLog {
 
   async #settle(append: Append): Promise<AppendOutcome> {
     let asked = this.#now();
-    // While it was silent, the system may have forgotten entries, and got as many from another leader.
+    // While this leader was silent, the backend may have lost entries and received the same number from another leader.
     const wasSilent = asked - this.#putAt >= LATE_MS;
     this.#putAt = asked;
     const isLate = (ms: number): boolean => this.#now() - asked >= ms;
@@ -412,7 +419,7 @@ export class SharedLog implements PartitionLog {
     }
   }
 
-  /** Looks for an entry. "fenced": another server leads. */
+  /** Looks up whether an append was stored. Returns "fenced" if another server leads. */
   async #find({ position, end }: Append): Promise<"ok" | "fenced" | "absent"> {
     const { first, last } = await this.#store.range();
     if (last < position) {
@@ -431,7 +438,7 @@ export class SharedLog implements PartitionLog {
     return "ok";
   }
 
-  /** Fails if the log has lost entries that this process knows. */
+  /** Fails if the log has lost entries that this process has seen. */
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
     if (last < this.tail()) throw damaged(this.tail(), `it ends at ${last} now`);
@@ -442,7 +449,7 @@ export class SharedLog implements PartitionLog {
     this.#marks.set(end.position, end.mark);
   }
 
-  /** Whoever leads removes the entries. For the others this only says which marks they need no more. */
+  /** Only the leader removes entries. On a follower, this just drops the marks that are no longer needed. */
   async trim(upTo: number): Promise<void> {
     if (upTo > this.tail())
       throw new Error(`Cannot trim the log up to ${upTo}: only ${this.tail()} is durable`);
@@ -468,14 +475,17 @@ export class SharedLog implements PartitionLog {
     this.#onFailed?.(reason);
   }
 
-  /** Waits for appends under way, as long as the system answers. Leaves the store open. */
+  /** Waits for in-flight appends as long as the backend responds. Leaves the store open. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#working;
   }
 }
 
-/** Reads entries from `at` on, and checks them and their chain. Empty if that one was trimmed or is not there yet. */
+/**
+ * Reads entries starting at `at`, and verifies them and their chain. Returns an empty array if that entry was trimmed or
+ * does not exist yet.
+ */
 async function readWhole(
   store: EntryStore,
   at: number,
@@ -489,7 +499,7 @@ async function readWhole(
     } catch (error) {
       const { first } = await store.range();
       if (first > at) return [];
-      // One copy may be damaged, and another one intact.
+      // One replica may be damaged while another is intact.
       if (store.readElsewhere === undefined || elsewhere === ELSEWHERE_MAX) throw error;
       found = await store.readElsewhere(at);
     }

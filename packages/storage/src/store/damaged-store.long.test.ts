@@ -1,4 +1,4 @@
-/** LOG-8 for the store: a flipped bit is noticed, or it does not matter. It is never data. */
+/** Tests LOG-8 for the store: a flipped bit is either detected or harmless. It is never returned as data. */
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -19,13 +19,16 @@ import {
   type RowWrite,
 } from "./store.ts";
 
-/** Bytes from one flip to the next; odd, so that every kind of byte of a page is hit. `HOLDFAST_FLIP_STEP=1`: all of them. */
+/**
+ * The distance between flipped bytes. It is odd, so that every kind of byte in a page is hit. `HOLDFAST_FLIP_STEP=1` flips
+ * every byte.
+ */
 const STEP = Number(process.env["HOLDFAST_FLIP_STEP"] ?? 1009);
 const INVOCATIONS = 60;
 const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "deployments", "meta"] as const;
 const STATUSES = ["running", "suspended", "completed"];
 
-/** The same text every time, which shrinks to about half. */
+/** Returns deterministic text that compresses to about half its size. */
 function randomText(length: number): string {
   let text = "";
   while (text.length < length) text += createHash("sha256").update(text).digest("hex");
@@ -53,7 +56,7 @@ const WRITES: readonly RowWrite[] = [
       put(table, `${table}/${index}`, `value ${index} of ${table} `.repeat(3)),
     ),
   ),
-  // Longer than a page, the first one also when it is compressed.
+  // Both values are longer than a page. The first is longer even when compressed.
   put("objects", "large", randomText(30_000)),
   put("objects", "compressed", "large ".repeat(3_000)),
 ];
@@ -71,7 +74,7 @@ const QUERIES: readonly InvocationQuery[] = [
 
 type Read = { readonly what: string; readonly run: (store: CheckpointStore) => unknown };
 
-/** Everything that can be asked. */
+/** Every kind of read that the store supports. */
 const READS: readonly Read[] = [
   { what: "position", run: (store) => store.appliedPosition() },
   { what: "counts", run: (store) => store.countInvocations() },
@@ -108,7 +111,7 @@ describe("a store with a flipped bit", () => {
     flipped = join(dir, "flipped");
   });
 
-  /** Fails when something is read that was never written. */
+  /** Runs all reads, and fails if one returns data that was never written. */
   async function readAll(checkedBytesMax: number | undefined, what: string): Promise<Outcome> {
     let store: SqliteStore;
     try {
@@ -155,7 +158,7 @@ describe("a store with a flipped bit", () => {
     return tally;
   }
 
-  it("is refused, or gives back what was written, all of it", async () => {
+  it("is either rejected or returns everything that was written", async () => {
     const tally = await flipEach(undefined);
     if (process.env["HOLDFAST_FLIP_STEP"]) console.error(intact.length, tally);
     assert.ok(tally.refused > 10, "flips are noticed");
@@ -163,7 +166,7 @@ describe("a store with a flipped bit", () => {
     assert.equal(tally.missing, 0);
   });
 
-  it("gives back nothing else, even when it is too large to be checked when it is opened", async () => {
+  it("never returns wrong data, even when it is too large to be checked on open", async () => {
     const tally = await flipEach(0);
     if (process.env["HOLDFAST_FLIP_STEP"]) console.error(intact.length, tally);
     assert.ok(tally.refused > 10, "flips are noticed");
@@ -237,7 +240,7 @@ describe("a row that was changed while the store is open", () => {
       ],
     ];
   for (const [sql, read, table] of changes) {
-    it(`is an error that names it, and is told once: ${sql}`, async () => {
+    it(`causes an error that names it, and is reported once: ${sql}`, async () => {
       change(sql);
       for (let again = 0; again < 2; again++) {
         await assert.rejects(
@@ -250,7 +253,7 @@ describe("a row that was changed while the store is open", () => {
     });
   }
 
-  it("keeps the counts from being written again, and no commit succeeds", async () => {
+  it("prevents the counts from being rewritten, so that no commit succeeds", async () => {
     change("UPDATE invocation_groups SET count = count + 1 WHERE status = 'running'");
     assert.throws(() => store.countInvocations(), StoreCorruptError);
     await assert.rejects(store.commit([put("objects", "new", "1")], APPLIED + 1), StoreCorruptError);
@@ -267,7 +270,7 @@ function assertNamed(error: unknown, what: string): void {
   assert.match(error.message, /checkpoint\.db.*table .*holdfast doctor.*backup/s);
 }
 
-/** Nothing, or some rows of a list. */
+/** Returns true if the result is undefined or a subset of the expected rows. */
 function isPartOf(found: unknown, right: string): boolean {
   if (found === undefined) return true;
   return Array.isArray(found) && found.every((each) => right.includes(JSON.stringify(each, plain)));

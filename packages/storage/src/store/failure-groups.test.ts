@@ -1,4 +1,4 @@
-/** Both stores group failures in the same way, and find the invocations of a group. */
+/** Tests that both stores group failures in the same way and can find the invocations in a group. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ import type { CheckpointStore, FailureQuery, RowWrite } from "./store.ts";
 
 const FAILED = 30;
 
-/** Calls that fail in three ways: at a step for good, at the same step to be tried again, and in the handler. */
+/** Creates calls that fail in three ways: permanently in a step, retryably in the same step, and in the handler. */
 function failing(): {
   readonly w: World;
   readonly ids: Readonly<Record<"ended" | "open" | "other", string[]>>;
@@ -83,7 +83,7 @@ async function checkStore(opened: CheckpointStore): Promise<void> {
     ids.open.slice(-1),
   );
 
-  // What has changed since is read again.
+  // Rows that have changed since the last search are read again.
   w.advance(1_000_000);
   const [again = ""] = ids.open;
   w.attempt(again).return("sent");
@@ -106,7 +106,7 @@ async function checkStore(opened: CheckpointStore): Promise<void> {
   assert.ok(!(await members(step.id)).includes(again));
 }
 
-test("a failure that is tried again began with the first try", async () => {
+test("a retried failure is dated from its first attempt", async () => {
   await using opened = await MemoryStore.open();
   const w = new World({ services: [service("mail", ["send"])], monitored: false });
   const id = w.invoke("mail/send");
@@ -125,12 +125,12 @@ test("a failure that is tried again began with the first try", async () => {
   );
 });
 
-test("the store in memory groups failures by their cause", async () => {
+test("the in-memory store groups failures by cause", async () => {
   await using opened = await MemoryStore.open();
   await checkStore(opened);
 });
 
-test("the store in a file groups failures by their cause, and says when it has not looked at all", async () => {
+test("the SQLite store groups failures by cause, and reports when it has not read all of them", async () => {
   using directory = new TemporaryDirectory();
   await using opened = await SqliteStore.open({ dir: directory.path });
   await checkStore(opened);
@@ -138,6 +138,6 @@ test("the store in a file groups failures by their cause, and says when it has n
   const cut = await opened.findFailures({ after: 0, until: Number.MAX_SAFE_INTEGER, parts: 1, limit });
   assert.equal(cut.looked, limit);
   assert.ok(cut.total > limit && cut.completeFrom > 0);
-  // First what still goes on.
+  // In-flight invocations are read first.
   assert.equal(cut.groups.find(({ where }) => where !== "")?.open, 9);
 });

@@ -1,4 +1,4 @@
-/** Groups failed invocations by what went wrong. `failureGroupOf` in the engine says which failures have one cause. */
+/** Groups failed invocations by cause. `failureGroupOf` in the engine decides which failures share a cause. */
 
 import {
   decodeInvocation,
@@ -12,12 +12,15 @@ import { hasTags, type Tags, type TagValues } from "@holdfast/engine";
 import type { FailureGroup, FailureQuery } from "./store.ts";
 import { TagTally } from "./tag-counts.ts";
 
-/** Groups in an answer, the largest. More than these nobody reads, and if every failure has a text of its own, there are many. */
+/**
+ * The maximum number of groups in a response, largest first. There can be very many if every failure has a unique message,
+ * and an operator would not read more.
+ */
 const GROUPS_MAX = 500;
-/** Values of each tag that a group names. */
+/** The maximum number of values that a group lists for each tag. */
 const VALUES_MAX = 5;
 
-/** What the failures of a group have in common. `message` and `at` are those of the newest one that was read. */
+/** The attributes that the failures in a group share. `message` and `at` come from the newest failure that was read. */
 export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
   message: string;
   at: number;
@@ -25,17 +28,17 @@ export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "wh
 
 export type ReadFailure = {
   readonly cause: FailureCause;
-  /** Of the first and the newest of the tries that have failed in a row. */
+  /** The times of the first (`since`) and newest (`at`) of the consecutive failed attempts. */
   readonly since: number;
   readonly at: number;
-  /** It is retried or paused. */
+  /** True if the invocation is being retried or is paused. */
   readonly isOpen: boolean;
-  /** It has ended, and was run again. */
+  /** True if the invocation has completed and was restarted. */
   readonly isRepeated: boolean;
   readonly tags: Tags | undefined;
 };
 
-/** `chunkAt` reads a chunk of the invocation's journal. */
+/** Reads the failure of a stored invocation, if it has one. `chunkAt` reads a chunk of the invocation's journal. */
 export function readFailure(
   value: Uint8Array,
   chunkAt: (id: string, first: number) => Uint8Array | undefined,
@@ -55,7 +58,10 @@ export function readFailure(
   };
 }
 
-/** After each failed try there is a break. Of very many, some are joined, and this is then a little early. */
+/**
+ * Returns the time at which the current run of failed attempts started, based on the break that follows each one. If there
+ * are very many breaks, some are merged, and the result is slightly early.
+ */
 export function failingSince({ breaks, retryCount }: Pick<Invocation, "breaks" | "retryCount">): number {
   const tries = breaks.slice(Math.max(0, breaks.length - retryCount));
   return tries.find(({ why }) => why === "backing-off")?.from ?? Number.POSITIVE_INFINITY;
@@ -110,7 +116,7 @@ export class FailureTally {
     group.parts[part] = (group.parts[part] ?? 0) + 1;
   }
 
-  /** Those with failures in the time of the query, the largest first. */
+  /** Returns the groups that have failures in the query's time range, largest first. */
   groups(): readonly FailureGroup[] {
     return [...this.#groups.values()]
       .filter(({ count }) => count > 0)

@@ -1,6 +1,6 @@
 /**
- * Reads failed invocations in the thread for searches, and remembers what it has read: an ended invocation stays as it is, so another look
- * reads only what has failed since.
+ * Reads failed invocations in the search thread and caches the results. A completed invocation does not change, so a later
+ * search reads only the invocations that have failed since.
  */
 
 import type { DatabaseSync } from "node:sqlite";
@@ -13,17 +13,17 @@ import type { StoreRows } from "./store-rows.ts";
 import type { StoredGroup } from "./store-state.ts";
 import type { FailureQuery, FoundFailures } from "./store.ts";
 
-/** Some 30 MB. */
+/** The maximum number of cached rows, which take about 30 MB. */
 const REMEMBERED_MAX = 300_000;
-/** Each has up to a few kB of text. More than one search looks at. */
+/** The maximum number of cached causes, each with up to a few kB of text. This is more than one search reads. */
 const CAUSES_MAX = 60_000;
 
-/** Time for reading rows in one search, ms. What is left is read by the next one. */
+/** The time budget for reading rows in one search, in milliseconds. The next search reads the remaining rows. */
 const READING_MS_MAX = 1_000;
-/** Rows to read before the next look at the clock. */
+/** The number of rows to read between checks of the clock. */
 const STEP_ROWS = 100;
 
-/** First what is retried or paused, then what has ended, the newest first. Which these are, an index says. */
+/** Selects retrying and paused invocations first, then completed ones, newest first. The rows are chosen from an index. */
 const SELECT_NEWEST = `
   SELECT i.number, i.group_id, i.checksum, i.created_at + i.duration AS ended FROM (
     SELECT number FROM invocations INDEXED BY invocations_by_time WHERE group_id IN (SELECT value FROM json_each(?))
@@ -31,14 +31,14 @@ const SELECT_NEWEST = `
   ) AS newest JOIN invocations AS i ON i.number = newest.number
   ORDER BY duration IS NULL DESC, ended DESC`;
 
-/** `checksum` is that of the row, which changes with it. */
+/** A cached failure. `checksum` is the row's checksum, which changes when the row does. */
 type Remembered = { readonly checksum: number; readonly failure: ReadFailure | undefined };
 
 export class FailureSearch {
   readonly #database: DatabaseSync;
   readonly #rows: StoreRows;
   readonly #remembered = new Map<number, Remembered>();
-  /** One object for all failures of a group. */
+  /** One shared cause object for all failures in a group. */
   readonly #causes = new Map<string, FailureCause>();
 
   constructor(database: DatabaseSync, rows: StoreRows) {

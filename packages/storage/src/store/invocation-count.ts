@@ -1,4 +1,4 @@
-/** Counts invocations in the thread for searches. */
+/** Counts invocations in the search thread. */
 
 import type { StatementSync } from "node:sqlite";
 
@@ -8,7 +8,7 @@ import type { StoredGroup } from "./store-state.ts";
 import type { CountedConditions, MatchingCount, TagCounts, TagQuery } from "./store.ts";
 import { TagTally, textsOfTags } from "./tag-counts.ts";
 
-/** Counts in an index, without reading rows. A million entries take about a tenth of a second. */
+/** Counts the matches using an index, without reading rows. A million entries take about 100 ms. */
 export function countMatching(
   prepare: (sql: string) => StatementSync,
   groups: readonly StoredGroup[],
@@ -21,7 +21,7 @@ export function countMatching(
     const [range] = rangesOf({ ...conditions, order, limit: 1 }, [stored]);
     if (range === undefined) return [];
     const where = range.conditions.map(({ sql }) => sql).join(" AND ");
-    // Without other conditions than that on the group, its size is known, and the index begins with the oldest.
+    // If the group is the only condition, its size is already known, and the first index entry is the oldest.
     const isWhole = range.conditions.length === 1;
     const sql = `
       SELECT ${isWhole ? "0" : "count(*)"} AS count, min(created_at) AS oldest
@@ -32,7 +32,7 @@ export function countMatching(
   });
 }
 
-/** Decodes only the rows that have the texts of the tags. */
+/** Counts invocations by tag value. Decodes only the rows that contain the tags' strings. */
 export function countByTag(
   prepare: (sql: string) => StatementSync,
   rows: StoreRows,

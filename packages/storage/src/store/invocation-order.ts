@@ -1,4 +1,7 @@
-/** Filters and orders invocations for a query. Used for rows in memory, and to check rows that a store's index found. */
+/**
+ * Filters and orders invocations for a query. Used for rows in memory, and to verify rows that were found through a store's
+ * index.
+ */
 
 import { must, presentReason } from "@holdfast/engine";
 
@@ -22,7 +25,7 @@ export function matches(query: InvocationQuery, { id, columns }: Found): boolean
   return query.after === undefined || comparePlaces(query.order, place, query.after) > 0;
 }
 
-/** True if the row meets all conditions, wherever it stands. */
+/** Returns true if the row meets all conditions, regardless of its position in the order. */
 export function meets(conditions: InvocationConditions, id: string, columns: InvocationColumns): boolean {
   const { key, idPrefix, createdBefore, createdAfter, shorterThan, longerThan, expiredAt } = conditions;
   if (!isOfGroup(conditions, columns)) return false;
@@ -47,7 +50,7 @@ export function isOfGroup(conditions: InvocationConditions, group: InvocationGro
   return reason === undefined || reason.includes(present(group, reachable).reason);
 }
 
-/** With the reason as it is now. */
+/** Returns the group with its current wait reason, given the reachable deployments. */
 export function present<Group extends InvocationGroup>(
   group: Group,
   reachable: readonly string[] | undefined,
@@ -57,12 +60,12 @@ export function present<Group extends InvocationGroup>(
   return reason === group.reason ? group : { ...group, reason };
 }
 
-/** The text by which an order begins, if it begins with one. */
+/** Returns the text column by which an order sorts first, if any. */
 export function groupOrderOf(order: InvocationOrder): GroupOrder | undefined {
   return GROUP_ORDERS.find((name) => order.startsWith(name));
 }
 
-/** The row's place in an order, or undefined if the order leaves it out. */
+/** Returns the row's position in an order, or undefined if the order excludes the row. */
 export function placeOf(
   order: InvocationOrder,
   id: string,
@@ -96,7 +99,7 @@ export function comparePlaces(order: InvocationOrder, a: InvocationPlace, b: Inv
   return compareValues(a.id, b.id);
 }
 
-/** Those without a text come after all others: what has completed waits for nothing. */
+/** Compares sort values. Empty strings sort last, such as the wait reason of a completed invocation. */
 export function compareValues(a: number | string, b: number | string): number {
   if (a === b) return 0;
   if (a === "" || b === "") return a === "" ? 1 : -1;
@@ -107,7 +110,7 @@ export function isDescending(order: InvocationOrder): boolean {
   return order === "newest" || order === "longest" || order.endsWith(" desc");
 }
 
-/** From creation to completion, ms. */
+/** Returns the time from creation to completion, in milliseconds. */
 export function durationOf({ createdAt, completedAt }: InvocationColumns): number | undefined {
   return completedAt === undefined ? undefined : completedAt - createdAt;
 }

@@ -1,4 +1,4 @@
-/** Reads rows of invocations, with the texts of their groups. */
+/** Reads invocation rows, joined with the text columns of their groups. */
 
 import { UnreadableValueError } from "./store-damage.ts";
 import type { InvocationColumns } from "./store.ts";
@@ -6,8 +6,8 @@ import { keyOf, selectKey } from "./stored-key.ts";
 import { givenForm } from "./stored-value.ts";
 
 /**
- * Selects what `columnsOf` reads, with id, number, value and checksum. A condition on `i` follows. A row whose group is missing is
- * found as well: its checksum then tells that it is damaged.
+ * Selects the columns that `columnsOf` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
+ * whose group is missing is also returned, and its checksum then reveals the damage.
  */
 export const SELECT_INVOCATIONS = `
   SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${selectKey()}, created_at, modified_at, duration, expires_at, size,
@@ -34,7 +34,7 @@ export function columnsOf(row: Row): InvocationColumns {
   };
 }
 
-/** The value that was given. node:sqlite gives every blob a buffer of its own. */
+/** Returns a stored value in the form in which it was written. node:sqlite gives every blob its own buffer. */
 export function blobOf(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return givenForm(value);
   throw new UnreadableValueError(`its value is ${value === null ? "missing" : typeof value}`);

@@ -1,9 +1,9 @@
 /**
  * Searches invocations by reading only a few index ranges. Each query names its index, because SQLite would choose one by
- * statistics, which this store does not keep. Where an index begins with the group, there is one range per group, and the ranges
- * are merged here.
+ * statistics, which this store does not keep. If an index starts with the group, there is one range per group, and this
+ * module merges the ranges.
  *
- * A search has two steps: find the row numbers in the index, then read the rows that are left after merging. Indexes have no
+ * A search has two steps: find the row numbers in the index, then read the rows that remain after merging. Indexes have no
  * checksums, so each row is compared with its index entry and with the query.
  */
 
@@ -31,13 +31,16 @@ import { IS_COMPRESSED } from "./stored-value.ts";
 /** Shorter prefixes, such as "inv_", match too many ids for a search by id. */
 const PREFIX_LENGTH_MIN = 8;
 
-/** SQL function that `FailureSearch` defines: the failure group of a row, from its number and checksum. */
+/** The SQL function, defined by `FailureSearch`, that returns a row's failure group from its number and checksum. */
 export const FAILURE_GROUP = "failure_group";
 
-/** Most rows with a text that are listed before the others are sorted out. */
+/**
+ * The maximum number of rows that a text search collects in advance. With more matches, it filters during the index scan
+ * instead.
+ */
 const CONTAINING_MAX = 10_000;
 
-/** An order that an index has. */
+/** An order that an index provides. */
 type IndexOrder = Extract<InvocationOrder, "newest" | "oldest" | "longest" | "shortest" | "expiry">;
 type IndexQuery = SearchQuery & { readonly order: IndexOrder };
 
@@ -54,16 +57,19 @@ type Condition = { readonly sql: string; readonly parameters: readonly Parameter
 export type Range = {
   readonly index: string;
   readonly conditions: readonly Condition[];
-  /** Another index, with the conditions that limit its range. It is better if few entries meet them, although rows are then sorted. */
+  /**
+   * An alternative index, with the conditions that limit its range. It is faster if few entries match, even though the rows
+   * must then be sorted.
+   */
   readonly other?: Range | undefined;
 };
 type Candidate = InvocationPlace & { readonly number: number };
 
 export type InvocationSearchOptions = {
   readonly prepare: (sql: string) => StatementSync;
-  /** Groups as stored. */
+  /** Returns the stored groups. */
   readonly groups: () => readonly StoredGroup[];
-  /** Of the store's file, for errors. */
+  /** The path of the store's file, for error messages. */
   readonly path: string;
 };
 
@@ -91,7 +97,7 @@ export class InvocationSearch {
     return this.#inOrder({ ...query, order: order as IndexOrder }, contents);
   }
 
-  /** One list for each text, the newest first, until there are enough. */
+  /** Sorts by a group column. Reads one list per value of that column, newest first, until the limit is reached. */
   #inGroups(query: SearchQuery, name: GroupOrder, contents: readonly Condition[]): InvocationHit[] {
     const { order, after, limit, ...conditions } = query;
     const direction = isDescending(order) ? -1 : 1;
@@ -121,9 +127,10 @@ export class InvocationSearch {
   }
 
   /**
-   * The condition that values have these texts. The table is read in its own order first, which takes less than half of the time that reading it
-   * in the order of an index does. If many rows have the texts, the index soon finds enough. Most of the time goes into looking into the
-   * values, so those of other groups are passed over.
+   * Returns conditions that select the rows whose values contain these strings. It first scans the table in storage order,
+   * which takes less than half as long as scanning it in index order. If many rows match, it leaves the filtering to the
+   * index scan, which then soon finds enough. Most of the time is spent searching the values, so rows of other groups are
+   * skipped.
    */
   #containing(query: SearchQuery, texts: readonly string[]): readonly Condition[] {
     const contents = texts.map(contains);
@@ -144,7 +151,10 @@ export class InvocationSearch {
     return [condition("number IN (SELECT value FROM json_each(?))", numbers)];
   }
 
-  /** Takes the other index if it has no more entries than are wanted: those are sorted faster than they are found in the first. */
+  /**
+   * Switches to the alternative index if it has at most `limit` matching entries. Sorting those is faster than finding them
+   * in the first index.
+   */
   #narrower(range: Range, limit: number): Range {
     const { other } = range;
     if (other === undefined) return range;
@@ -157,8 +167,8 @@ export class InvocationSearch {
   }
 
   /**
-   * The first rows of all ranges together. Ranges are read in the order of their first rows, so those are left out that begin
-   * behind the last row of a full list.
+   * Returns the first rows across all ranges. Ranges are read in the order of their first rows, so once the list is full,
+   * any range that starts after its last row is skipped.
    */
   #first(query: IndexQuery, ranges: readonly Range[]): readonly Candidate[] {
     const { order, limit } = query;
@@ -220,7 +230,7 @@ export class InvocationSearch {
   }
 }
 
-/** The index ranges in which all matches are. */
+/** Returns the index ranges that together contain all matches. */
 export function rangesOf(query: IndexQuery, all: readonly StoredGroup[]): readonly Range[] {
   const { key, idPrefix, order } = query;
   const groups = all.filter((group) => isOfGroup(query, group));
@@ -242,7 +252,7 @@ export function rangesOf(query: IndexQuery, all: readonly StoredGroup[]): readon
   });
 }
 
-/** For a list by time with a limit of duration, or the other way round. */
+/** Returns the alternative range for a list that is sorted by time and filtered by duration, or vice versa. */
 function otherRange(query: IndexQuery, index: string, ofGroup: Condition): Range | undefined {
   const { createdBefore, createdAfter, shorterThan, longerThan, order, limit } = query;
   const [other, limits] =
@@ -262,7 +272,7 @@ function ofGroups(groups: readonly StoredGroup[], all: readonly StoredGroup[]): 
   return [condition("group_id IN (SELECT value FROM json_each(?))", ids)];
 }
 
-/** The conditions on columns of `invocations`, and those that partial indexes ask for. */
+/** Returns the conditions on the columns of `invocations`, including those that partial indexes require. */
 function conditionsOn(query: IndexQuery): readonly Condition[] {
   const found: Condition[] = [];
   if (query.key !== undefined) found.push(condition("key = ?", query.key));
@@ -287,20 +297,20 @@ function continuation({ order, after }: IndexQuery): readonly Condition[] {
   const { sortValue, createdAt, id } = after;
   const behind = isDescending(order) ? "<" : ">";
   const column = SORT_COLUMN[order];
-  // Compared as a row, two columns of an index limit the range.
+  // A row value comparison lets both columns of the index limit the range.
   const [columns, values] = column === "created_at" ? [column, "?"] : [`(${column}, created_at)`, "(?, ?)"];
   const place = column === "created_at" ? [sortValue] : [sortValue, createdAt];
   const sql = `${columns} ${behind}= ${values} AND (${columns} ${behind} ${values} OR id > ?)`;
   return [condition(sql, ...place, ...place, id)];
 }
 
-/** The part of a range that is not behind the sort value of a place. */
+/** Restricts a range to the rows that do not sort after the given sort value. */
 function upTo({ order }: IndexQuery, range: Range, { sortValue }: InvocationPlace): Range {
   const limit = condition(`${SORT_COLUMN[order]} ${isDescending(order) ? ">=" : "<="} ?`, sortValue);
   return { ...range, conditions: [...range.conditions, limit] };
 }
 
-/** Values are compared as bytes, which have texts as UTF-8. */
+/** Returns the condition that a value may contain `text`. Values are compared as bytes, in which strings are UTF-8. */
 export function contains(text: string): Condition {
   return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED})`, new TextEncoder().encode(text));
 }
@@ -309,7 +319,7 @@ function condition(sql: string, ...parameters: Parameter[]): Condition {
   return { sql, parameters };
 }
 
-/** Greater than every string that begins with the prefix. */
+/** Returns an upper bound for the strings that start with the prefix. */
 function behindPrefix(prefix: string): string {
   return `${prefix}\u{10FFFF}`;
 }

@@ -1,9 +1,9 @@
 /**
- * Computes where a chunk of a journal is stored: by the number of its invocation's row, then by the index of its first entry.
- * Callers of the store use another key: the invocation's id, a slash, and that index.
+ * Computes the storage key of a journal chunk from its invocation's row number and the index of its first entry. Callers of
+ * the store use a different key: the invocation's id, a slash, and that index.
  */
 
-/** Bits for the index of an entry. The longest journal that can be allowed has a billion entries. */
+/** The number of bits for an entry's index. This limits a journal to about a billion entries. */
 export const PLACE_BITS = 30;
 
 export type ChunkName = { readonly id: string; readonly first: number };
@@ -16,7 +16,10 @@ export function chunkName(key: string): ChunkName {
   throw new Error(`Not the key of a journal's chunk: ${key}`);
 }
 
-/** SQL for the place of a chunk, given its invocation's number and its index. Numbers are bound as floating point. */
+/**
+ * Returns the SQL expression for a chunk's storage key, given its invocation's number and its index. The casts are needed
+ * because numbers are bound as floating point.
+ */
 export function placeOf(number: string, first: string): string {
   return `((CAST(${number} AS INTEGER) << ${PLACE_BITS}) | CAST(${first} AS INTEGER))`;
 }

@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { KeyFilter } from "./key-filter.ts";
 
 describe("the key filter", () => {
-  it("knows every key that was added, whatever keys they are", () => {
+  it("reports every added key as present", () => {
     fc.assert(
       fc.property(fc.array(fc.string({ unit: "binary" })), (keys) => {
         const filter = new KeyFilter();
@@ -16,7 +16,7 @@ describe("the key filter", () => {
     );
   });
 
-  it("knows them all still when it has grown, and mistakes few others for them", () => {
+  it("still reports all added keys after growing, with few false positives", () => {
     const filter = new KeyFilter();
     const count = 200_000;
     for (let index = 0; index < count; index++) filter.add(`Workflow\u0000key-${index}`);
@@ -36,7 +36,7 @@ describe("the key filter", () => {
     assert.equal(filter.byteLength, bytes);
   });
 
-  it("knows nothing when nothing was added", () => {
+  it("reports no key as present when it is empty", () => {
     assert.ok(!new KeyFilter().mayHold(""));
   });
 });

@@ -1,13 +1,13 @@
 /**
- * A Bloom filter that grows by layers: it tells quickly that a key is not in a set. It never denies a key that was added. About
- * one in a hundred other keys is reported as present.
+ * A Bloom filter that grows in layers. It quickly determines that a key is not in a set. It has no false negatives, and a
+ * false positive rate of about 1%.
  */
 
-/** Bits for each key, and how many of them it sets. */
+/** The number of bits allocated per key, and the number of bits that each key sets. */
 const BITS_PER_KEY = 12;
 const PROBES = 4;
 const FIRST_CAPACITY = 16_384;
-/** Each layer holds this many times the keys of the one before, so a lookup passes few layers. */
+/** Each layer holds this many times as many keys as the previous one, so a lookup checks few layers. */
 const GROWTH = 4;
 const WORD_BITS = 32;
 
@@ -22,7 +22,7 @@ export class KeyFilter {
   #newest = this.#layers[0] as Layer;
   #count = 0;
 
-  /** Number of keys added, without those that already looked present. */
+  /** The number of keys added, excluding those that already appeared to be present. */
   get count(): number {
     return this.#count;
   }
@@ -74,7 +74,7 @@ function hasAllBits({ words, bits }: Layer, first: number, step: number): boolea
   return true;
 }
 
-/** Two independent numbers of 32 bits: two FNV-1a hashes with different primes, each stirred at the end. */
+/** Returns two independent 32-bit hashes: FNV-1a with two different primes, each with a final mixing step. */
 function hashesOf(key: string): readonly [number, number] {
   let first = 0x811c9dc5;
   let second = 0x01000193;
