@@ -7,19 +7,19 @@ function draws(random: Random, count = 20): number[] {
   return Array.from({ length: count }, () => random.below(1_000_000));
 }
 
-describe("random numbers of a seed", () => {
-  it("are the same each time, and others for another seed", () => {
+describe("seeded random numbers", () => {
+  it("are the same for the same seed and differ between seeds", () => {
     assert.deepEqual(draws(createRandom("a")), draws(createRandom("a")));
     assert.notDeepEqual(draws(createRandom("a")), draws(createRandom("b")));
     assert.deepEqual(draws(createRandom(12n)), draws(createRandom("12")));
   });
 
-  it("stay what they are: seeds that once failed are replayed by later versions", () => {
+  it("match the golden values, so that later versions can replay seeds that once failed", () => {
     assert.deepEqual(draws(createRandom("golden"), 4), GOLDEN);
     assert.deepEqual([...createRandom("golden").fork("disk").bytes(4)], GOLDEN_BYTES);
   });
 
-  it("of a fork depend on its tags and not on what was drawn before", () => {
+  it("of a fork depend only on its tags, not on earlier draws", () => {
     const early = createRandom("a");
     const late = createRandom("a");
     draws(late);
@@ -28,7 +28,7 @@ describe("random numbers of a seed", () => {
     assert.notDeepEqual(draws(early.fork("ab").fork("c")), draws(early.fork("a").fork("bc")));
   });
 
-  it("spread evenly, and reach both ends", () => {
+  it("are uniformly distributed and include both bounds", () => {
     const random = createRandom("spread");
     const counts = Array.from({ length: 7 }, () => 0);
     for (let draw = 0; draw < 70_000; draw++) {
@@ -41,7 +41,7 @@ describe("random numbers of a seed", () => {
     assert.ok(Math.abs(hits - 30_000) < 1_000, String(hits));
   });
 
-  it("do not come from ranges that are none", () => {
+  it("cannot be drawn from an invalid or empty range", () => {
     const random = createRandom("a");
     assert.throws(() => random.below(0), /below\(0\)/);
     assert.throws(() => random.below(1.5), /below\(1.5\)/);

@@ -1,32 +1,32 @@
 /**
- * The only source of randomness in a simulated run. Everything follows from one seed, on any machine.
+ * The only source of randomness in a simulated run. One seed determines the whole run, on any machine.
  *
- * The generator is sfc32, which only uses integer arithmetic, so that rounding cannot differ between processors.
+ * The generator is sfc32, which uses only integer arithmetic, so rounding cannot differ between processors.
  */
 export interface Random {
-  /** An integer from 0 to n - 1. `n` is an integer from 1 to 2^32. */
+  /** Returns an integer from 0 to n - 1. `n` must be an integer from 1 to 2^32. */
   below(n: number): number;
-  /** True with probability `p`. */
+  /** Returns true with probability `p`. */
   chance(p: number): boolean;
-  /** One of the items, each as likely. There must be one. */
+  /** Returns a uniformly chosen item. The list must not be empty. */
   pick<T>(items: readonly T[]): T;
-  /** An integer from `min` to `max`, both included. */
+  /** Returns an integer from `min` to `max`, inclusive. */
   between(min: number, max: number): number;
   /**
-   * A generator of its own, by tag. It depends on the seed and the tags alone, not on what was drawn before, so a draw
-   * that is added in one place does not shift the draws of another.
+   * Returns an independent generator for a tag. It depends only on the seed and the tags, not on earlier draws, so adding a
+   * draw in one place does not shift the draws elsewhere.
    */
   fork(tag: string): Random;
   bytes(n: number): Uint8Array;
 }
 
-/** The generator of a seed: a text, or a number of any size. The same seed gives the same draws. */
+/** Creates a generator from a seed, which is a string or an integer of any size. The same seed produces the same draws. */
 export function createRandom(seed: string | bigint): Random {
   return new Sfc32(String(seed));
 }
 
 const WORD_VALUES = 2 ** 32;
-/** The first words still resemble the hashed seed. */
+/** The first outputs are discarded because they still correlate with the hashed seed. */
 const WARM_UP_ROUNDS = 15;
 
 class Sfc32 implements Random {
@@ -47,7 +47,7 @@ class Sfc32 implements Random {
   below(n: number): number {
     if (!Number.isInteger(n) || n < 1 || n > WORD_VALUES)
       throw new RangeError(`below(${n}): give an integer from 1 to 2^32`);
-    // Words behind the last full multiple of n would make its first values likelier.
+    // Reject words above the last full multiple of n, which would bias the result toward small values.
     const fair = WORD_VALUES - (WORD_VALUES % n);
     for (;;) {
       const word = this.#word();
@@ -69,7 +69,7 @@ class Sfc32 implements Random {
   }
 
   fork(tag: string): Random {
-    // The length keeps "a" + "bc" and "ab" + "c" apart.
+    // The length prefix distinguishes "a" + "bc" from "ab" + "c".
     return new Sfc32(`${this.#seed}/${tag.length}:${tag}`);
   }
 
@@ -89,7 +89,7 @@ class Sfc32 implements Random {
   }
 }
 
-/** FNV-1a over UTF-16 code units with a final mix, 32 bits. */
+/** Computes a 32-bit FNV-1a hash over UTF-16 code units, with a final mixing step. */
 function hash(text: string, basis: number): number {
   let value = basis | 0;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x0100_0193);

@@ -1,4 +1,4 @@
-/** Runs one seed or one plan again, to find the cause of a failure. */
+/** Reruns one seed or plan to investigate a failure. */
 
 import { readFileSync } from "node:fs";
 
@@ -11,18 +11,18 @@ import { planOf, type SeedResult } from "./run-seed.ts";
 import { describePlan, shrink } from "./shrink.ts";
 import type { Plan } from "./world/plan.ts";
 
-/** Runs that shrinking may take. */
+/** The maximum number of runs to spend on shrinking. */
 const RUNS_MAX = 600;
 
 export type ReplayOptions = {
   readonly seed?: string | undefined;
-  /** A file with a seed and a plan, as `KeptPlan` has them. */
+  /** The path of a file that contains a `KeptPlan`. */
   readonly plan?: string | undefined;
-  /** Prints what happened, and leaves nothing out. */
+  /** If true, prints the full trace and skips shrinking. */
   readonly trace: boolean;
 };
 
-/** A plan that failed once, in a file of its own. */
+/** A plan that once failed, saved in its own file. */
 export type KeptPlan = { readonly seed: string; readonly plan: Plan };
 
 export async function replay(options: ReplayOptions): Promise<number> {
@@ -40,12 +40,12 @@ function fromSeed(seed: string): KeptPlan {
   return { seed, plan: planOf(seed) };
 }
 
-/** The reference model knows no other. */
+/** Upgrades a plan to the newest edition, which is the only one that the reference model implements. */
 function inNewestEdition({ tuning, ...plan }: Plan): Plan {
   return { ...plan, tuning: { ...tuning, fold: { ...tuning.fold, edition: defaultFoldSettings.edition } } };
 }
 
-/** Throws an `OptionError` when there is none. */
+/** Reads a saved plan. Throws an `OptionError` if the file does not contain one. */
 export function readPlan(file: string): KeptPlan {
   try {
     const kept = JSON.parse(readFileSync(file, "utf8")) as Partial<KeptPlan> | null;

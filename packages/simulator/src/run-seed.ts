@@ -1,4 +1,4 @@
-/** Runs the plan of one seed, or a part of it, with all monitors. */
+/** Runs a seed's plan, or a subset of it, with all monitors. */
 
 import { Invariants } from "./invariants/invariants.ts";
 import { Markers } from "./markers.ts";
@@ -15,19 +15,19 @@ import { drawPlan, type Plan } from "./world/plan.ts";
 
 export type SeedResult = RunResult & {
   readonly seed: string;
-  /** Of everything that happened. The same seed and plan have the same. */
+  /** A hash of all events. The same seed and plan produce the same hash. */
   readonly traceHash: string;
   readonly trace: Trace;
   readonly coverage: VerbCoverage;
   readonly markers: ReadonlyMap<string, number>;
-  /** How often each invariant was held against something. */
+  /** The number of times each invariant was checked. */
   readonly checks: ReadonlyMap<string, number>;
 };
 
-/** Longest a step may take: below the shortest time after which attempts are cut off. */
+/** The maximum duration of a step, which is below the shortest abort timeout. */
 const STEP_MS_MAX = 20_000;
 
-/** Their signs of life are most of what such a run costs, so it is short, ms. */
+/** The durations of cluster runs, in milliseconds. They are short because heartbeats dominate the cost of such a run. */
 const CLUSTER_SPANS = [2_000, 20_000, 300_000];
 
 export function planOf(seed: string): Plan {
@@ -41,7 +41,7 @@ export function planOf(seed: string): Plan {
         nodesMax: draw.pick([4, 12, 30]),
         unstable,
         stepMsMax: STEP_MS_MAX,
-        // Now and then more than a session's credit, once a few of them are in one journal.
+        // Occasionally use results so large that a few of them in one journal exceed a session's credit.
         resultSizeMax: draw.chance(0.1) ? 500_000 : 20_000,
       }),
     isCluster ? CLUSTER_SPANS : undefined,
@@ -52,10 +52,16 @@ export function planOf(seed: string): Plan {
   return isCluster ? withServers(random.fork("servers"), themed) : themed;
 }
 
-/** Messages of errors that are retried: those that programs throw, and the SDK's for steps that take too long or do not stop. */
+/**
+ * Matches the expected retryable errors: those that programs throw, and the SDK's errors for steps that time out or do not
+ * stop.
+ */
 const ACCIDENTS = /fault at |thrown at |took longer than |cannot be undone yet/;
 
-/** All handlers are the SDK's; and unless they are made to, they do the same in each attempt. */
+/**
+ * Returns the error codes that must not occur. All handlers use the real SDK, and they are deterministic unless the plan is
+ * unstable.
+ */
 function impossibleIn(plan: Plan): string[] {
   return ["protocol-violation", ...(isUnstable(plan) ? [] : ["journal-mismatch"])];
 }

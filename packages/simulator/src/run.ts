@@ -1,6 +1,6 @@
 /**
- * One run: creates the world of a seed, carries out its plan, and heals all faults. Then all work must come to an end. Safety is
- * checked all the time, liveness at the end.
+ * Performs one run: creates the world for a seed, executes its plan and then removes all faults. After that, all work must
+ * complete. Safety is checked throughout, and liveness at the end.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -19,8 +19,8 @@ const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 /**
- * Looks at the healed world, each so long after the one before: what is left is waits of hours and days. Dozens of the same
- * program may take turns at one lock, each of which holds it for days.
+ * The intervals between checks after the faults have been removed. The remaining work consists of waits of hours or days,
+ * and dozens of copies of a program may queue for one lock and each hold it for days.
  */
 const LOOKS_MS: readonly number[] = [
   SECOND,
@@ -31,25 +31,28 @@ const LOOKS_MS: readonly number[] = [
   2 * HOUR,
   ...Array.from({ length: 1_200 }, () => 6 * HOUR),
 ];
-/** Within such a time everything is removed whose time is over. */
+/** All expired data is removed within this time. */
 const RETENTION_LOOK_MS = 2 * HOUR;
-/** Looks that are longer find every connection broken before: only what is not helped on by that counts as working. */
+/** Connections are reset before any longer interval. Stuck attempts are checked first, so that a reset cannot hide them. */
 const UNBROKEN_LOOK_MS = 2 * HOUR;
-/** Longer than an attempt may be silent: the longest of the timeouts for inactivity and abort that runs have, and some. */
+/** Longer than any attempt may be inactive: the longest inactivity and abort timeouts of any run, plus a margin. */
 const STUCK_MS = 20 * MINUTE;
-/** Within such a time several servers agree on who leads, and notice if their log has forgotten something. */
+/** The time within which a cluster agrees on a leader and detects entries that its log has lost. */
 const AGREED_MS = 30 * SECOND;
-/** What no run comes near: one that gets there goes round in circles. */
+/** Far more events than a normal run needs. Reaching this limit indicates a livelock. */
 const EVENTS_MAX = 3_000_000;
-/** Of a whole run: no seed may take for ever. One that needs more is judged by what was seen until then. */
+/** The event budget of a whole run, which bounds the time per seed. A run that exceeds it is judged on the events so far. */
 const EVENTS_TOTAL_MAX = 5_000_000;
-/** How often an operator resumes an invocation that paused itself, where its program may never get on, before giving it up. */
+/**
+ * How many times the operator resumes a paused invocation before killing it, in plans whose programs may never make
+ * progress.
+ */
 const RESUMES_MAX = 4;
 
-/** Hears of everything that happens in a world. What it throws ends the run as a failure. */
+/** Receives every event in a world. If it throws, the run fails. */
 export interface Observer {
   observe(event: WorldEvent, at: number): void;
-  /** Everything is healed and at rest. */
+  /** Called when all faults have been removed and all work has completed. */
   atRest(facts: RestFacts): void;
 }
 
@@ -65,9 +68,9 @@ export type RunResult = {
   readonly failure: Error | undefined;
   readonly events: number;
   readonly virtualMs: number;
-  /** Faults that struck, by kind. */
+  /** The number of faults that took effect, by kind. */
   readonly struck: ReadonlyMap<string, number>;
-  /** What only the world saw. */
+  /** The markers that only the world could observe. */
   readonly seen: ReadonlySet<WorldMarker>;
 };
 
@@ -116,12 +119,12 @@ export async function run(options: RunOptions): Promise<RunResult> {
   };
 }
 
-/** Whether there are programs that do something else in one attempt than in the next. */
+/** Returns true if the plan has programs that behave differently from one attempt to the next. */
 export function isUnstable({ operations }: Plan): boolean {
   return JSON.stringify(operations).includes('"kind":"unstable"');
 }
 
-/** Lets time go on until nothing is left to do, and then holds the world against what must be true. */
+/** Advances time until no work is left, then checks the final invariants. */
 async function settle(world: World, observers: readonly Observer[], plan: Plan): Promise<void> {
   const { attemptsMax } = plan.tuning.limits;
   const resumesMax = isUnstable(plan) ? RESUMES_MAX : Number.POSITIVE_INFINITY;
@@ -130,18 +133,18 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     if (lookMs > UNBROKEN_LOOK_MS) {
       requireNoStuckAttempt(world, attemptsMax);
       requireNoLostSession(world);
-      // Connections that only carry pings would be most of what a simulated day costs.
+      // Reset idle connections, whose pings would otherwise dominate the cost of a simulated day.
       for (const link of ["handlers-1", "handlers-2"] as const) world.network.reset(addressOf(link));
     }
     const end = await world.scheduler.run(world.scheduler.now + lookMs, EVENTS_MAX);
     if (world.failure !== undefined) return;
-    // Retries behind a lock that is held for weeks: whether it comes to rest is then left open.
+    // Retries behind a lock that is held for weeks can exhaust the budget. Liveness is then left unchecked.
     if (world.scheduler.events > EVENTS_TOTAL_MAX) return;
     if (end === "events") throw new Error(`INV-1: ${EVENTS_MAX} events went by within ${lookMs} ms`);
     const tables = world.engine?.engine?.tables;
     if (tables === undefined) continue;
     const unfinished = unfinishedIn(tables);
-    // A full journal takes no signal either, so the invocation may wait for ever.
+    // A full journal does not accept signals either, so the invocation could wait forever.
     for (const id of [...unfinished.full, ...unfinished.broken]) world.clients.act(id, "cancel");
     for (const id of unfinished.paused) {
       const count = (resumes.get(id) ?? 0) + 1;
@@ -149,7 +152,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
       world.clients.act(id, count > resumesMax ? "kill" : "resume");
     }
     if (unfinished.count === 0 && world.clients.pending === 0 && world.engine?.isQuiet === true) {
-      // Retention looks now and then, by a clock that does not jump with the engine's.
+      // Retention runs periodically, on a clock that does not jump with the engine's.
       await world.scheduler.run(world.scheduler.now + RETENTION_LOOK_MS, EVENTS_MAX);
       if (world.failure !== undefined) return;
       requireNoLostSession(world);
@@ -169,13 +172,13 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
 }
 
 /**
- * Before anything is done that would help it on: in a healed world an attempt gets somewhere, suspends or is given up within its
- * timeouts.
+ * Checks that no attempt is stuck. Without faults, an attempt must make progress, suspend or be aborted within its timeouts.
+ * Call this before any action that could unblock an attempt.
  */
 function requireNoStuckAttempt(world: World, attemptsMax: number): void {
   const now = world.engine?.engine?.now() ?? 0;
   const rows = [...(world.engine?.engine?.tables.invocations.all() ?? [])];
-  // Those that wait for a place wait for as long as several others may take.
+  // An attempt that is waiting for a slot may have to wait for several other attempts to finish.
   const running = rows.filter(([, { status }]) => status === "running").length;
   const stuckMs = STUCK_MS * Math.max(1, Math.ceil(running / attemptsMax));
   for (const [id, row] of rows) {
@@ -185,7 +188,10 @@ function requireNoStuckAttempt(world: World, attemptsMax: number): void {
   }
 }
 
-/** No handler here is silent for as long as the abort timeout, so in a healed world none is cut off for that. */
+/**
+ * Checks that no attempt hits the abort timeout once the faults have been removed. No simulated handler is inactive for that
+ * long.
+ */
 function requireNoCutOff(event: WorldEvent, healedMs: number): void {
   if (event.kind !== "appended" || healedMs < STUCK_MS) return;
   for (const { body } of event.records) {
@@ -194,7 +200,7 @@ function requireNoCutOff(event: WorldEvent, healedMs: number): void {
   }
 }
 
-/** Handlers have no attempt in memory that the engine knows nothing of: what was killed must not go on there. */
+/** Checks that the handler processes hold no attempts that are unknown to the engine. A killed attempt must not keep running. */
 function requireNoLostSession(world: World): void {
   const engine = world.engine?.engine;
   if (engine?.isQuiet !== true) return;
@@ -209,7 +215,7 @@ type Unfinished = {
   readonly count: number;
   readonly paused: readonly string[];
   readonly full: readonly string[];
-  /** Not cancelled yet, and failing in every attempt. */
+  /** The invocations that fail in every attempt and have not been cancelled yet. */
   readonly broken: readonly string[];
 };
 

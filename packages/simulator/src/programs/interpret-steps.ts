@@ -1,4 +1,4 @@
-/** Interprets steps, by the plan of their `run` node. */
+/** Interprets steps according to the `plan` of their `run` node. */
 
 import { RetryableError, TerminalError, type RunOptions } from "@holdfast/sdk";
 
@@ -6,7 +6,10 @@ import type { StepLimits } from "./host.ts";
 import type { RunNode } from "./program.ts";
 import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 
-/** How much longer than its time limit a step takes that is to exceed it. What does not stop then holds up what follows. */
+/**
+ * The factor by which a step exceeds its timeout. It is smaller for steps that ignore their signal, because they delay later
+ * work.
+ */
 const TOO_LONG = { heeding: 10, deaf: 2 };
 
 export async function interpretRun(scope: Scope, node: RunNode, place: string): Promise<string | number> {
@@ -21,7 +24,7 @@ export async function interpretRun(scope: Scope, node: RunNode, place: string): 
   return node.plan === "large" ? result.length : result;
 }
 
-/** What the SDK takes where a step without a `stopTimeout` can be undone. */
+/** The SDK's default `stopTimeout` for a step that has an undo function. */
 const STOP_TIMEOUT_BEFORE_UNDO_MS = 30_000;
 
 function limitsOf({ plan, ms, undo, stopTimeoutMs }: RunNode): Partial<StepLimits> {
@@ -32,15 +35,15 @@ function limitsOf({ plan, ms, undo, stopTimeoutMs }: RunNode): Partial<StepLimit
   };
 }
 
-/** How long it takes at most to take a step back slowly, ms. */
+/** The maximum duration of a slow undo. */
 const UNDO_MS_MAX = 4_000;
 
-/** Names are compared on replay, so they follow from the program alone. */
+/** Returns a step's name. Names are compared on replay, so they must depend only on the program. */
 export function stepName({ isCut }: RunNode, place: string): string {
   return isCut === true ? cut(`step ${place}`) : `step ${place}`;
 }
 
-/** The error message of a step that fails terminally. */
+/** Returns the error message of a step that fails terminally. */
 export function refusal(place: string): string {
   return `refused at ${place}`;
 }
@@ -77,8 +80,8 @@ async function execute(scope: Scope, node: RunNode, place: string, signal: Abort
 }
 
 /**
- * Throws if the step was stopped, unless it ignores the signal. Its result is not used then, so the ledger must not show the step
- * as done.
+ * Waits for `ms`. Throws if the step is stopped, unless it ignores the signal. A stopped step's result is discarded, so the
+ * ledger must not show it as done.
  */
 async function takeTime({ host }: Scope, { deaf }: RunNode, ms: number, signal: AbortSignal): Promise<void> {
   if (deaf === true) {
@@ -89,7 +92,7 @@ async function takeTime({ host }: Scope, { deaf }: RunNode, ms: number, signal: 
   signal.throwIfAborted();
 }
 
-/** The error message of a step that may succeed later. */
+/** Returns the error message of a step that fails with a retryable error. */
 export function fault(place: string): string {
   return `fault at ${place}`;
 }
@@ -127,10 +130,10 @@ function retryOf({ plan, times, ms, fractions }: RunNode): RunOptions<string> {
       ? ({ initial: "0.7ms", factor: 1.5, max: "20.5s" } as const)
       : ({ initial: "200ms", factor: 3, max: "20s" } as const);
   if (plan === "retried") return { retry };
-  // A part of an execution is one.
+  // A fractional number of attempts is rounded up.
   if (plan === "exhausted")
     return { retry: { ...retry, attempts: fractions === true ? times - 0.5 : times } };
-  // Without a limit of its own: those that time out do so `times` times.
+  // No attempt limit is needed, because the step times out only `times` times.
   return plan === "timeout" ? { timeout: duration(ms), retry } : {};
 }
 
@@ -138,7 +141,7 @@ function stopOf({ stopTimeoutMs }: RunNode): Pick<RunOptions<string>, "stopTimeo
   return stopTimeoutMs === undefined ? {} : { stopTimeout: duration(stopTimeoutMs) };
 }
 
-/** The error message of a step that cannot be undone. */
+/** Returns the error message of an undo that fails terminally. */
 function irreversible(place: string): string {
   return `cannot undo ${place}`;
 }

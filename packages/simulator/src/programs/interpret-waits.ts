@@ -20,7 +20,7 @@ import { addressOf, duration, ledgerStep, needed, withGiven, type Scope } from "
 
 export const AWAKENED = "awakened";
 export const TIMED_OUT = "timed out";
-/** What rejected awakeables and promises fail with. */
+/** The error message of rejected awakeables and promises. */
 export const REJECTED = "rejected by another";
 
 export async function interpretAwakeable(scope: Scope, node: AwakeableNode, place: string): Promise<unknown> {
@@ -30,7 +30,7 @@ export async function interpretAwakeable(scope: Scope, node: AwakeableNode, plac
     node.timeoutMs === 0
       ? promise
       : Promise.race([promise, ctx.sleep(duration(node.timeoutMs), `limit ${place}`).then(() => TIMED_OUT)]);
-  // `outcome` may reject while the settler is still being asked. It must have a handler by then.
+  // `outcome` may reject while `settleAwakeable` is still running, so it needs a rejection handler from the start.
   const [ended, asked] = await Promise.allSettled([outcome, settleAwakeable(scope, node, id, place)]);
   if (ended.status === "rejected") throw ended.reason;
   if (asked.status === "rejected") throw asked.reason;
@@ -59,15 +59,18 @@ function complete({ ctx }: Scope, id: string, reject: boolean): void {
   else ctx.resolveAwakeable(id, AWAKENED);
 }
 
-/** Asks an outside client to settle it. The client may never do it, so the result of the wait does not depend on this step. */
+/**
+ * Asks an external client to settle something. The client may never do so, so the result of the wait must not depend on this
+ * step.
+ */
 async function handOver(scope: Scope, place: string, ask: () => void): Promise<void> {
   const name = `hand over ${place}`;
   await scope.ctx.run(name, ledgerStep(scope, name, ask));
 }
 
 /**
- * Lets another program settle it. That program does nothing else and takes no lock, because invocations that wait for it may hold
- * locks.
+ * Delegates the settling to another program. That program does nothing else and takes no lock, because the invocations that
+ * wait for it may hold locks.
  */
 async function pass(
   scope: Scope,
@@ -93,7 +96,7 @@ export function interpretSettleAwakeable(scope: Scope, { reject }: SettleAwakeab
 
 export async function interpretSignal(scope: Scope, node: SignalNode, place: string): Promise<unknown[]> {
   const { ctx } = scope;
-  // The place makes it this wait's own: two waits for one name would take each other's values.
+  // Include the place to make the name unique. Two waits for the same name would consume each other's values.
   const name = `signal ${place}`;
   if (node.by !== "nobody")
     await haveSent(
@@ -130,7 +133,7 @@ export async function interpretSignalRace(
   return values;
 }
 
-/** Each signal is seen once, in the order in which they were sent. Waits that timed out have seen none. */
+/** Checks that each signal was received once, in the order sent. Waits that timed out are ignored. */
 function checkOrder({ ctx, host }: Scope, values: readonly unknown[]): void {
   const seen = values.filter((value) => value !== TIMED_OUT);
   if (seen.some((value, index) => value !== index))
@@ -154,7 +157,7 @@ function valueOf(wait: Wait<unknown>): unknown {
   throw new TerminalError(wait.error.message);
 }
 
-/** The values are numbered, so that their order shows. */
+/** Sends the signals with sequential values, so that the receiver can check their order. */
 function sendSignals({ ctx }: Scope, { invocation, names }: NonNullable<Given["signals"]>): void {
   for (const [index, name] of names.entries()) ctx.sendSignal(invocation, name, index);
 }

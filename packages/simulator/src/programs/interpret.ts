@@ -1,6 +1,6 @@
 /**
- * Interprets programs on the SDK's real context. What a program does and returns must be a function of its journal. So it only
- * asks the host within steps, and in nodes that end the attempt by throwing.
+ * Interprets programs using the SDK's real context. A program's behavior and result must depend only on its journal. The
+ * interpreter therefore calls the host only inside steps, and in nodes that end the attempt by throwing.
  */
 
 import { CancelledError, PauseError, RetryableError, TerminalError } from "@holdfast/sdk";
@@ -37,11 +37,11 @@ import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 import { verbsOf } from "./verbs.ts";
 
 export const SLEPT = "slept";
-/** Longer than anything that would let it end before the cancel arrives. */
+/** Long enough that the wait cannot end before the cancellation arrives. */
 const CANCELLED_WAIT = "1d";
 const RETRY_AFTER_MS = 3_000;
 
-/** Runs nodes one after another. The result lists theirs. */
+/** Runs nodes sequentially and returns their results. */
 export async function interpretBody(scope: Scope, body: readonly Node[], place: string): Promise<unknown[]> {
   const results: unknown[] = [];
   for (const [index, node] of body.entries()) {
@@ -126,7 +126,10 @@ async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, pla
   return SLEPT;
 }
 
-/** Only the first cancel interrupts a wait. After a later one the program throws by itself, so that each ends alike. */
+/**
+ * Cancels the current invocation. Only the first cancellation interrupts a wait, so the program throws explicitly after
+ * later ones to get the same result.
+ */
 async function cancelSelf(scope: Scope): Promise<string> {
   const { ctx, hasCancelledItself = false } = scope;
   scope.hasCancelledItself = true;
@@ -155,7 +158,7 @@ async function read(scope: Scope, { what }: ReadNode, place: string): Promise<un
   }
 }
 
-/** The journal has it in the name of a sleep, so that an attempt which draws another is seen. */
+/** Records a random value in the name of a sleep, so that a replay with a different value is detected. */
 async function drawn<Value>({ ctx }: Scope, value: Value, place: string): Promise<Value> {
   await ctx.sleep(duration(1), `drew ${String(value)} at ${place}`);
   return value;
@@ -183,7 +186,7 @@ async function allSettled(running: ReadonlyArray<Promise<unknown>>): Promise<unk
 }
 
 async function overlap(scope: Scope, { first, meanwhile }: OverlapNode, place: string): Promise<unknown> {
-  // Settled into a value at once: it may fail before it is awaited, and Node ends a process for that.
+  // Handle the promise immediately. It may reject before it is awaited, and an unhandled rejection terminates Node.
   const begun = Promise.allSettled([interpret(scope, first, within(place, "first"))]);
   const between = await interpretBody(scope, meanwhile, place);
   const [ended] = await begun;
@@ -205,7 +208,8 @@ async function loop(
 async function attempt(scope: Scope, node: TryNode, place: string): Promise<unknown> {
   const outcome = await Promise.allSettled([rescued(scope, node, place)]);
   const [ended] = outcome;
-  // An accident ends the attempt. What a `finally` did then would be in the journal, and missing from the next attempt.
+  // Rethrow a retryable error before running `always`. Its commands would be journaled, but the next attempt would not issue
+  // them.
   if (ended.status === "rejected") terminalMessage(ended.reason);
   const after =
     node.always === undefined ? [] : [await interpretBody(scope, node.always, within(place, "always"))];
@@ -224,17 +228,17 @@ async function rescued(scope: Scope, node: TryNode, place: string): Promise<unkn
 }
 
 /**
- * Returns the message of a terminal failure, which a handler may use. Any other error is retried, so it is thrown again. If all
- * branches of a `Promise.any` have failed terminally, the result has the messages of all.
+ * Returns the message of a terminal failure, which a handler may act on. Rethrows any other error so that it is retried. If
+ * all branches of a `Promise.any` failed terminally, returns their messages joined.
  */
 function terminalMessage(error: unknown): string {
   if (error instanceof TerminalError) return error.message;
   if (!(error instanceof AggregateError)) throw error;
-  // A cancel rejects all of them with one error.
+  // A cancellation rejects all branches with the same error.
   return [...new Set(error.errors)].map(terminalMessage).join(ALTERNATIVE);
 }
 
-/** Between the failures of branches of which one had to succeed. */
+/** Separates the failure messages of the branches of a `Promise.any`. */
 export const ALTERNATIVE = "; ";
 
 async function fail(scope: Scope, node: ThrowNode, place: string): Promise<string> {
@@ -254,15 +258,18 @@ async function fail(scope: Scope, node: ThrowNode, place: string): Promise<strin
   throw new PauseError(message);
 }
 
-/** The message of the error of a `throw`. */
+/** Returns the error message of a `throw` node. */
 export function thrown(place: string): string {
   return `thrown at ${place}`;
 }
 
-/** Even and odd attempts disagree about the name, so whichever is in the journal, every other attempt can go on. */
+/**
+ * Runs a step whose name differs between even and odd attempts. Whichever name is in the journal, every second attempt
+ * matches it.
+ */
 async function unstable(scope: Scope, place: string): Promise<string> {
   const name = `${scope.ctx.attempt % 2 === 0 ? "even" : "odd"} ${place}`;
-  // Outside it is one step, whatever the handler calls it.
+  // The ledger sees a single step, regardless of the name that the handler uses.
   return scope.ctx.run(
     name,
     ledgerStep(scope, place, () => place),

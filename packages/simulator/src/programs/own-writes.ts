@@ -1,9 +1,9 @@
 /**
- * Records what an invocation has written. Each attempt runs its program from the start, and no other invocation writes while it
- * holds the lock. So it must always read its own earlier writes, whatever has crashed.
+ * Records an invocation's state writes. Each attempt runs its program from the start, and no other invocation can write
+ * while it holds the lock. It must therefore always read its own earlier writes, regardless of crashes.
  */
 export class OwnWrites {
-  /** By key, in JSON; `undefined` for what it has cleared. Absent for what it has not touched. */
+  /** The JSON value of each key that was written, or `undefined` if it was cleared. Untouched keys are absent. */
   readonly #values = new Map<string, string | undefined>();
   #hasClearedAll = false;
 
@@ -20,13 +20,16 @@ export class OwnWrites {
     this.#hasClearedAll = true;
   }
 
-  /** What a read that is issued now must give. `undefined` when that is up to those before. */
+  /** Returns the expected result of reading `key` now, or `undefined` if that depends on earlier invocations. */
   read(key: string): { readonly json: string | undefined } | undefined {
     if (!this.#values.has(key) && !this.#hasClearedAll) return undefined;
     return { json: this.#values.get(key) };
   }
 
-  /** What is wrong with keys that were asked for now, if anything. Asked in the moment of the read. */
+  /**
+   * Returns a function that checks a list of keys against the writes so far and describes any mismatch. Call this when the
+   * read is issued.
+   */
   keysCheck(): (keys: readonly string[]) => string | undefined {
     const present = [...this.#values].filter(([, json]) => json !== undefined).map(([key]) => key);
     const absent = [...this.#values].filter(([, json]) => json === undefined).map(([key]) => key);

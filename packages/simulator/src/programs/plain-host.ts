@@ -1,4 +1,7 @@
-/** A host for programs that checks nothing itself: steps take time on a clock, and what is handed over waits in a list. */
+/**
+ * A program host that performs no checks of its own. Steps take time on a clock, and requests to external clients are queued
+ * in a list.
+ */
 
 import type { AnyHandlerRef } from "@holdfast/protocol";
 import type { Clock, LocalClient } from "@holdfast/server/internals";
@@ -7,12 +10,12 @@ import { DrawnDefaults } from "./drawn-defaults.ts";
 import type { ExecutionObserver, HandedOver, ProgramHost } from "./host.ts";
 import { FRESH_KEY, type Program } from "./program.ts";
 
-/** What a client of the engine does for programs. */
+/** The engine client operations that programs need. */
 type Outside = Pick<LocalClient, "send" | "promise" | "resolveAwakeable" | "rejectAwakeable">;
 
 export abstract class PlainHost implements ProgramHost {
   readonly violations: string[] = [];
-  /** Number of steps whose function has begun. */
+  /** The number of step executions that have started. */
   executions = 0;
   readonly #defaults = new DrawnDefaults();
   readonly #failures = new Map<string, number>();
@@ -63,7 +66,7 @@ export abstract class PlainHost implements ProgramHost {
     this.#handedOver.push(what);
   }
 
-  /** Starts a program. Returns the id of its invocation. */
+  /** Starts a program and returns its invocation id. */
   async submit(program: Program): Promise<string> {
     const { target } = program;
     const handler = target.service === "plain" ? "go" : target.handler;
@@ -86,13 +89,13 @@ export abstract class PlainHost implements ProgramHost {
     return `flow-${this.#keys}`;
   }
 
-  /** Settles what steps have handed over. */
+  /** Settles the awakeables and promises that steps have passed to `handOver`. */
   protected async settleHandedOver(): Promise<void> {
     await Promise.all(this.#handedOver.splice(0).map((what) => this.#settleFromOutside(what)));
   }
 
   async #settleFromOutside(what: HandedOver): Promise<void> {
-    // The waiting invocation may have ended since. The engine refuses the request then, and nothing is left to do.
+    // The waiting invocation may have completed in the meantime. The engine then rejects the request, which can be ignored.
     const done =
       what.kind === "awakeable"
         ? what.reject

@@ -1,46 +1,46 @@
 /**
- * Handler programs: what a simulated handler does, as plain data. A program is the input of an invocation, and the
- * program of a callee lies inside the call. So the handlers are the same few interpreters in every run, and what they do is
- * drawn, stored, shrunk and printed like any other data.
+ * Defines programs, which describe the behavior of a simulated handler as plain data. A program is the input of an
+ * invocation, and a call node contains the callee's program. Every run therefore uses the same few interpreter handlers, and
+ * their behavior can be generated, stored, shrunk and printed like any other data.
  *
- * A node's *place* is its path in the program, "0.2.1". Names of steps and signals, texts of errors and most results are
- * made of it, so that the outcome tells which nodes ran.
+ * A node's *place* is its path in the program, such as "0.2.1". Step names, signal names, error messages and most results
+ * are derived from it, so the outcome shows which nodes ran.
  */
 
 import type { FlowControl } from "@holdfast/protocol";
 
-/** One invocation: its target, and what it does there. Its result is the list of its nodes' results. */
+/** Describes one invocation by its target and its nodes. Its result is the list of the nodes' results. */
 export type Program = {
   readonly target: Target;
   readonly body: readonly Node[];
-  /** Ids that are known only at run time, given by the caller's interpreter to a program that needs one. */
+  /** Ids that are known only at run time. The caller's interpreter supplies them to the programs that need them. */
   readonly given?: Given;
 };
 
 export type Given = {
-  /** Awakeable that `settle-awakeable` settles. */
+  /** The awakeable that `settle-awakeable` settles. */
   readonly awakeable?: string;
-  /** What `send-signal` sends, and to whom: one signal for each name, in this order. */
+  /** The recipient and the signal names for `send-signal`, which sends one signal per name, in order. */
   readonly signals?: { readonly invocation: string; readonly names: readonly string[] };
 };
 
-/** The handlers of `services.ts`. `pull` is `go` with state fetched on demand; `look` and `aside` are shared handlers. */
+/** The handlers in `services.ts`. `pull` is `go` with lazy state. `look` and `aside` are shared handlers. */
 export type Target =
   | { readonly service: "plain" }
   | { readonly service: "thing"; readonly key: string; readonly handler: "go" | "pull" | "look" }
   | { readonly service: "flow"; readonly key: string; readonly handler: "run" | "aside" };
 
-/** A workflow's key that no other caller uses, made from the caller's id and the place of the call. */
+/** A placeholder for a unique workflow key, which is derived from the caller's id and the place of the call. */
 export const FRESH_KEY = "fresh";
-/** Key of the workflow that the calling handler belongs to. */
+/** A placeholder for the key of the calling handler's own workflow. */
 export const OWN_KEY = "own";
 
 export type Node = NodeOfKind & {
-  /** Replaces its place, so that its names stay when the program around it changes. */
+  /** Overrides the node's place, so that its names stay the same when the surrounding program changes. */
   readonly place?: string;
-  /** It runs only if `ctx.since` says so of this name, and adds nothing to the results. */
+  /** If set, the node runs only if `ctx.since` returns true for this name, and it contributes no result. */
   readonly since?: string;
-  /** Before it, `ctx.since` has to be true for this name. */
+  /** If set, `ctx.since` is called with this name before the node runs, and must return true. */
   readonly asks?: string;
 };
 
@@ -74,13 +74,14 @@ type NodeOfKind =
   | UnstableNode;
 
 /**
- * A step. Its result is its place; of a large one, the number of characters.
+ * A step. Its result is its place, or the number of characters for a `large` step.
  *
- * - `flaky` fails `times` times, each of which ends the attempt; `retried` likewise, tried again within the attempt.
- * - `retry-after` asks for a wait of its own after each failure, in the form of `after`.
- * - `exhausted` fails always and may be executed `times` times.
- * - `timeout` takes too long `times` times; `slow` takes `ms` and succeeds.
- * - `hopeless` fails for ever, each time with the attempt: it stands where it loses a race.
+ * - `flaky` fails `times` times, and each failure ends the attempt. `retried` is the same, but is retried within the
+ *   attempt.
+ * - `retry-after` requests its own delay after each failure, in the format given by `after`.
+ * - `exhausted` always fails and is allowed `times` executions.
+ * - `timeout` times out `times` times. `slow` takes `ms` and succeeds.
+ * - `hopeless` always fails, and each failure ends the attempt. It is used only as the loser of a race.
  */
 export type RunNode = {
   readonly kind: "run";
@@ -96,33 +97,39 @@ export type RunNode = {
     | "timeout"
     | "slow";
   readonly times: number;
-  /** Milliseconds that an execution takes. Of a large one: characters of its result. */
+  /** The duration of one execution in milliseconds. For a `large` step, the number of characters in the result. */
   readonly ms: number;
   readonly after?: RetryAfter;
-  /** Its retry settings are fractions, as computed ones are. */
+  /** Uses fractional retry settings, as computed values often are. */
   readonly fractions?: true;
-  /** Its name was cut inside an emoji. */
+  /** The name is truncated in the middle of an emoji. */
   readonly isCut?: true;
-  /** The functions of the step and of its undo do not listen to their signal: they go on when they were stopped. */
+  /** The step and its undo function ignore their abort signal, and keep running after they are stopped. */
   readonly deaf?: true;
-  /** How long they may. Default: the SDK's. */
+  /** How long they may keep running. Defaults to the SDK's value. */
   readonly stopTimeoutMs?: number;
-  /** How it is taken back when the invocation fails: at once, after a while, after failures, or not at all. */
+  /**
+   * How the undo behaves if the invocation fails: it succeeds immediately, succeeds slowly, succeeds on a retry, or fails
+   * terminally.
+   */
   readonly undo?: "done" | "slow" | "flaky" | "refused";
 };
 
-/** How programs ask for a wait: computed from a deadline, as they write it, or copied from a Retry-After header. */
+/**
+ * The forms of a requested retry delay: computed from a deadline, written as a duration, or copied from a Retry-After
+ * header.
+ */
 export const RETRY_AFTERS = ["fraction", "over", "duration", "seconds", "date", "nonsense"] as const;
 export type RetryAfter = (typeof RETRY_AFTERS)[number];
 
-/** Below 0, `ms` is a wait until a moment that has passed. So it is with all other waits and limits. */
+/** A negative `ms` means a wait until a time in the past. The same applies to all other waits and timeouts. */
 export type SleepNode = {
   readonly kind: "sleep";
   readonly ms: number;
   readonly named: boolean;
-  /** Names the moment at which it ends. */
+  /** Specifies the end time instead of a duration. */
   readonly until?: true;
-  /** As for a step. */
+  /** The name is truncated in the middle of an emoji. */
   readonly isCut?: true;
 };
 
@@ -130,67 +137,73 @@ export type SleepNode = {
 export type CallNode = FlowControl & {
   readonly kind: "call";
   readonly program: Program;
-  /** Several programs may use the same key. `program` must be the shared program of that key. */
+  /** Several programs may use the same key. `program` must be the shared program for that key. */
   readonly idempotencyKey?: string;
   readonly headers: boolean;
   readonly askId: boolean;
   readonly cancel: boolean;
 };
 
-/** What is done with an invocation that was sent, in this order. */
+/** A follow-up operation on an invocation that was sent. The operations run in the order listed in `after`. */
 export type AfterSend = "attach" | "attach-address" | "output" | "cancel" | "cancel-by-id" | "reschedule";
 
 export type SendNode = FlowControl & {
   readonly kind: "send";
   readonly program: Program;
-  /** 0: now. */
+  /** 0 means no delay. */
   readonly delayMs: number;
-  /** Idempotency key, as for a call. */
+  /** The idempotency key, as in `CallNode`. */
   readonly id?: string;
   readonly headers: boolean;
   readonly after: readonly AfterSend[];
 };
 
-/** Asks about an invocation that does not exist. Attaching fails, and so does looking at its outcome. */
+/** Attaches to or reads the output of an invocation that does not exist. Both operations fail. */
 export type ForeignNode = { readonly kind: "foreign"; readonly ask: "attach" | "output" };
 
-/** Waits for itself. The engine fails the call or attach at once. */
+/** Waits for its own invocation. The engine fails the call or attach immediately. */
 export type DeadlockNode = { readonly kind: "deadlock"; readonly by: "call" | "attach" };
 
-/** Cancels its own invocation, and waits: the wait throws. */
+/** Cancels its own invocation and then starts a wait, which throws. */
 export type CancelSelfNode = { readonly kind: "cancel-self" };
 
-/** Who settles what a handler waits for. `nobody` and `outside` need a time limit: outside clients crash. */
+/**
+ * The party that settles what a handler waits for. `nobody` requires a timeout, and so does `outside` because external
+ * clients can crash.
+ */
 export type Settler = "self" | "sent" | "called" | "outside" | "nobody";
 
 export type AwakeableNode = {
   readonly kind: "awakeable";
   readonly by: Settler;
   readonly reject: boolean;
-  /** 0: none. Below 0, it is over. An awakeable is raced against a sleep of this length. */
+  /**
+   * The awakeable is raced against a sleep of this length. 0 means no timeout, and a negative value means that it has
+   * already expired.
+   */
   readonly timeoutMs: number;
 };
 
 /** Settles the awakeable that the program was given. */
 export type SettleAwakeableNode = { readonly kind: "settle-awakeable"; readonly reject: boolean };
 
-/** Waits `times` times for the signal of this place, which is sent as often. */
+/** Waits `times` times for the signal named after this place, which is sent the same number of times. */
 export type SignalNode = {
   readonly kind: "signal";
   readonly by: "self" | "sent" | "called" | "nobody";
   readonly times: number;
-  /** 0: none. */
+  /** 0 means no timeout. */
   readonly timeoutMs: number;
 };
 
 /**
- * Races the waits for two signals, again and again, until it has seen as many as are sent. Nothing else may happen between two
- * rounds: a signal that came then would go to the wait that has lost.
+ * Repeatedly races the waits for two signals until all signals have been received. Nothing else may happen between two
+ * rounds, because a signal that arrived in between would go to the losing wait.
  */
 export type SignalRaceNode = {
   readonly kind: "signal-race";
   readonly by: "self" | "sent" | "called";
-  /** Which of the two each signal is, in the order in which they are sent. */
+  /** The index (0 or 1) of each signal, in sending order. */
   readonly order: readonly number[];
 };
 
@@ -198,16 +211,16 @@ export type SignalRaceNode = {
 export type SendSignalNode = { readonly kind: "send-signal" };
 
 /**
- * A wait for a promise of its own workflow. The promise's name decides whether it is resolved or rejected, independent of the
- * settler. So the result of a wait without a time limit is known.
+ * Waits for a promise of the handler's own workflow. The promise's name determines whether it is resolved or rejected,
+ * regardless of who settles it. The result of a wait without a timeout is therefore predictable.
  */
 export type PromiseWaitNode = {
   readonly kind: "promise-wait";
   readonly name: string;
   readonly by: Settler;
-  /** Awaited as it is, or with `get`. */
+  /** Whether the promise is awaited directly or through `get`. */
   readonly how: "await" | "get";
-  /** 0: none. Needs `get`. */
+  /** 0 means no timeout. A timeout requires `get`. */
   readonly timeoutMs: number;
 };
 
@@ -220,15 +233,15 @@ export type PromiseTouchNode = {
 export type StateNode = {
   readonly kind: "state";
   readonly op: "get" | "set" | "clear" | "clear-all" | "keys";
-  /** Key of the state, where the operation has one. Never that of the counter. */
+  /** The state key, for operations that take one. It is never `COUNTER`. */
   readonly key: string;
-  /** Characters of what is set. */
+  /** The number of characters to write. */
   readonly size: number;
 };
 
 /**
- * Adds 1 to the counter of the key. Between its read and its write nothing else of the same invocation may touch the
- * counter, so it never stands in a branch.
+ * Increments the object's counter. No other part of the same invocation may access the counter between the read and the
+ * write, so this node never appears in a branch.
  */
 export type IncrementNode = { readonly kind: "increment" };
 
@@ -237,14 +250,14 @@ export type ReadNode = {
   readonly what: "date" | "random" | "uuid" | "log" | "about" | "default";
 };
 
-/** Native combinators. Branches that lose go on beside what follows, until the handler ends. */
+/** Runs branches with a native promise combinator. Losing branches keep running concurrently until the handler finishes. */
 export type BranchesNode = {
   readonly kind: "branches";
   readonly join: "all" | "race" | "any" | "all-settled";
   readonly branches: ReadonlyArray<readonly Node[]>;
 };
 
-/** Begins `first`, does `meanwhile`, and only then awaits `first`. */
+/** Starts `first`, runs `meanwhile`, and only then awaits `first`. */
 export type OverlapNode = {
   readonly kind: "overlap";
   readonly first: Node;
@@ -253,7 +266,7 @@ export type OverlapNode = {
 
 export type LoopNode = { readonly kind: "loop"; readonly times: number; readonly body: readonly Node[] };
 
-/** `rescue` runs after a terminal failure of `body`, in its place; `always` after both, however they ended. */
+/** `rescue` runs if `body` fails terminally, and replaces its result. `always` runs afterward, whether or not they succeeded. */
 export type TryNode = {
   readonly kind: "try";
   readonly body: readonly Node[];
@@ -262,10 +275,12 @@ export type TryNode = {
 };
 
 /**
- * Throws in the handler: `terminal` each time, everything else `times` times, after which the node passes. The latter throw
- * behind a step of their own, when nothing else of the handler can issue a command: one attempt throws there and the next
- * goes on, so whatever is issued beside it would stand at another place in the next attempt's journal. With `first`, the
- * node stands at the beginning of a handler, and needs no such step.
+ * Throws in the handler. A `terminal` error is thrown every time. Other errors are thrown `times` times, after which the
+ * node passes.
+ *
+ * A non-terminal error is thrown after a dedicated step, at a point where no other part of the handler can issue a command.
+ * One attempt throws there and the next continues, so a concurrent command would have a different journal position in each.
+ * With `first`, the node is at the start of a handler and needs no such step.
  */
 export type ThrowNode = {
   readonly kind: "throw";
@@ -278,15 +293,16 @@ export type ThrowNode = {
 export type BrokenNode = {
   readonly kind: "broken";
   readonly error: "ordinary" | "pause";
-  /** It first cancels its own invocation, so the failure is in flight when the cancellation is recorded. */
+  /** Cancels its own invocation first, so that the failure is in flight when the cancellation is recorded. */
   readonly cancelsItself: boolean;
-  /** It waits for a timer of its own first, so a cancellation is pending when it throws. */
+  /** Waits on a non-durable timer first, so that a cancellation is pending when it throws. */
   readonly pauseMs?: number;
 };
 
 /**
- * Steps with undo functions, run by a library that waits for its own timers between them. The library wraps their errors, or swallows
- * them and watches `ctx.cancelSignal`. Its timers make races differ on a replay, so it is the last node of a program.
+ * Steps with undo functions, run by a simulated library that waits on non-durable timers between them. The library either
+ * wraps their errors, or swallows them and checks `ctx.cancelSignal`. Its timers change the outcome of races on replay, so
+ * it must be the last node of a program.
  */
 export type LibraryNode = {
   readonly kind: "library";
@@ -296,8 +312,8 @@ export type LibraryNode = {
 };
 
 /**
- * Leaves an operation behind, waits for a timer of its own, and then waits in `ctx` with cleanup. It throws an error that no
- * program may throw if it misses a cancellation, or receives one twice.
+ * Leaves an operation pending, waits on a non-durable timer, and then waits in `ctx` with a cleanup block. If it misses a
+ * cancellation or receives one twice, it throws an error that the invariants do not allow.
  */
 export type LateWaitNode = {
   readonly kind: "late-wait";
@@ -305,22 +321,22 @@ export type LateWaitNode = {
   readonly pauseMs: number;
 };
 
-/** Throws in every second attempt, also on a replay before the recorded steps. */
+/** Throws in every second attempt, even in a replay that has not yet reached the recorded steps. */
 export type FlickerNode = { readonly kind: "flicker" };
 
-/** A step whose name depends on the attempt: the replay finds another journal than it would write. */
+/** A step whose name depends on the attempt, which causes a journal mismatch on replay. */
 export type UnstableNode = { readonly kind: "unstable" };
 
-/** State key of the counter. */
+/** The state key of the counter. */
 export const COUNTER = "count";
 
-/** Promises of the workflow. */
+/** The names of the workflow's promises. */
 export const PROMISE_NAMES = ["kept-0", "kept-1", "kept-2", "broken-0", "broken-1", "broken-2"] as const;
 
-/** Whether the promise of this name is always rejected; otherwise it is always resolved, with its name. */
+/** Returns true if the promise with this name is always rejected. Any other promise is always resolved with its name. */
 export function isBroken(promiseName: string): boolean {
   return promiseName.startsWith("broken");
 }
 
-/** Keys of the object, in the order in which locks are taken: the holder of one waits only for later ones. */
+/** The object's keys in lock order. The holder of one lock may wait only for later ones. */
 export const THING_KEYS = ["k0", "k1", "k2", "k3"] as const;

@@ -1,4 +1,4 @@
-/** Generated programs on the real engine, compared with the outcomes that follow from the programs alone. */
+/** Runs generated programs on the real engine and compares their outcomes with the predicted ones. */
 
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -14,12 +14,12 @@ const BATCHES = 4;
 const PROGRAMS_PER_BATCH = 25;
 const CRASHING_BATCHES = 4;
 const CRASHES = 8;
-/** Alarms between two crashes, at most. */
+/** The maximum number of clock alarms between two crashes. */
 const ALARMS_MAX = 25;
 
 type Submitted = { readonly program: Program; readonly id: string };
 
-/** Programs that run at the same time, on the same few objects. */
+/** Submits programs that run concurrently on the same few objects. */
 async function submitBatch(world: World, seed: string, options?: ProgramOptions): Promise<Submitted[]> {
   const submitted: Submitted[] = [];
   for (let index = 0; index < PROGRAMS_PER_BATCH; index++) {
@@ -46,7 +46,7 @@ function show(pattern: unknown): string {
 }
 
 describe("generated programs on the real engine", () => {
-  it("end as expected", async () => {
+  it("complete as expected", async () => {
     for (let batch = 0; batch < BATCHES; batch++) {
       const world = await World.open(batch % 2 === 0 ? 1 : 2);
       const seed = `whole ${batch}`;
@@ -57,7 +57,7 @@ describe("generated programs on the real engine", () => {
     }
   });
 
-  it("end as expected when the engine crashes again and again, and the version changes", async () => {
+  it("complete as expected across repeated engine crashes and version changes", async () => {
     for (let batch = 0; batch < CRASHING_BATCHES; batch++) {
       const seed = `crashing ${batch}`;
       const random = createRandom(seed);
@@ -73,7 +73,7 @@ describe("generated programs on the real engine", () => {
     }
   });
 
-  it("end as expected where branches lose that wait for the id of a callee", async () => {
+  it("complete as expected when a losing branch is waiting for the id of a callee", async () => {
     const world = await World.open();
     const inner: Program = { target: { service: "plain" }, body: [{ kind: "sleep", ms: 50, named: false }] };
     const call = { kind: "call", program: inner, headers: false, askId: true, cancel: false } as const;

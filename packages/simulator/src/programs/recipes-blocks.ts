@@ -1,4 +1,4 @@
-/** Recipes for nodes that hold others: branches, loops and blocks. */
+/** Recipes for nodes that contain other nodes: branches, loops and blocks. */
 
 import type { Draft, Recipe, Surroundings } from "./draft.ts";
 import type { BranchesNode, Node } from "./program.ts";
@@ -26,7 +26,7 @@ export const blockRecipes: readonly Recipe[] = [
   branches("race"),
   branches("any"),
   branches("all-settled"),
-  // Where one must succeed and none does, that is an outcome of the handler.
+  // A `Promise.any` whose branches all fail terminally produces a terminal outcome for the handler.
   {
     family: "blocks",
     make: (draft) => {
@@ -74,7 +74,7 @@ export const blockRecipes: readonly Recipe[] = [
   },
 ];
 
-/** Half of the blocks end in a failure, so that what catches it has something to do. */
+/** Ends half of the blocks with a failure, so that the catch path is exercised. */
 function failing({ random }: Draft): Node[] {
   return random.chance(0.5) ? [{ kind: "throw", error: "terminal", times: 1 }] : [];
 }

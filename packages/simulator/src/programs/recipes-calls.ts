@@ -1,4 +1,4 @@
-/** Recipes for nodes that concern other invocations: calls, sends and questions. */
+/** Recipes for nodes that involve other invocations: calls, sends and queries. */
 
 import type { Draft, Recipe, Surroundings } from "./draft.ts";
 import { FRESH_KEY, OWN_KEY, THING_KEYS, type AfterSend, type Program, type Target } from "./program.ts";
@@ -25,7 +25,7 @@ function call(asked: Asked): Recipe {
   };
 }
 
-/** The callee may end with the cancel or before it, so the caller must handle a failure. */
+/** The callee may be cancelled or may complete first, so the caller must handle a failure. */
 const cancelledCall: Recipe = {
   family: "calls",
   nests: true,
@@ -41,7 +41,7 @@ const cancelledCall: Recipe = {
 
 const idempotentCall: Recipe = {
   family: "calls",
-  // One of these programs needs the lock of the last key, so the caller must be allowed to wait for that.
+  // One of these programs needs the lock of the last key, so the caller must be allowed to wait for that lock.
   fits: ({ firstLock }) => firstLock < THING_KEYS.length,
   make: ({ random }) => {
     const [idempotencyKey, program] = random.pick(Object.entries(SHARED_BY_ID));
@@ -56,7 +56,7 @@ const idempotentCall: Recipe = {
   },
 };
 
-/** The second call that starts it is refused. */
+/** Calls a shared workflow. Only the first call starts it, and later calls are rejected. */
 const poolCall: Recipe = {
   family: "calls",
   make: ({ random }) => {
@@ -85,7 +85,7 @@ const outputUnknown: Recipe = {
   make: () => caught({ kind: "foreign", ask: "output" }),
 };
 
-/** Sent and left alone: its callee may take any lock. */
+/** A send that is never awaited, so its callee may take any lock. */
 function send(asked: Asked, isDelayed: boolean, after: readonly AfterSend[]): Recipe {
   return {
     family: "sends",
@@ -101,7 +101,7 @@ function send(asked: Asked, isDelayed: boolean, after: readonly AfterSend[]): Re
   };
 }
 
-/** Sent, and waited for later. */
+/** A send whose result is awaited later. */
 function awaitedSend(asked: Asked, isDelayed: boolean, after: readonly AfterSend[]): Recipe {
   return {
     family: "sends",

@@ -1,4 +1,4 @@
-/** Recipes for nodes that start no other program: steps, sleeps, waits, state, failures. */
+/** Recipes for nodes that contain no other program: steps, sleeps, waits, state operations and failures. */
 
 import type { Draft, Family, Recipe, Surroundings } from "./draft.ts";
 import { isBroken, PROMISE_NAMES, RETRY_AFTERS, type Node, type RunNode, type Settler } from "./program.ts";
@@ -8,19 +8,19 @@ const HOUR_MS = 3_600_000;
 const DAYS_MAX = 5;
 const STATE_KEYS = ["a", "b", "c"] as const;
 const LARGE_STATE_SIZE = 5_000;
-/** From how many failures on a step or handler is no longer interesting. */
+/** The maximum number of failures of a step or handler. More would not exercise anything new. */
 const FAILURES_MAX = 3;
 
 const UNDOS = ["done", "slow", "flaky", "refused"] as const;
 
 const CAUGHT = 0.8;
 
-/** Part of the names that were cut inside an emoji. */
+/** The fraction of names that are truncated in the middle of an emoji. */
 const CUT = 0.1;
-/** Part of the waits and limits that are over when they begin: they were computed from a moment that has passed. */
+/** The fraction of waits and timeouts that have already expired when they start, as if computed from a past deadline. */
 const OVER = 0.1;
 
-/** Part of the steps that can be taken back. */
+/** The fraction of steps that have an undo function. */
 const UNDOABLE = 0.3;
 
 function step(plan: RunNode["plan"]): Recipe {
@@ -44,10 +44,10 @@ function step(plan: RunNode["plan"]): Recipe {
   };
 }
 
-/** Not for long: what comes after it has to wait, and no attempt may be silent for longer than the abort timeout. */
+/** Kept short because later work has to wait for the step, and no attempt may be inactive for longer than the abort timeout. */
 const DEAF_MS_MAX = 8_000;
 
-/** One that goes on when it was stopped: a while longer than it may, now and then. */
+/** A step that keeps running after it is stopped, sometimes for longer than its stop timeout. */
 function deafStep(plan: "slow" | "timeout"): Recipe {
   return {
     family: "steps",
@@ -66,7 +66,7 @@ function deafStep(plan: "slow" | "timeout"): Recipe {
   };
 }
 
-/** The loser of a race goes on beside what follows: it fails for ever, or does not stop. */
+/** A race whose loser keeps running concurrently with later nodes, because it either fails forever or ignores its signal. */
 function lostRace(loser: Recipe): Recipe {
   return {
     family: "steps",
@@ -90,7 +90,7 @@ function sleep(drawMs: (random: Draft["random"]) => number, until?: true): Recip
   };
 }
 
-/** `isTimed`: with a time limit, which is required if the awakeable may never be settled. */
+/** `isTimed` adds a timeout, which is required if the awakeable may never be settled. */
 function awakeable(by: Settler, isTimed: boolean): Recipe {
   return {
     family: "awakeables",
@@ -129,7 +129,7 @@ function signalRace(by: "self" | "sent" | "called"): Recipe {
   };
 }
 
-/** Only the main handler settles its promises before it waits for them: another may find the workflow ended. */
+/** Only the main handler may wait without a timeout. A shared handler may find that the workflow has already completed. */
 function promiseWait(by: Settler, how: "await" | "get", isTimed: boolean): Recipe {
   return {
     family: "promises",
@@ -172,7 +172,7 @@ function readState(op: "get" | "keys"): Recipe {
 function writeState(op: "set" | "clear" | "clear-all"): Recipe {
   return {
     family: "state",
-    // Clearing all clears the counter too, and that must not happen within an increment.
+    // `clear-all` also clears the counter, which must not happen during an increment.
     fits: (around) => isWriter(around) && (op !== "clear-all" || !around.isParallel),
     make: ({ random }) => ({
       kind: "state",
@@ -189,7 +189,7 @@ const increment: Recipe = {
   make: () => ({ kind: "increment" }),
 };
 
-/** A throw that the next attempt does not repeat must end the attempt, and a branch's may be lost to a combinator. */
+/** A transient error. It must end the attempt, so it is not allowed in a branch, where a combinator could swallow it. */
 function accident(error: "ordinary" | "retryable" | "pause"): Recipe {
   return {
     family: "failures",
@@ -198,20 +198,20 @@ function accident(error: "ordinary" | "retryable" | "pause"): Recipe {
   };
 }
 
-/** Terminal failures end what they stand in, so most stand in a block that catches them. */
+/** A terminal failure would end the whole program, so it is wrapped in a block that catches it. */
 const caughtThrow: Recipe = {
   family: "failures",
   make: () => caught({ kind: "throw", error: "terminal", times: 1 }),
 };
 
-/** A cancel reaches everything that goes on, so it stands where nothing else does. */
+/** A cancellation affects all pending operations, so this node is allowed only where nothing runs concurrently. */
 const cancelSelf: Recipe = {
   family: "failures",
   fits: ({ isParallel }) => !isParallel,
   make: () => caught({ kind: "cancel-self" }),
 };
 
-/** What fails is caught most often: programs that end early reach few pairs of verbs. */
+/** Usually wraps a node that may fail in a catch block, because programs that end early cover few verb pairs. */
 export function caughtIf(mayFail: boolean, { random }: Draft, node: Node): Node {
   return mayFail && random.chance(CAUGHT) ? caught(node) : node;
 }
@@ -242,7 +242,7 @@ export const leafRecipes: readonly Recipe[] = [
   deafStep("timeout"),
   lostRace(step("hopeless")),
   lostRace(deafStep("slow")),
-  // Steps that fail for good.
+  // Steps that fail permanently.
   ...(["exhausted", "terminal"] as const).map((plan): Recipe => ({
     family: "steps",
     make: (draft, around) => caught(step(plan).make(draft, around)),
@@ -277,7 +277,7 @@ export const leafRecipes: readonly Recipe[] = [
   writeState("set"),
   writeState("clear"),
   writeState("clear-all"),
-  // More than others: each is a proof of its own that a key has one writer.
+  // Weighted more heavily, because each increment verifies that a key has a single writer.
   increment,
   increment,
   increment,

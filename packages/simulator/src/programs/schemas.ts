@@ -1,4 +1,7 @@
-/** Schemas whose defaults are others each time that they run, and the node that shows it if a handler gets two of them. */
+/**
+ * Schemas that generate a different default each time they run, and the node that detects a handler seeing two different
+ * defaults.
+ */
 
 import type { StandardSchema } from "@holdfast/sdk";
 
@@ -8,7 +11,7 @@ import { duration, ledgerStep, type Scope } from "./scope.ts";
 
 export type WithDefault = Program & { readonly drawn?: string };
 
-/** The schemas of the two versions differ, so an invocation that moves to the other one meets a changed schema. */
+/** Returns the input schema. It differs between the two versions, so an invocation that is moved encounters a changed schema. */
 export function programSchema(host: ProgramHost, version: number): StandardSchema<Program, WithDefault> {
   const describe = (): object => ({ type: "object", properties: { [`of ${version}`]: { type: "boolean" } } });
   const standard = {
@@ -22,12 +25,12 @@ export function programSchema(host: ProgramHost, version: number): StandardSchem
 
 const SIGNAL_WAIT_MS = 1_000;
 
-/** Tells the outside the default of the input and that of a signal, and puts both into the journal. */
+/** Reports the defaults of the input and of a signal to the host, and records both in the journal. */
 export async function useDefaults(scope: Scope, place: string): Promise<string> {
   const { ctx, host, drawn = "none" } = scope;
   await tell(scope, `input default ${place}`, drawn);
   const name = `default ${place}`;
-  // It answers later and cannot describe itself, so every other process runs it again.
+  // This schema is asynchronous and has no JSON Schema, so any other process runs it again.
   const schema: StandardSchema<unknown, string> = {
     "~standard": { validate: () => Promise.resolve({ value: host.draw() }) },
   };

@@ -1,4 +1,4 @@
-/** Data of a program while it is interpreted: one scope per attempt. */
+/** The interpreter's state for a running program. Each attempt has its own scope. */
 
 import type { AnyHandlerRef, Duration, HandlerRef } from "@holdfast/protocol";
 import type { Context, NamedPromise, OpenState, OpenStateView, StepContext } from "@holdfast/sdk";
@@ -12,16 +12,16 @@ export type Scope = {
   readonly ctx: Context;
   readonly host: ProgramHost;
   readonly given: Given;
-  /** What the schema of the input has drawn, if the handler has one. */
+  /** The default value that the input schema generated, if the handler has a schema. */
   readonly drawn?: string | undefined;
   hasCancelledItself?: boolean;
-  /** Handlers with a key. */
+  /** Set for handlers that have a key. */
   readonly view?: OpenStateView;
-  /** Handlers that may write state. */
+  /** Set for handlers that may write state. */
   readonly state?: OpenState;
-  /** Handlers that hold the lock of their key, so that no other invocation can change their state. */
+  /** Set for handlers that hold the lock of their key, so that no other invocation can change their state. */
   readonly writes?: OwnWrites;
-  /** Handlers of workflows. */
+  /** Set for workflow handlers. */
   readonly promise?: (name: string) => NamedPromise<string, string>;
 };
 
@@ -29,7 +29,10 @@ export function note({ ctx, host }: Scope, verb: Verb): void {
   host.verb(ctx.invocationId, ctx.attempt, verb);
 }
 
-/** The part of the scope that a node needs and that the handler's kind may not have. Only a wrong generator gets the error. */
+/**
+ * Returns a part of the scope that only some kinds of handler have. Throws if it is missing, which indicates a bug in the
+ * generator.
+ */
 export function needed<Part extends "view" | "state" | "promise">(
   scope: Scope,
   part: Part,
@@ -40,10 +43,10 @@ export function needed<Part extends "view" | "state" | "promise">(
   return found;
 }
 
-/** Half of a surrogate pair: it has no UTF-8, and is stored as U+FFFD. */
+/** A lone surrogate. It cannot be encoded in UTF-8 and is stored as U+FFFD. */
 const HALF = "\ud83d";
 
-/** A name that was cut inside an emoji. */
+/** Returns the name as if it had been truncated in the middle of an emoji. */
 export function cut(name: string): string {
   return `${name} ${HALF}`;
 }
@@ -52,10 +55,10 @@ export function duration(ms: number): Duration {
   return `${ms}ms`;
 }
 
-/** What the SDK takes where a step has no `stopTimeout`. */
+/** The SDK's default `stopTimeout`. */
 const STOP_TIMEOUT_MS = 10_000;
 
-/** Runs a step that the ledger of the outside sees. `limits`: as the step's options have them. */
+/** Wraps a step's function so that the host's ledger records its executions. `limits` must match the step's options. */
 export function ledgerStep<Result>(
   { ctx, host }: Scope,
   name: string,
@@ -65,7 +68,8 @@ export function ledgerStep<Result>(
   const { invocationId: invocation, attempt } = ctx;
   return async (step) => {
     const { signal, idempotencyKey, fencingToken } = step;
-    // Not a part of the SDK's types. The ledger has to know the step whatever key it is given.
+    // `completionId` is not in the SDK's public types. The ledger needs it to identify the step independently of its
+    // idempotency key.
     const { completionId } = step as StepContext & { readonly completionId: number };
     const identity = {
       invocation,
@@ -88,7 +92,7 @@ export function ledgerStep<Result>(
   };
 }
 
-/** Where a call goes: the reference, and the arguments before the input. */
+/** The target of a call: the handler reference, and the arguments that precede the input. */
 export type Address = {
   readonly ref: HandlerRef<readonly unknown[], unknown>;
   readonly key: readonly [] | readonly [string];
@@ -111,12 +115,15 @@ function workflowKey({ ctx }: Scope, key: string, place: string): string {
   return key === FRESH_KEY ? `${ctx.invocationId}:${place}` : key;
 }
 
-/** As from another repository: the definitions themselves are made from the interpreter, which needs these. */
+/**
+ * Builds a reference by name, as code in another repository would. Using the definitions would be circular, because they
+ * depend on the interpreter.
+ */
 function reference(service: string, handler: string, kind: AnyHandlerRef["kind"]): AnyHandlerRef {
   return { service, handler, kind } as AnyHandlerRef;
 }
 
-/** A program with the ids that it needs. */
+/** Returns the program with the run-time ids that it needs. */
 export function withGiven(program: Program, given: Given): Program {
   return { ...program, given };
 }

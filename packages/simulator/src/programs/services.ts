@@ -1,4 +1,4 @@
-/** The definitions whose handlers interpret programs: what a simulated deployment serves. */
+/** The services of a simulated deployment. Their handlers interpret programs. */
 
 import { handler, object, service, shared, workflow } from "@holdfast/sdk";
 import type {
@@ -19,10 +19,13 @@ import { PROMISE_NAMES, type Program } from "./program.ts";
 import { programSchema, type WithDefault } from "./schemas.ts";
 import type { Scope } from "./scope.ts";
 
-/** Two deployments of the same handlers: one is sent its state, the other asks for it and is soon asked to suspend. */
+/**
+ * Two deployments of the same handlers. Version 1 uses eager state. Version 2 uses lazy state and a short inactivity
+ * timeout.
+ */
 export type ServicesVersion = 1 | 2;
 
-/** Other code for invocations that are under way: what each does in place of its input's body, and the schema of `plain/go`. */
+/** Changed code for in-flight invocations: a replacement body for each invocation, and the input schema of `plain/go`. */
 export type ChangedCode = {
   readonly bodies: ReadonlyMap<string, Program["body"]>;
   readonly input: StandardSchema<Program, WithDefault>;
@@ -33,10 +36,10 @@ const promises: Readonly<Record<string, StandardSchema<string>>> = Object.fromEn
   PROMISE_NAMES.map((name) => [name, text]),
 );
 
-/** So often that no fault which ends some day exhausts it, and seldom enough for a lock that is held for days. */
+/** Allows enough attempts to outlast any temporary fault, with intervals long enough for a lock that is held for days. */
 const RETRY = { attempts: 500, initial: "100ms", factor: 3, max: "20m" } as const;
 
-/** So seldom that a step which fails for ever uses them up while its handler waits for something else. */
+/** Allows so few attempts that an always-failing step exhausts them while its handler waits for something else. */
 const BRIEF_RETRY = { ...RETRY, attempts: 12 } as const;
 
 const OPTIONS: Readonly<Record<ServicesVersion, ExecutionOptions>> = {
@@ -45,9 +48,9 @@ const OPTIONS: Readonly<Record<ServicesVersion, ExecutionOptions>> = {
 };
 
 /**
- * The service `plain`, the objects `thing` and `cell`, and the workflow `flow`, all in one endpoint.
+ * Returns the service `plain`, the objects `thing` and `cell`, and the workflow `flow`, for a single endpoint.
  *
- * @param host One for the whole world. Handlers are distinguished by their context.
+ * @param host The host shared by the whole world. Handlers are distinguished by their context.
  */
 export function programServices(
   host: ProgramHost,

@@ -1,11 +1,11 @@
 /**
- * Programs that several callers share, by an idempotency key or a workflow's key. All callers must name the same program. It
- * holds no lock while it waits, and waits for no other invocation, so that sharing cannot create a cycle.
+ * Programs that several callers share through an idempotency key or a workflow key. All callers must pass the same program.
+ * A shared program holds no lock while it waits and never waits for another invocation, so sharing cannot create a cycle.
  */
 
 import type { Program } from "./program.ts";
 
-/** By idempotency key. */
+/** Keyed by idempotency key. */
 export const SHARED_BY_ID: Readonly<Record<string, Program>> = {
   "shared-plain": { target: { service: "plain" }, body: [step(), { kind: "sleep", ms: 2_000, named: true }] },
   "shared-failing": {
@@ -18,7 +18,7 @@ export const SHARED_BY_ID: Readonly<Record<string, Program>> = {
   },
 };
 
-/** Keys of workflows that anybody may start. */
+/** The keys of the workflows that any program may start. */
 export const POOL_KEYS = ["pool-0", "pool-1"] as const;
 
 export function poolProgram(key: (typeof POOL_KEYS)[number]): Program {

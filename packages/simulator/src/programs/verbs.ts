@@ -1,4 +1,4 @@
-/** The operations of the SDK, with each important variant as its own verb. Coverage counts these. */
+/** Defines the verbs that coverage counts. Each verb is an SDK operation or an important variant of one. */
 
 import type { AfterSend, CallNode, Node, RunNode, SendNode, Settler } from "./program.ts";
 
@@ -91,15 +91,15 @@ export const VERBS = [
   "undo",
 ] as const;
 
-/** Verbs that only the theme "cancels" draws. Coverage does not require them. */
+/** Verbs that only the "cancels" theme generates. Coverage does not require them. */
 type CancelVerb = "throw-always" | "throw-on-replay" | "error-wrapped" | "cancel-signal" | "late-wait";
 
 export type Verb = (typeof VERBS)[number] | CancelVerb;
 
-/** A sleep, or delay, of at least this long ends the attempt. Ms. */
+/** A sleep or delay of at least this duration ends the attempt. */
 export const LONG_MS = 3_600_000;
 
-/** The verbs that a node issues itself, in their order; those of nodes inside it are theirs. */
+/** Returns the verbs that a node itself issues, in order. The verbs of its children are not included. */
 export function verbsOf(node: Node): readonly Verb[] {
   switch (node.kind) {
     case "run":
