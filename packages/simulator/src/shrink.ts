@@ -1,15 +1,16 @@
 /**
- * Finds a small plan that fails in the same way: leaves out faults and operations (delta debugging), then nodes of programs.
- * Everything that is left happens at the time and with the draws that it had, because neither depends on the rest.
+ * Shrinks a failing plan to a small one that fails in the same way. It first removes faults and operations (delta
+ * debugging), and then program nodes. The remaining items keep their times and random draws, because these do not depend on
+ * the other items.
  */
 
 import type { Node, Program } from "./programs/program.ts";
 import type { Fault, Operation, Plan } from "./world/plan.ts";
 
 export type ShrinkOptions = {
-  /** Whether the plan still fails, and in the way that is being looked for. */
+  /** Returns true if the plan still fails in the same way. */
   readonly fails: (plan: Plan) => Promise<boolean>;
-  /** Runs that may be spent. */
+  /** The maximum number of runs to spend. */
   readonly runsMax: number;
 };
 
@@ -26,11 +27,11 @@ export async function shrink(plan: Plan, options: ShrinkOptions): Promise<Plan> 
   return withoutItems(small, fails);
 }
 
-/** Leaves out ever smaller parts of the list, as long as what remains fails. */
+/** Removes progressively smaller chunks of the faults and operations, as long as the rest still fails. */
 async function withoutItems(plan: Plan, fails: (plan: Plan) => Promise<boolean>): Promise<Plan> {
   let items: Item[] = [
     ...plan.faults.map((fault) => ({ fault })),
-    // Without a deployment nothing runs at all.
+    // Always keep the first registration, because nothing runs without a deployment.
     ...plan.operations.filter(isOptional).map((operation) => ({ operation })),
   ];
   const build = (kept: readonly Item[]): Plan => ({
@@ -81,7 +82,7 @@ function withProgram(plan: Plan, id: number, program: Program): Plan {
   return { ...plan, operations };
 }
 
-/** The plan as lines, in the order of time. */
+/** Formats a plan as lines in chronological order. */
 export function describePlan(plan: Plan): string[] {
   const lines = [
     ...plan.faults.map((fault) => ({ at: fault.at, text: `fault      ${describe(fault)}` })),

@@ -9,11 +9,14 @@ import { planOf } from "./run-seed.ts";
 import { shrink } from "./shrink.ts";
 
 const REGRESSIONS = new URL("../regressions/", import.meta.url);
-/** Plans are called after the seeded bug that is what was wrong then. The hunt checks that each fails with it. */
+/**
+ * Each plan is named after the seeded bug that reproduces the original defect. `hunt.ts` checks that the plan fails with
+ * that bug.
+ */
 const PLANS = readdirSync(REGRESSIONS).filter((file) => file.endsWith(".json"));
 
 describe("the simulator", () => {
-  it("comes to the same with the same seed, event by event", async () => {
+  it("produces an identical event sequence from the same seed", async () => {
     const first = await runTrapped("twice-13");
     const second = await runTrapped("twice-13");
     assert.equal(first.failure, undefined, first.failure?.message);
@@ -22,7 +25,7 @@ describe("the simulator", () => {
     assert.notEqual((await runTrapped("twice-8")).traceHash, first.traceHash);
   });
 
-  it("shrinks a plan to what its failure needs", async () => {
+  it("shrinks a plan to the items that its failure needs", async () => {
     const plan = planOf("shrink");
     const [wanted] = plan.operations.filter(({ kind }) => kind === "submit");
     const small = await shrink(plan, {
@@ -37,12 +40,12 @@ describe("the simulator", () => {
   });
 });
 
-describe("a plan that failed once", () => {
-  it("is there", () => assert.ok(PLANS.length > 0));
+describe("a regression plan", () => {
+  it("exists", () => assert.ok(PLANS.length > 0));
 
   for (const name of PLANS) {
     const file = fileURLToPath(new URL(name, REGRESSIONS));
-    it(`holds: ${name}`, async () => {
+    it(`passes: ${name}`, async () => {
       const { seed, plan } = readPlan(file);
       const { failure } = await runTrapped(seed, plan);
       assert.equal(failure, undefined, failure?.message);

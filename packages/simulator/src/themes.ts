@@ -1,6 +1,6 @@
 /**
- * Themes add verbs to runs of their own, so that all other seeds and histories keep their runs and their seeded bugs are found where
- * they were. The seeds of a theme begin with its name and "-": `npm run sim -- --base NAME-TEXT`.
+ * A theme adds verbs only to its own seeds. All other seeds and histories produce the same runs as before, so they still
+ * detect the same seeded bugs. A theme's seeds start with its name and "-": `npm run sim -- --base NAME-TEXT`.
  */
 
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
@@ -14,9 +14,12 @@ import { withSince } from "./world/plan-since.ts";
 import type { Plan } from "./world/plan.ts";
 
 export type Theme = {
-  /** Adds to a plan. With "cluster-" in front of the seed, several servers carry it out. `random` is a stream of its own. */
+  /**
+   * Extends a plan. If the seed has the prefix "cluster-", the plan runs on several servers. `random` is an independent
+   * stream.
+   */
   readonly plan: (random: Random, plan: Plan) => Plan;
-  /** Adds to the histories in which the fold alone is compared with the model. */
+  /** Extends the histories that compare the state machine alone with the model. */
   readonly history?: HistoryTheme;
 };
 

@@ -1,4 +1,4 @@
-/** The trace of a run: a hash of all events to compare two runs, and the lines themselves if requested. */
+/** Records the trace of a run: a hash of all events for comparing runs, and optionally one line of text per event. */
 
 import { crc32 } from "node:zlib";
 
@@ -76,7 +76,7 @@ function factsOf(event: WorldEvent): string {
   }
 }
 
-/** What the line of an event only names. */
+/** Returns the message bodies that an event's line omits, so that they can be included in the hash. */
 function bodiesOf(event: WorldEvent): readonly Uint8Array[] {
   switch (event.kind) {
     case "attempt-started":

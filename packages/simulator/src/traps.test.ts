@@ -22,7 +22,7 @@ const USES: Readonly<Record<string, () => unknown>> = {
 
 describe("while a simulation runs", () => {
   for (const [what, use] of Object.entries(USES)) {
-    it(`${what} is refused, and is there again afterwards`, () => {
+    it(`${what} is unavailable, and is restored afterward`, () => {
       const release = setTraps();
       try {
         assert.throws(use, /was used in a simulation/);
@@ -33,7 +33,7 @@ describe("while a simulation runs", () => {
     });
   }
 
-  it("a wait in real time is refused", async () => {
+  it("waiting in real time throws", async () => {
     const release = setTraps();
     try {
       assert.throws(() => wait(0), /was used in a simulation/);
@@ -43,7 +43,7 @@ describe("while a simulation runs", () => {
     await wait(0);
   });
 
-  it("stacks name no folder and no line, but for that of a trap", () => {
+  it("stack traces contain no real paths or line numbers, except for a trap's", () => {
     const release = setTraps();
     let unread;
     try {
@@ -56,7 +56,7 @@ describe("while a simulation runs", () => {
     assert.match(unread.stack, /traps\.test\.ts/);
   });
 
-  it("a date of a time that is given is a date", () => {
+  it("a date can be constructed from an explicit time", () => {
     const release = setTraps();
     try {
       const date = new Date(0);

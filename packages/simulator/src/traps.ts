@@ -1,9 +1,10 @@
 /**
- * Makes everything throw that would make a run depend on more than its seed: reading the real clock, real randomness, and real
- * timers. The stack names the caller. This finds what a rule about imports would miss.
+ * Replaces the sources of nondeterminism with functions that throw: the real clock, real randomness and real timers. The
+ * stack trace identifies the caller. This catches uses that a lint rule on imports would miss.
  *
- * The SDK puts stacks into its messages, and the length of a message decides how the network cuts it. So during a run all other
- * stacks read the same, wherever the checkout lies and whichever lines an edit has moved.
+ * The SDK includes stack traces in its messages, and the length of a message affects how the network splits it. During a
+ * run, all other stack traces are therefore replaced with fixed text that does not depend on the checkout path or on line
+ * numbers.
  */
 
 import crypto from "node:crypto";
@@ -24,7 +25,7 @@ const PLACES: readonly Place[] = [
   ...places(timers, TIMERS),
   ...places(timersPromises, TIMERS),
   ...places(crypto, ["randomBytes", "randomFillSync", "randomFill", "randomUUID", "randomInt"]),
-  // `getRandomValues` of node:crypto cannot be replaced, and is this one.
+  // `getRandomValues` in node:crypto cannot be replaced, but it delegates to this one.
   ...places(globalThis.crypto, ["getRandomValues", "randomUUID"]),
 ];
 
@@ -32,14 +33,14 @@ function places(owner: object, names: readonly string[]): Place[] {
   return names.map((name) => ({ owner: owner as Record<string, unknown>, name }));
 }
 
-/** What may be used in a way that depends on nothing else: a date of a time that is given. */
+/** `Date` is trapped only partly, because constructing a date from an explicit time is deterministic. */
 const DATE: Place = { owner: globalThis as never, name: "Date" };
 const HRTIME: Place = { owner: process as never, name: "hrtime" };
 const STACK_FORMAT: Place = { owner: Error as never, name: "prepareStackTrace" };
 
 class TrapError extends Error {}
 
-/** Sets the traps. Returns how to take them away. */
+/** Installs the traps. Returns a function that removes them. */
 export function setTraps(): () => void {
   const taken = [...PLACES, DATE, HRTIME, STACK_FORMAT].map(({ owner, name }) => ({
     owner,
@@ -71,7 +72,7 @@ function put({ owner, name }: Place, value: unknown): void {
   Object.defineProperty(owner, name, { configurable: true, writable: true, value });
 }
 
-/** Called when a stack is first read. One that is first read after the run has its real frames. */
+/** Called when a stack trace is first read. A stack trace that is first read after the run keeps its real frames. */
 function formatStack(error: unknown, frames: readonly { toString(): string }[]): string {
   const shown = error instanceof TrapError ? frames.map(String) : ["handler (program.ts:1:1)"];
   return [Error.prototype.toString.call(error), ...shown].join("\n    at ");

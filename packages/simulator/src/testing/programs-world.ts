@@ -1,4 +1,4 @@
-/** A small world for tests of programs: the real engine on a virtual clock, as the host of the programs. */
+/** A small world for testing programs. It hosts them on the real engine with a virtual clock. */
 
 import assert from "node:assert/strict";
 
@@ -11,13 +11,13 @@ import type { Outcome } from "../programs/expected-outcome.ts";
 import { PlainHost } from "../programs/plain-host.ts";
 import { programServices, type ServicesVersion } from "../programs/services.ts";
 
-/** Rounds of the event loop in which nothing becomes durable, after which only time can change anything. */
+/** After this many event loop ticks in which nothing becomes durable, only advancing the clock can cause progress. */
 const IDLE_ROUNDS = 4;
-/** Virtual time after which a batch that has not ended never will. */
+/** The virtual time after which an unfinished batch is considered stuck. */
 const PATIENCE_MS = 200 * 86_400_000;
-/** How often an operator looks: each look reads all invocations. Virtual ms. */
+/** The interval between the operator's checks, in virtual milliseconds. Each check reads all invocations. */
 const OPERATOR_INTERVAL_MS = 6 * 3_600_000;
-/** Nothing that was submitted may be forgotten while a batch runs. */
+/** Long enough that no invocation expires while a batch is running. */
 const RETENTION_MS = 1_000 * 86_400_000;
 
 export class World extends PlainHost {
@@ -51,11 +51,11 @@ export class World extends PlainHost {
     return world;
   }
 
-  /** Registers services like the engine does, but discards the handlers' log. */
+  /** Registers the services as the engine does, but discards the handlers' logs. */
   #serve(version: ServicesVersion): void {
     const environment = {
       now: () => this.#engine.clock.now(),
-      // The first endpoint is made before the engine.
+      // The first endpoint is created before the engine exists.
       elapsed: () => (this.#engine as TestEngine | undefined)?.clock.elapsed() ?? 0,
       timers: { set: (ms: number, wake: () => void) => this.#engine.clock.after(ms, wake) },
     };
@@ -65,7 +65,7 @@ export class World extends PlainHost {
     );
   }
 
-  /** Runs until all invocations have ended. Resumes paused ones, like an operator. */
+  /** Runs until all invocations have completed. Resumes paused ones, as an operator would. */
   async runToEnd(): Promise<void> {
     const { clock } = this.#engine;
     const end = clock.now() + PATIENCE_MS;
@@ -82,14 +82,14 @@ export class World extends PlainHost {
     assert.fail(`These never end:\n${this.open().map(describe).join("\n")}`);
   }
 
-  /** Ends the engine as a crash would, between two events, and goes on with what was durable. */
+  /** Simulates a crash between two events, and restarts the engine from its durable state. */
   async crash(version: ServicesVersion = 1): Promise<void> {
     await this.#settle();
     this.#serve(version);
     this.#engine = await this.#engine.restart();
   }
 
-  /** Moves the clock by single alarms. */
+  /** Advances the clock by the given number of alarms, one at a time. */
   async step(alarms: number): Promise<void> {
     for (let count = 0; count < alarms; count++) {
       await this.#settle();
@@ -110,7 +110,7 @@ export class World extends PlainHost {
     }
   }
 
-  /** Resumes what is paused. Returns how many have not ended. */
+  /** Resumes the paused invocations. Returns the number of in-flight invocations. */
   async #operate(): Promise<number> {
     const open = this.open();
     for (const { id, status } of open)

@@ -15,7 +15,7 @@ export const histories: fc.Arbitrary<number[]> = fc.array(fc.nat(100_000), {
 /** Declares tests that compare the engine with the model. HOLDFAST_HISTORIES overrides the number of histories. */
 export function testRandomHistories(count: number): void {
   const runs = Number(process.env["HOLDFAST_HISTORIES"] ?? count);
-  test("in random histories model and product agree, a restart changes nothing, and nothing is left behind", () => {
+  test("in random histories, the model and the product agree, restarts change nothing, and no rows leak", () => {
     fc.assert(
       fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() })),
       { numRuns: runs },
@@ -24,7 +24,7 @@ export function testRandomHistories(count: number): void {
 
   for (const [name, { history }] of Object.entries(THEMES)) {
     if (history === undefined) continue;
-    test(`they do so with the verbs of ${name} too`, () => {
+    test(`the same holds for histories with the ${name} theme`, () => {
       fc.assert(
         fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() }, history)),
         { numRuns: Math.ceil(runs / 3) },

@@ -9,7 +9,7 @@ import { World } from "./world.ts";
 
 const DIRECTORY = "/data/other";
 
-/** A world in which nothing runs but the faults. */
+/** Creates a world in which only the faults run. */
 function quietWorld() {
   const random = createRandom("chaos");
   const world = new World({
@@ -33,7 +33,7 @@ function fill({ disk }: World): void {
 }
 
 describe("the faults of a plan", () => {
-  it("have not struck while they are only prepared", () => {
+  it("are not counted while they are only armed", () => {
     const { world, chaos, strike } = quietWorld();
     strike({ kind: "sync-fails", after: 2, leaves: "what was there", downMs: 1 });
     strike({ kind: "disk-full", ms: 100 });
@@ -45,7 +45,7 @@ describe("the faults of a plan", () => {
     assert.deepEqual([...chaos.struck], [["sync-fails", 1]]);
   });
 
-  it("strike once while they are on, however often that is felt", () => {
+  it("are counted once while active, however many operations they affect", () => {
     const { world, chaos, strike } = quietWorld();
     strike({ kind: "disk-full", ms: 100 });
     for (let round = 0; round < 3; round++) assert.throws(() => fill(world), { code: "ENOSPC" });
@@ -54,7 +54,7 @@ describe("the faults of a plan", () => {
     assert.deepEqual([...chaos.struck], [["disk-full", 1]]);
   });
 
-  it("stay on when an earlier one of their kind is over", async () => {
+  it("stay active when an earlier fault of the same kind ends", async () => {
     const { world, chaos, strike } = quietWorld();
     strike({ kind: "disk-full", ms: 100 });
     await world.scheduler.run(50, 1_000);

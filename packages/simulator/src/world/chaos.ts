@@ -1,11 +1,11 @@
-/** Carries out the faults of a plan, and ends all of them when the world is healed. */
+/** Injects the faults of a plan, and removes all of them when the world is healed. */
 
 import { type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";
 import type { Fault } from "./plan.ts";
 import type { World } from "./world.ts";
 
-/** Faults that are armed on the disk beforehand. Only the disk knows whether one has struck, and when. */
+/** Faults that are armed on the disk in advance. Only the disk can tell whether and when one took effect. */
 const PREPARED: ReadonlyArray<readonly [InjectedFault, Fault["kind"]]> = [
   ["stop", "engine-crash"],
   ["sync", "sync-fails"],
@@ -13,7 +13,7 @@ const PREPARED: ReadonlyArray<readonly [InjectedFault, Fault["kind"]]> = [
   ["read", "read-fails"],
 ];
 
-/** Faults that disturb the contact between an engine and a living process, or the time that one of them waits for the other. */
+/** Faults that disrupt communication between an engine and a running process, or distort how long one waits for the other. */
 const DIVIDING: ReadonlySet<Fault["kind"]> = new Set<Fault["kind"]>([
   "engine-freeze",
   "handlers-freeze",
@@ -23,10 +23,13 @@ const DIVIDING: ReadonlySet<Fault["kind"]> = new Set<Fault["kind"]>([
   "clock-jump",
 ]);
 
-/** A fault that is on for a while. It has struck when what it does was done meanwhile. */
+/**
+ * A fault that is active for a period of time. It counts as having taken effect if it affected an operation during that
+ * period.
+ */
 type LastingFault = {
   readonly kind: Fault["kind"];
-  /** How often what it does was done so far. */
+  /** Returns the number of operations that this kind of fault has affected so far. */
   readonly done: () => number;
   readonly doneBefore: number;
 };
@@ -35,7 +38,7 @@ export class Chaos {
   readonly #world: World;
   readonly #random: Random;
   #isHealed = false;
-  /** Without what is prepared, and what is still on. */
+  /** The fault counts, excluding prepared faults and faults that are still active. */
   readonly #struck = new Map<string, number>();
   readonly #lasting = new Set<LastingFault>();
 
@@ -44,7 +47,7 @@ export class Chaos {
     this.#random = random;
   }
 
-  /** Faults that struck, by kind: those that found something to strike, and did it. */
+  /** The number of faults that actually affected something, by kind. */
   get struck(): ReadonlyMap<string, number> {
     const struck = new Map(this.#struck);
     for (const [injected, kind] of PREPARED) add(struck, kind, this.#world.disk.injected.get(injected) ?? 0);
@@ -58,7 +61,7 @@ export class Chaos {
     if (this.#carryOut(fault)) add(this.#struck, fault.kind, 1);
   }
 
-  /** Whether it struck at once. */
+  /** Injects a fault. Returns true if it took effect immediately. */
   #carryOut(fault: Fault): boolean {
     const world = this.#world;
     switch (fault.kind) {
@@ -123,13 +126,13 @@ export class Chaos {
       world.crashEngine(fault.how, fault.downMs);
       return true;
     }
-    // What happens inside of one write or one sync is seen only when the machine stops there; while it is down, inside of its
-    // next start.
+    // To crash in the middle of a write or sync, the disk has to stop the machine there. If the engine is currently down,
+    // the crash happens during its next startup.
     world.disk.stopAfter(fault.afterOperations);
     return false;
   }
 
-  /** It ends by itself. */
+  /** Partitions the network. The network ends the partition automatically. */
   #cut(fault: Fault & { readonly kind: "net-cut" }): false {
     const { network } = this.#world;
     this.#last(fault, () => network.divided);
@@ -144,7 +147,7 @@ export class Chaos {
     return true;
   }
 
-  /** Whether it strikes shows until it ends; and what it does ends only with the last of its kind that is on. */
+  /** Tracks a lasting fault until it ends. Its effect is undone only when the last active fault of the same kind ends. */
   #last({ kind, ms }: Fault & { readonly ms: number }, done: () => number): false {
     const lasting: LastingFault = { kind, done, doneBefore: done() };
     this.#lasting.add(lasting);

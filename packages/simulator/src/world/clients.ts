@@ -1,6 +1,6 @@
 /**
- * The clients and operators of a run. They only know the answers that they got. If a connection breaks, the outcome of the
- * operation is unknown, and it is repeated if that is safe.
+ * Simulates the clients and operators of a run. They know only the responses that they have received. If a connection
+ * breaks, the outcome of the operation is unknown, and they retry it if that is safe.
  */
 
 import {
@@ -27,11 +27,11 @@ import type { Network } from "./network.ts";
 import { keyFor, type Operation, type ActionHow } from "./plan.ts";
 
 const TIMEOUT_MS = 120_000;
-/** Wait before something is asked again, ms, and how often that is done. */
+/** The delay before a retry, and the maximum number of attempts. */
 const AGAIN_MS = 700;
 const AGAIN_MAX = 200;
 
-/** Options of restarts. Many programs begin with a step, which is command 1. */
+/** The request bodies for the variants of an action. Many programs start with a step, which is command 1. */
 const BODIES: Readonly<Record<ActionHow, string>> = {
   "from the failed step": '{"fromCommand":"failed"}',
   "with another result": '{"result":{"command":1,"value":"another"}}',
@@ -47,7 +47,7 @@ type Asked = {
   readonly invocation: string | undefined;
   readonly idempotencyKey: string | undefined;
   readonly detail: string;
-  /** Asked again until there is an answer. */
+  /** If true, the request is retried until it gets a definitive response. */
   readonly insists: boolean;
 };
 
@@ -57,17 +57,17 @@ export type ClientsOptions = {
   readonly emit: (event: WorldEvent) => void;
   /** Adds an entry to the state of an object, as an operator would. */
   readonly patchState: (key: string) => void;
-  /** Sets, or takes away, the rule of a pattern. False when the engine would not, or is not there. */
+  /** Sets or removes the rule for a pattern. Returns false if the engine rejects the change or is down. */
   readonly limit: (pattern: string, concurrency: number) => Promise<boolean>;
   readonly rule: (pattern: string, options: LimitRuleOptions) => Promise<boolean>;
 };
 
 export class Clients {
   readonly #options: ClientsOptions;
-  /** Invocations by the submission that created them, if the client knows their id. */
+  /** The invocation ids that the client knows, keyed by the submission that created them. */
   readonly #invocations = new Map<number, string>();
   readonly #submitted = new Map<number, Submit>();
-  /** Some state was changed by an operator. */
+  /** True if an operator has changed any state. */
   hasPatchedState = false;
   #operations = 0;
   #pending = 0;
@@ -76,7 +76,7 @@ export class Clients {
     this.#options = options;
   }
 
-  /** Operations whose answer is waited for. */
+  /** The number of operations that are waiting for a response. */
   get pending(): number {
     return this.#pending;
   }
@@ -101,7 +101,7 @@ export class Clients {
         return;
       case "status":
         this.#about(operation.of, (id) => {
-          // A view of the admin API may be ahead of what is durable: docs/decisions/http-reads-wait-for-durability.md.
+          // An admin API view may show state that is not durable yet. See docs/decisions/http-reads-wait-for-durability.md.
           this.#ask({ verb: "view", to: ADMIN, call: get(`/invocations/${id}`), invocation: id });
         });
         return;
@@ -149,7 +149,7 @@ export class Clients {
     }
   }
 
-  /** Polls until the action has ended, or the server no longer knows it. */
+  /** Polls until the bulk action has finished or the server no longer recognizes it. */
   #askBulk(call: Omit<HttpCall, "timeoutMs">): void {
     this.#ask({ verb: "bulk", to: ADMIN, call }, ({ status, body }) => {
       if (status >= 400) return;
@@ -159,7 +159,7 @@ export class Clients {
     });
   }
 
-  /** An operator's action on an invocation. */
+  /** Performs an operator action on an invocation. */
   act(id: string, verb: InvocationAction, how?: ActionHow): void {
     const body = how === undefined ? JSON.stringify(actionInfo(verb).sample) : BODIES[how];
     this.#ask({
@@ -180,7 +180,7 @@ export class Clients {
     });
   }
 
-  /** What a handler asked an outside client to settle. */
+  /** Settles an awakeable or promise on behalf of a handler, as an external client. */
   settle(what: HandedOver, insists = true): void {
     const verb = what.reject ? "reject" : "resolve";
     const path =
@@ -217,7 +217,7 @@ export class Clients {
       const call = { method: "POST", path: `/limits/rules/${verb}`, body: JSON.stringify(body) };
       this.#ask({ verb: "rule", to: ADMIN, call, insists: true }, told);
     };
-    // Any answer will do: an earlier request, which got none, may have begun the pause.
+    // Accept any response, because an earlier request that got no response may already have started the pause.
     ask("pause", { pattern, because: "a test" }, () => {
       this.#pending += 1;
       this.#options.lifetime.after(ms, () => {
@@ -302,8 +302,8 @@ export class Clients {
 }
 
 /**
- * The event of a client's answer. A failed invocation and a refused request both have an error status; a header distinguishes
- * them.
+ * Creates the event for a client's response. A failed invocation and a rejected request both have an error status, so a
+ * header distinguishes them.
  */
 function toldOf(
   operation: number,

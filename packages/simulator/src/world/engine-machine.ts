@@ -1,4 +1,4 @@
-/** The machine that the engine runs on: what survives its process, and how slow and how faulty it is. */
+/** The machine that the engine runs on: the state that outlives its process, its latencies and its faults. */
 
 import type { EndpointManifest } from "@holdfast/protocol";
 import type { StoreMemory } from "@holdfast/server/internals";
@@ -18,9 +18,9 @@ export type EngineMachine = {
   readonly storeMemory: StoreMemory;
   readonly random: Random;
   readonly tuning: Tuning;
-  /** How long the next operation takes, ms. */
+  /** Functions that return the duration of the next operation. */
   readonly latency: { readonly diskMs: () => number; readonly commitMs: () => number };
-  /** Whether the store's next commit finds the disk full. */
+  /** Returns true if the store's next commit should fail with a full disk. */
   readonly failCommit: () => boolean;
   readonly discover: (url: string) => Promise<EndpointManifest>;
 };

@@ -1,5 +1,5 @@
 /**
- * The engine's process: the product's log, store, engine, ingress and admin, composed as the server does it, over the
+ * The engine's process. It composes the product's log, store, engine, ingress and admin API as the real server does, on the
  * simulated disk, network and clock of its machine.
  */
 
@@ -20,18 +20,18 @@ export const INGRESS = "engine:8080";
 export const ADMIN = "engine:9070";
 const LOG_DIRECTORY = "/data/log";
 const NONCE_BYTES = 8;
-/** As the log's thread has it, ms. */
+/** The same value as in the log's thread. */
 const SEAL_AFTER_MS = 20;
 
 export type EngineProcessEvents = {
   readonly emit: (event: WorldEvent) => void;
-  /** The process has ended by itself: it could not start, or could not go on. */
+  /** Called when the process exits on its own, because it could not start or could not continue. */
   readonly ended: (process: EngineProcess, reason: Error) => void;
-  /** The log is open. */
+  /** Called when the log has been opened. */
   readonly opened: (report: EmbeddedLog["report"]) => void;
-  /** It has recovered, and has read whatever it reads of the log. */
+  /** Called when recovery has finished reading the log. */
   readonly recovered: () => void;
-  /** Something that no correct program does. */
+  /** Reports an error that indicates a bug. */
   readonly defect: (error: unknown) => void;
 };
 
@@ -45,7 +45,7 @@ export class EngineProcess {
   #tables: Tables | undefined;
   #isSealing = false;
   #commits = 0;
-  /** Position of the last batch that a seal vouches for. */
+  /** The position of the last batch that is covered by a seal. */
   #sealed: number | undefined;
   #log: EmbeddedLog | undefined;
 
@@ -64,7 +64,7 @@ export class EngineProcess {
     return this.#engine;
   }
 
-  /** A checkpoint is being stored. */
+  /** True while a checkpoint is being stored. */
   get isCommitting(): boolean {
     return this.#commits > 0;
   }
@@ -182,12 +182,12 @@ export class EngineProcess {
     );
   }
 
-  /** Nothing was handed to the log since it was idle for so long that it sealed itself. */
+  /** True if the log was sealed while idle and nothing has been appended since. */
   get isLogSealed(): boolean {
     return this.#sealed !== undefined && this.#sealed === this.#log?.tail() && this.isQuiet;
   }
 
-  /** Whether there is nothing on its way. */
+  /** True if no work is in flight. */
   get isQuiet(): boolean {
     return this.#engine?.isQuiet === true;
   }

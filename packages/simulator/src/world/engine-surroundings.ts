@@ -1,4 +1,4 @@
-/** What an engine has around it in a simulated world, whatever log it writes to: time, deployments and callers. */
+/** Provides an engine's simulated environment, independent of the kind of log: time, deployments and callers. */
 
 import type { DeploymentRow, Tables } from "@holdfast/engine";
 import {
@@ -27,11 +27,11 @@ export type SurroundingsOptions = {
   readonly lifetime: Lifetime;
   readonly clock: Clock;
   readonly emit: (event: Effect) => void;
-  /** It begins to connect to handlers. */
+  /** Called when the engine starts connecting to handlers. */
   readonly dialing?: () => void;
   /** See `ObservedWire`. */
   readonly sending?: (life: number, invocation: string) => void;
-  /** Something that no correct program does. */
+  /** Reports an error that indicates a bug. */
   readonly defect: (error: unknown) => void;
 };
 
@@ -43,7 +43,10 @@ export class EngineSurroundings {
     this.#options = options;
   }
 
-  /** `name`: tells the ids that this engine makes from those of others. `life`: as events call it, once it acts. */
+  /**
+   * `name` makes the ids that this engine generates distinct from those of other engines. `life` returns the engine's
+   * incarnation number for events, once it is active.
+   */
   engineOptions(
     name: string | number,
     life: () => number,
@@ -115,7 +118,10 @@ export class EngineSurroundings {
     };
   }
 
-  /** As the product's listener does it, with one difference: a head that comes in pieces is Node's there, and waited for here. */
+  /**
+   * Serves a connection like the product's listener, with one difference. The product passes a fragmented request head to
+   * Node's parser, whereas this waits for the rest.
+   */
   serve(socket: SimSocket, handle: HttpHandler): void {
     void new PlainConnection({
       socket,

@@ -1,4 +1,4 @@
-/** A process that serves handlers: the product's SDK over simulated sockets and a simulated clock. */
+/** A handler process that runs the product's SDK on simulated sockets and a simulated clock. */
 
 import type { EndpointManifest, Servable } from "@holdfast/protocol";
 import {
@@ -20,7 +20,7 @@ import type { Scheduler } from "./scheduler.ts";
 import type { SimSocket } from "./sim-socket.ts";
 import { DRAIN_MS } from "./tuning.ts";
 
-/** As `serve` of the SDK has it: silence after which an engine counts as gone, ms. */
+/** The inactivity period after which an engine is considered gone, as in the SDK's `serve`. */
 const SILENCE_MS_MAX = 60_000;
 const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -29,25 +29,28 @@ export type HandlerMachine = {
   readonly network: Network;
   readonly wall: WallClock;
   readonly address: string;
-  /** Tells it from the others at that address, and from those before it. */
+  /** Distinguishes this process from its replicas and predecessors at the same address. */
   readonly number: number;
   readonly services: readonly Servable[];
   readonly sessionsMax: number;
   readonly creditBytes: number;
   readonly takesPassed: boolean;
-  /** There are other processes at its address. */
+  /** True if other processes serve the same address. */
   readonly hasReplicas: boolean;
   readonly lifetime: Lifetime;
 };
 
-/** Of a process without replicas. Nothing begins before it has ended, so its stop need not wait, and those seeds keep their runs. */
+/**
+ * Used for a process without replicas. No successor starts before it has exited, so its shutdown need not wait. This also
+ * keeps the runs of existing seeds unchanged.
+ */
 class LeftAlone extends LeftExecutions {
   override blocking(): [] {
     return [];
   }
 }
 
-/** `engine`: the process at the other end. */
+/** `engine` is the process at the other end of the connection. */
 type Peer = { readonly engine: Lifetime; readonly term: string; readonly socket: SimSocket };
 
 export class HandlerProcess {
@@ -67,7 +70,8 @@ export class HandlerProcess {
     this.#machine = machine;
     this.lifetime = machine.lifetime;
     const definitions = definitionsIn(services);
-    // A longer Start would be cut at other places, and so give the seeds whose programs have no `ctx.since` other runs.
+    // Enable `takesPassed` only on request. A longer Start message would be split at different offsets, which would change
+    // the runs of seeds that do not use `ctx.since`.
     const { takesPassed: _, ...manifest } = endpointManifest(definitions, ["native"]);
     this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
     this.#programs = new ProgramTable(definitions);
@@ -77,7 +81,7 @@ export class HandlerProcess {
       {
         now: () => clock.now(),
         elapsed: () => Math.floor(clock.elapsed()),
-        // As setTimeout: the wall clock does not matter to them.
+        // Like `setTimeout`, these timers are unaffected by the wall clock.
         timers: { set: (ms, callback) => this.lifetime.after(ms, callback) },
         turns: createTurns(systemDefer()),
         left: machine.hasReplicas ? new LeftExecutions() : new LeftAlone(),
@@ -92,14 +96,14 @@ export class HandlerProcess {
     );
   }
 
-  /** Attempts that it has in memory. */
+  /** The number of attempts that the process holds in memory. */
   get sessionCount(): number {
     let count = 0;
     for (const connection of this.#connections.keys()) count += connection.sessionCount;
     return count;
   }
 
-  /** As `close` of `serve` does it. `ended`: called when the process may end. */
+  /** Shuts down gracefully, like the `close` method of `serve`. Calls `ended` when the process may exit. */
   stop(ended: () => void): void {
     this.#isStopping = true;
     const connections = [...this.#connections.keys()];
@@ -113,7 +117,7 @@ export class HandlerProcess {
     void drained.then(() => this.lifetime.after(0, close));
   }
 
-  /** As `serve` of the SDK does it. */
+  /** Accepts a connection in the same way as the SDK's `serve`. */
   #accept(socket: SimSocket, engine: Lifetime, term: string): void {
     if (this.#isStopping || this.#terms.isOver(term)) {
       socket.destroy();

@@ -1,25 +1,28 @@
-/** What keeps the machine of a server from leading well without ending it, and the check that it then does not lead: LOG-12. */
+/**
+ * Simulates non-fatal problems that make a server unsuitable as leader, and checks that the server then gives up leadership
+ * (LOG-12).
+ */
 
 import type { Lifetime } from "../lifetime.ts";
 import type { Scheduler } from "../scheduler.ts";
 
-/** How long a slow process runs between two stalls, ms. */
+/** How long a slow process runs between two stalls. */
 const RUNNING_MS = 30;
-/** With stalls of this length, a process has to know that it is slow after `NOTICED_MS`. */
+/** With stalls of at least this length, a process must detect that it is slow within `NOTICED_MS`. */
 const STALL_MS_MIN = 450;
 const NOTICED_MS = 45_000;
-/** Time between two looks, ms. It is no multiple of another period, so that no look always finds the same phase. */
+/** The interval between checks. It is not a multiple of any other period, so the checks do not always hit the same phase. */
 const LOOK_MS = 97;
-/** A leader hands over within this time, ms, */
+/** The time within which an unhealthy leader must hand over. */
 const HAND_OVER_MS = 3_000;
-/** unless it has done so within this one. */
+/** A server does not have to hand over again within this time of its last handover. */
 const AGAIN_MS = 61_000;
 
 export type AilmentsOptions = {
   readonly scheduler: Scheduler;
-  /** Of the process on the machine. */
+  /** Returns the lifetime of the process on this machine. */
   readonly lifetime: () => Lifetime | undefined;
-  /** It leads, and another server could. */
+  /** Returns true if this server is the leader and another server could take over. */
   readonly couldHandOver: () => boolean;
   readonly fail: (what: string) => void;
 };
@@ -29,10 +32,10 @@ export class Ailments {
   #disk: "full" | "failing" = "full";
   #fullUntil = 0;
   #slowUntil = 0;
-  /** From when `process` was slowed down enough. */
+  /** The process that has been stalled severely enough to count as slow, and since when. */
   #slowed: { readonly process: Lifetime; readonly since: number } | undefined;
   #gaveWayAt = Number.NEGATIVE_INFINITY;
-  /** The last time at which it had no reason or no way to hand over. */
+  /** The last time at which the server had no reason to hand over or was unable to. */
   #excusedAt = 0;
   #isStalling = false;
   #isLooking = false;
@@ -41,7 +44,7 @@ export class Ailments {
     this.#options = options;
   }
 
-  /** "failing": writes fail, although the system says that there is space. */
+  /** "failing" means that writes fail although the operating system reports free space. */
   get disk(): "roomy" | "full" | "failing" {
     return this.#options.scheduler.now < this.#fullUntil ? this.#disk : "roomy";
   }
@@ -53,7 +56,7 @@ export class Ailments {
     return true;
   }
 
-  /** False if it is slow already. */
+  /** Slows down the process. Returns false if it is already slow. */
   slowDown({ stallMs, ms }: { readonly stallMs: number; readonly ms: number }): boolean {
     const { scheduler, lifetime } = this.#options;
     if (scheduler.now < this.#slowUntil) return false;
@@ -63,7 +66,7 @@ export class Ailments {
     const stall = (): void => {
       if (this.#slowUntil !== until || scheduler.now >= until) return;
       const process = lifetime();
-      // Another fault may have frozen it for longer.
+      // Another fault may have frozen the process for longer.
       const isOurs = process !== undefined && !process.isFrozen;
       if (!isOurs || stallMs < STALL_MS_MIN) this.#slowed = undefined;
       else if (this.#slowed?.process !== process) this.#slowed = { process, since: scheduler.now };

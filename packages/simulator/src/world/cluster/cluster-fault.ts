@@ -1,8 +1,8 @@
-/** What happens to servers that share a log, and to that. */
+/** Defines the faults that affect cluster servers and their shared log. */
 
 import type { LateAnswer } from "./log-system.ts";
 
-/** By number, or whoever leads then. */
+/** A server number, or the server that is the leader at the time of the fault. */
 export type ServerChoice = number | "leader";
 
 export type ClusterFault =
@@ -11,38 +11,41 @@ export type ClusterFault =
       readonly server: ServerChoice;
       readonly how: "kill" | "power";
       readonly downMs: number;
-      /** It comes back with an empty directory. */
+      /** If true, the server restarts with an empty data directory. */
       readonly losesDisk: boolean;
     }
   | { readonly kind: "server-freeze"; readonly server: ServerChoice; readonly ms: number }
-  /** The next server that connects to handlers freezes before it has their answer. */
+  /** The next server that connects to handlers freezes before it receives their response. */
   | { readonly kind: "freeze-at-dial"; readonly ms: number }
-  /** It runs for a moment, and then stands still for `stallMs`, again and again. */
+  /** The server alternates between running briefly and stalling for `stallMs`. */
   | {
       readonly kind: "server-slow";
       readonly server: ServerChoice;
       readonly stallMs: number;
       readonly ms: number;
     }
-  /** Its checkpoints fail. `isShown`: the system also says that no space is left. */
+  /** The server's checkpoints fail. If `isShown` is true, the operating system also reports that no space is left. */
   | {
       readonly kind: "server-disk-full";
       readonly server: ServerChoice;
       readonly isShown: boolean;
       readonly ms: number;
     }
-  /** It is started again with another secret of ids, and with the right one when it has refused. */
+  /** The server restarts with the wrong id secret, and then with the right one after it has failed to start. */
   | { readonly kind: "server-secret"; readonly server: ServerChoice }
-  /** The leader is asked to let another one lead. */
+  /** The leader is asked to hand over leadership. */
   | { readonly kind: "hand-over" }
   /** A server cannot reach the log. */
   | { readonly kind: "log-cut"; readonly server: ServerChoice; readonly ms: number }
-  /** This share of requests and answers is lost, late, or comes twice. */
+  /** This fraction of requests and responses is lost, delayed or duplicated. */
   | { readonly kind: "log-trouble"; readonly share: number; readonly ms: number }
-  /** Who stores the next entry of this kind learns of it late: another server may lead by then. */
+  /** The response for the next stored entry of this kind is delayed, possibly until another server has become leader. */
   | ({ readonly kind: "log-late"; readonly entry: "begin" | "records" } & LateAnswer)
   | { readonly kind: "log-down"; readonly ms: number }
-  /** The log's standby is away, and an administrator ends the sessions that wait for it. A promoted one lacks what they wrote. */
+  /**
+   * The log's standby is down, and an administrator terminates the sessions that wait for it. If the standby is promoted,
+   * their writes are lost.
+   */
   | {
       readonly kind: "log-sessions-ended";
       readonly ms: number;
@@ -50,8 +53,9 @@ export type ClusterFault =
     }
   | { readonly kind: "log-full"; readonly leftBytes: number; readonly ms: number }
   /**
-   * The log's system loses the newest entries that it has acknowledged: so many, or from the last one on that the disk of a server
-   * reflects, or those that so many servers have not read. The others freeze then.
+   * The log system loses its newest acknowledged entries. `entries` selects them: a count, all entries from the last one
+   * applied on a server's disk (`DiskOf`), or the entries that a given number of servers have not read (`UnreadBy`). In the
+   * last case, the other servers freeze.
    */
   | { readonly kind: "log-forgets"; readonly entries: number | DiskOf | UnreadBy };
 

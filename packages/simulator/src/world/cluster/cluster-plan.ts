@@ -1,10 +1,10 @@
-/** Turns a plan into one of several servers that share a log. Handlers, clients and their network keep their faults. */
+/** Converts a plan into one for several servers that share a log. The faults of handlers, clients and their network are kept. */
 
 import type { Random } from "../../random.ts";
 import type { Fault, Operation, Plan } from "../plan.ts";
 import type { ClusterFault } from "./cluster-fault.ts";
 
-/** How seeds begin that are about several servers. */
+/** The prefix of cluster seeds. */
 export const CLUSTER = "cluster-";
 
 const SERVERS = 3;
@@ -24,7 +24,7 @@ const KINDS: readonly Kind[] = [
   "log-sessions-ended",
   "log-full",
 ];
-/** Faults that a plan of a single engine has, and that strike here as well. */
+/** The faults of a single-engine plan that also apply to a cluster. */
 const KEPT = /^(handlers|net|clock)-/;
 const LATE_CHANCE = 0.3;
 const FORGETS_CHANCE = 0.25;
@@ -53,7 +53,7 @@ export function withServers(random: Random, plan: Plan): Plan {
     aheadMs: Array.from({ length: SERVERS }, () => random.pick([0, 0, 70, 10_000, 3_600_000])),
     takeOverMs: random.pick([1_000, 1_500]),
     logMs: random.pick([0.5, 5, 50]),
-    // No server can start from a shared checkpoint that contains forgotten entries, so these runs have few checkpoints.
+    // No server can start from a shared checkpoint that contains lost entries, so these runs take few checkpoints.
     checkpointEntries: random.pick(isForgetful ? [5, 300, 300, 300] : [5, 30, 300]),
   };
   const { limits } = plan.tuning;
@@ -74,7 +74,10 @@ function anyFaults(random: Random, operations: readonly Operation[], span: numbe
   }));
 }
 
-/** What clients ask for is stored, and its leader hears of it only when another one may lead. That one may have the same fate. */
+/**
+ * Stores a client's request but delays the log's response until another server may be leader. The same may then happen to
+ * that server.
+ */
 function lateAnswers(random: Random, operations: readonly Operation[]): readonly Struck[] {
   return operations.flatMap(({ at, kind }): readonly Struck[] => {
     if (kind !== "submit" || !random.chance(0.5)) return [];
@@ -84,7 +87,10 @@ function lateAnswers(random: Random, operations: readonly Operation[]): readonly
   });
 }
 
-/** With one attempt at a time, others wait when a leader freezes, and get their turn when it goes on, long after it was replaced. */
+/**
+ * Freezes leaders. With only one attempt running at a time, other attempts are queued during the freeze and start when the
+ * server resumes, long after it was replaced.
+ */
 function freezesOfLeaders(random: Random, operations: readonly Operation[]): readonly Struck[] {
   const fault = { kind: "server-freeze", server: "leader", ms: FREEZE_MS } as const;
   return operations.flatMap(({ at, kind }) =>
@@ -92,17 +98,17 @@ function freezesOfLeaders(random: Random, operations: readonly Operation[]): rea
   );
 }
 
-/** The log forgets entries near the end of a run, because nothing is promised from then on. */
+/** Makes the log lose entries. This happens near the end of a run, because no guarantees hold afterward. */
 function lossOfEntries(random: Random, healAt: number): readonly Struck[] {
   if (random.chance(0.3)) {
-    // Another server leads before the others go on.
+    // Leave time for another server to become leader before the frozen ones resume.
     const at = Math.max(0, healAt - 5_000);
     return [{ at, fault: { kind: "log-forgets", entries: { unreadBy: random.pick([1, 2]) } } }];
   }
   const at = healAt - 10;
   const server = random.below(SERVERS);
   const crashes: Struck[] = [];
-  // One knows what is gone from its disk when it comes back, and another one has gone on without knowing it.
+  // One server restarts with the lost entries on its disk, while another has continued without them.
   if (random.chance(0.8)) {
     const other = (server + 1) % SERVERS;
     crashes.push(
@@ -115,12 +121,12 @@ function lossOfEntries(random: Random, healAt: number): readonly Struck[] {
   return [...crashes, { at: at + 1, fault: { kind: "log-forgets", entries } }];
 }
 
-/** Often while what was asked for is on its way. */
+/** Picks the time of a fault, often while a request is in flight. */
 function when(random: Random, operations: readonly Operation[], span: number): number {
   return random.chance(0.5) ? random.pick(operations).at + random.below(AT_ONCE_MS) : random.below(span);
 }
 
-/** Clients that ask for outcomes again and again, also while a frozen leader is replaced. */
+/** Adds clients that poll for outcomes, including while a frozen leader is being replaced. */
 function withReaders(random: Random, { operations, healAt }: Plan): readonly Operation[] {
   const all = [...operations];
   for (const { id: of, at, kind } of operations) {

@@ -1,4 +1,4 @@
-/** Several servers and the log that they share, with the faults that strike them. */
+/** Simulates several servers, their shared log and the faults that affect them. */
 
 import { LogCorruptError, StoreMemory } from "@holdfast/server/internals";
 
@@ -13,18 +13,21 @@ import { SharedHistory } from "./history.ts";
 import { LogSystem } from "./log-system.ts";
 import { ServerProcess } from "./server-process.ts";
 
-/** How much longer the pauses between signs of life are once a single server is left: a month of them would be most of a run. */
+/**
+ * The factor by which heartbeats slow down once a single server is left. Otherwise a month of heartbeats would dominate the
+ * run.
+ */
 const SLOW = 10_000;
-/** Within this time, there is an entry that not all servers have read, ms. */
+/** How long to wait for an entry that not all servers have read yet. */
 const UNREAD_MS_MAX = 1_000;
-/** How long a server stays down before and after it has another secret, ms. */
+/** How long a server stays down before and after it runs with the wrong secret. */
 const RESTART_MS = 500;
 
-/** A machine. What it has on its disk survives its processes. */
+/** A server machine. The data on its disk outlives its processes. */
 type Server = {
   readonly number: number;
   memory: StoreMemory;
-  /** Directories that it has had. */
+  /** The number of data directories that it has had. */
   directories: number;
   process: ServerProcess | undefined;
   readonly ailments: Ailments;
@@ -45,10 +48,10 @@ export class Cluster {
   readonly #history: SharedHistory;
   readonly #servers: readonly Server[];
   #processes = 0;
-  /** A single server is left. */
+  /** True once only a single server is left. */
   #isCalm = false;
   #forgotten: Forgotten | undefined;
-  /** For how long the next server freezes that connects to handlers, ms. */
+  /** How long to freeze the next server that connects to handlers. */
   #freezeAtDialMs: number | undefined;
 
   constructor(options: ClusterOptions) {
@@ -137,7 +140,7 @@ export class Cluster {
     process.start();
   }
 
-  /** A process has ended by itself. Nothing but a system that breaks its word makes it do that. */
+  /** Handles a process that exited on its own. This is valid only if the log lost entries or the server has the wrong secret. */
   #ended(server: Server, reason: Error): void {
     if (this.hasForgotten && (reason.cause ?? reason) instanceof LogCorruptError) {
       this.#options.seen("cluster: a server noticed that the log had forgotten entries");
@@ -166,7 +169,7 @@ export class Cluster {
     this.#options.machine.network.processEnded(process.lifetime, silently);
   }
 
-  /** The one that leads. Of several that believe so, the newest. */
+  /** The current leader. If several servers believe that they lead, this is the one with the highest epoch. */
   get leading(): ServerProcess | undefined {
     const leading = this.#servers.flatMap(({ process }) => (process?.engine === undefined ? [] : process));
     return leading.sort((a, b) => b.epoch - a.epoch)[0];
@@ -179,7 +182,7 @@ export class Cluster {
       : this.#servers[choice];
   }
 
-  /** Whether it struck. */
+  /** Injects a fault. Returns true if it took effect. */
   strike(fault: ClusterFault): boolean {
     const { system } = this;
     const { memory } = system;
@@ -260,7 +263,7 @@ export class Cluster {
   #changeSecret(choice: ServerChoice): boolean {
     const { leading } = this;
     const server = this.#chosen(choice);
-    // Before the first server has led, no secret is the right one.
+    // The correct secret is not established until the first server has become leader.
     if (leading === undefined || server?.process === undefined) return false;
     if (server.process === leading)
       this.#options.emit({ kind: "crashed", life: this.#history.epoch, how: "kill" });
@@ -283,7 +286,10 @@ export class Cluster {
     }
   }
 
-  /** Call it half a minute after everything was healed. From then on only the leader is left: days in which nothing happens cost little. */
+  /**
+   * Checks that the cluster has agreed on a leader. Call this 30 seconds after all faults were removed. It then stops all
+   * other servers, so that idle days are cheap to simulate.
+   */
   requireAgreement(): void {
     if (this.#forgotten !== undefined) {
       this.#requireNoticed(this.#forgotten);
@@ -298,12 +304,15 @@ export class Cluster {
     this.#isCalm = true;
   }
 
-  /** From then on nothing is promised, except that it is noticed. */
+  /** True once the log has lost entries. From then on, the only guarantee is that the loss is detected. */
   get hasForgotten(): boolean {
     return this.#forgotten !== undefined;
   }
 
-  /** Who has not read these entries leads without them, before the others go on. Waits until there are some. */
+  /**
+   * Waits until `servers` servers lag behind, then drops the entries that they have not read. One of them becomes leader
+   * without those entries while the others are frozen.
+   */
   #forgetUnread(servers: number, triesLeft = UNREAD_MS_MAX): void {
     const { last } = this.system.memory;
     const running = this.#servers.flatMap(({ process }) => process ?? []);

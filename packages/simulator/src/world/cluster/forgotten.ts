@@ -1,6 +1,6 @@
 /**
- * A log's system that has forgotten entries it had acknowledged, as after a failover to a copy that lacked them. Nothing is promised any more,
- * except that nobody who knew them goes on as if nothing had been.
+ * Simulates a log system that has lost acknowledged entries, as after a failover to a stale replica. The only remaining
+ * guarantee is that no server that had read those entries continues as if nothing had happened.
  */
 
 import type { EntryMemory } from "@holdfast/server/internals";
@@ -9,9 +9,9 @@ export class Forgotten {
   readonly #memory: EntryMemory;
   readonly #before: ReadonlyMap<number, Uint8Array>;
   readonly #lastBefore: number;
-  /** How far each process and each directory had read. */
+  /** The position up to which each process and each data directory had read. */
   readonly #known: ReadonlyMap<object, number>;
-  /** Up to here the log is as it was. */
+  /** The position up to which the log is unchanged. */
   #same: number;
   #hasBranched = false;
 
@@ -28,7 +28,10 @@ export class Forgotten {
     this.#same = memory.last;
   }
 
-  /** Call it after each change: a leader may store the very same entries once more, and then nothing is lost. */
+  /**
+   * Updates the unchanged prefix. Call this after each change, because a leader may store identical entries again, in which
+   * case nothing is lost.
+   */
   look(): void {
     while (!this.#hasBranched && this.#same < Math.min(this.#memory.last, this.#lastBefore)) {
       const next = this.#same + 1;
@@ -38,11 +41,11 @@ export class Forgotten {
     }
   }
 
-  /** The newest position that a process or its directory knew, if that is gone. */
+  /** Returns the newest position that a process or its directory had read, if that position was lost. */
   missedBy(process: object, directory: object): number | undefined {
     const own = this.#known.get(process);
     const position = Math.max(own ?? 0, this.#known.get(directory) ?? 0);
-    // A directory that the log is trimmed beyond is replaced, whatever it has.
+    // If the log has been trimmed past a directory's position, the directory is replaced regardless of its contents.
     const isReplaced = own === undefined && position + 1 < this.#memory.first;
     return position > this.#same && !isReplaced ? position : undefined;
   }

@@ -1,9 +1,9 @@
 /**
- * What a shared log's system has stored, as events for the invariants. It is what counts, whatever the servers believe. A life is the epoch in
- * which a server leads.
+ * Converts the contents of the shared log to events for the invariants. The log is authoritative, regardless of what the
+ * servers believe. Here, a `life` is the epoch in which a server is leader.
  *
- * A server that was replaced does not know that yet. What it still tells handlers follows from records of its own epoch, and newer attempts make
- * it void. It may do so only for a moment: LOG-9.
+ * A replaced leader does not know immediately that it was replaced. Its messages to handlers derive from records of its own
+ * epoch, and newer attempts supersede them. It may send such messages only briefly (LOG-9).
  */
 
 import { hash } from "node:crypto";
@@ -14,30 +14,33 @@ import { decodeEntry, type EntryMemory } from "@holdfast/server/internals";
 import type { Effect, LoggedBatch, WorldEvent } from "../../invariants/world-event.ts";
 import type { WorldMarker } from "../world-markers.ts";
 
-/** An append counts as confirmed if a look for it takes less than this, and another server may lead by then. Longest time, ms. */
+/**
+ * How long a replaced leader may still act. An append counts as confirmed if the check for it takes less than this, and
+ * another server may be leader by then.
+ */
 const REPLACED_MS_MAX = 3_000;
-/** The log is trimmed only behind the older of so many checkpoints. */
+/** The number of checkpoints that are kept. The log is trimmed only up to the oldest of them. */
 const CHECKPOINTS_KEPT = 2;
 
 export type SharedHistoryOptions = {
   readonly memory: EntryMemory;
   readonly emit: (event: WorldEvent) => void;
-  /** A promise was broken. */
+  /** Reports a violated guarantee. */
   readonly fail: (error: Error) => void;
   readonly seen: (marker: WorldMarker) => void;
-  /** Virtual time, ms. */
+  /** Returns the virtual time in milliseconds. */
   readonly now: () => number;
 };
 
 export class SharedHistory {
   readonly #options: SharedHistoryOptions;
   #seen = 0;
-  /** Of the newest entry `begin`, and of the leader that has begun to act. */
+  /** The epoch of the newest `begin` entry. `#life` is the epoch of the latest leader that has started to act. */
   #epoch = 0;
   #life = 0;
-  /** When the leader of an epoch was replaced. */
+  /** The time at which the leader of each epoch was replaced. */
   readonly #replacedAt = new Map<number, number>();
-  /** Name of the one behind which the log may be trimmed. */
+  /** The name of the checkpoint up to which the log may be trimmed. */
   #checkpoint = "";
   #trimmed = 0;
 
@@ -49,7 +52,7 @@ export class SharedHistory {
     return this.#epoch;
   }
 
-  /** Call it whenever something may have changed. */
+  /** Emits events for any changes to the log. Call this whenever the log may have changed. */
   look(): void {
     const { memory, emit } = this.#options;
     while (this.#seen < memory.last) this.#follow(this.#seen + 1);
@@ -73,7 +76,8 @@ export class SharedHistory {
       this.#replacedAt.set(this.#epoch, now());
       this.#epoch = epoch;
     }
-    // Nothing is recorded by the one who begins, until it has said what it found.
+    // Attribute a `begin` entry to the previous leader. The new leader records nothing until it has reported its recovered
+    // state.
     const life = kind === "begin" ? this.#life : epoch;
     emit({ kind: "appended", life, epoch: life, ...batch });
     emit({ kind: "durable", life, position });
@@ -90,9 +94,9 @@ export class SharedHistory {
     return { kind, epoch, batch: { position, records, hash: hash("sha1", bytes) } };
   }
 
-  /** A server leads, and has done nothing yet. `tables`: what it has read. */
+  /** Called when a server has become leader and has not acted yet. `tables` is the state that it has read. */
   led(epoch: number, tables: Tables): void {
-    // Another one was faster, and whatever this one does is refused.
+    // Another server has already taken over, so all appends of this one will be rejected.
     if (epoch !== this.#epoch) {
       this.#options.seen("cluster: a server learned that it leads when another one did");
       return;
@@ -106,7 +110,7 @@ export class SharedHistory {
     emit({ kind: "recovered", life: epoch, epoch, checkpointPosition, batches, tables });
   }
 
-  /** What a server and a handler tell each other. */
+  /** Processes a message between a server and a handler. */
   follows(effect: Effect): void {
     const { emit, seen } = this.#options;
     if (effect.kind !== "received")
@@ -115,7 +119,7 @@ export class SharedHistory {
     else if (effect.kind !== "received") seen("cluster: a replaced leader still told a handler something");
   }
 
-  /** The leader of an epoch does something that reaches handlers. */
+  /** Called when the leader of an epoch does something that is visible to handlers. Fails if it was replaced too long ago. */
   acts(life: number, what: string): void {
     const { fail, now } = this.#options;
     const replacedMs = now() - (this.#replacedAt.get(life) ?? Number.POSITIVE_INFINITY);
@@ -126,7 +130,7 @@ export class SharedHistory {
   }
 }
 
-/** Of a shared checkpoint. Their names sort by it. */
+/** Returns the position in a shared checkpoint's name. The names sort by position. */
 function positionOf(name: string): number {
   return Number(/\d+/.exec(name)?.[0] ?? 0);
 }

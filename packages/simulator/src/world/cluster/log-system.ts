@@ -1,6 +1,6 @@
 /**
- * The system that keeps a shared log, and the network to it. Requests and answers are delayed, get lost, or arrive twice, some of them long
- * after whoever sent them has given up or died.
+ * Simulates the system that stores the shared log, and the network to it. Requests and responses can be delayed, lost or
+ * duplicated. Some arrive long after the sender has timed out or died.
  */
 
 import { type Carry, decodeEntry, EntryMemory } from "@holdfast/server/internals";
@@ -9,17 +9,17 @@ import type { Random } from "../../random.ts";
 import type { Lifetime } from "../lifetime.ts";
 import type { Scheduler } from "../scheduler.ts";
 
-/** What a request waits for its answer, ms: about as long as the adapters of real systems. */
+/** The request timeout, which is similar to that of the real adapters. */
 const TIMEOUT_MS = 3_000;
-/** A packet that did not get through is sent again after so long, ms, and so likely. */
+/** The delay after which an undelivered packet is retransmitted, and the probability that it is. */
 const AGAIN_MS = 400;
 const AGAIN_CHANCE = 0.8;
-/** Requests that arrive late do so within this time, ms. */
+/** The maximum delay of a late request. */
 const LATE_MS = 15_000;
 
-/** What happens to the answer that an entry is stored. */
+/** Describes how to delay the response to a stored entry. */
 export type LateAnswer = {
-  /** The connection breaks at once, and the answer to the next request is late. */
+  /** If true, the connection breaks immediately, and the response to the next request is delayed instead. */
   readonly breaks: boolean;
   readonly ms: number;
 };
@@ -27,20 +27,20 @@ export type LateAnswer = {
 export type LogSystemOptions = {
   readonly scheduler: Scheduler;
   readonly random: Random;
-  /** Longest time that a request or its answer takes, ms. */
+  /** The maximum normal delay of a request or response. */
   readonly delayMs: number;
-  /** Called after each request that was carried out. */
+  /** Called after each request has been executed. */
   readonly onCarriedOut: () => void;
 };
 
 export class LogSystem {
   readonly memory: EntryMemory = new EntryMemory();
   isDown = false;
-  /** Servers that are cut off from it. */
+  /** The servers that cannot reach the log system. */
   readonly cutOff: Set<number> = new Set<number>();
-  /** Share of the requests that something happens to. */
+  /** The fraction of requests that are affected by faults. */
   trouble = 0;
-  /** By the kind of the entry that it waits for. */
+  /** The planned response delays, keyed by the kind of entry that triggers them. */
   readonly late: Map<string, LateAnswer> = new Map<string, LateAnswer>();
   readonly #options: LogSystemOptions;
 
@@ -48,7 +48,10 @@ export class LogSystem {
     this.#options = options;
   }
 
-  /** The way of one process to the system and back. What it has sent arrives even if it dies. */
+  /**
+   * Returns the transport between one process and the log system. A request that was sent can still arrive after the process
+   * dies.
+   */
   carryFor(server: number, lifetime: Lifetime): Carry {
     const { random, scheduler } = this.#options;
     let late: LateAnswer | undefined;
@@ -93,7 +96,7 @@ export class LogSystem {
           answer(result);
         };
         const isHit = this.#isHit();
-        // What is on its way then may arrive or not.
+        // If the connection breaks, the request in flight may or may not arrive.
         if (isHit && random.chance(0.5)) breakOff();
         if (isHit && random.chance(0.3)) return;
         scheduler.after(isHit && random.chance(0.5) ? random.below(LATE_MS) : this.#delay(), arrive);
@@ -101,7 +104,7 @@ export class LogSystem {
       });
   }
 
-  /** The planned delay of the answer to the server that has just stored the newest entry. */
+  /** Removes and returns the planned response delay for the newest entry, if there is one. */
   #takeLate(): LateAnswer | undefined {
     const { entries, last } = this.memory;
     if (this.late.size === 0) return undefined;

@@ -1,6 +1,7 @@
 /**
- * The process of a server that shares its log: the product's member of a cluster with its engine, store, ingress and admin, composed as the
- * server does it. Requests are not passed on to the leader: clients ask whoever believes that it leads.
+ * The process of a cluster server. It composes the product's cluster member, engine, store, ingress and admin API as the
+ * real server does. Requests are not forwarded to the leader. Instead, clients connect to any server that believes it is the
+ * leader.
  */
 
 import { deserialize, serialize } from "node:v8";
@@ -36,22 +37,22 @@ import { processClock } from "../process-clock.ts";
 import type { ClusterTuning } from "../tuning.ts";
 import type { LogSystem } from "./log-system.ts";
 
-/** Edition of the records that it understands. */
+/** The record edition that this server supports. */
 const EDITION = 1;
 const NONCE_BYTES = 8;
 
 export type ServerMachine = Omit<EngineMachine, "disk" | "latency" | "failCommit"> & {
   readonly number: number;
-  /** Of the directory: the same for each process that uses it. */
+  /** The name of the data directory, which is the same for every process that uses it. */
   readonly name: string;
   readonly system: LogSystem;
   readonly cluster: ClusterTuning;
   readonly commitMs: () => number;
-  /** How many times longer the pauses between signs of life are than usual. */
+  /** Returns the factor by which the heartbeat interval is lengthened. */
   readonly pace: () => number;
   readonly idSecret: string;
   readonly disk: () => "roomy" | "full" | "failing";
-  /** In place of the reports of the others. */
+  /** Returns true if another server could take over. This stands in for the other servers' reports. */
   readonly hasSuccessor: () => boolean;
 };
 
@@ -59,15 +60,15 @@ export type ServerEvents = {
   readonly emit: (event: Effect) => void;
   readonly dialing: () => void;
   readonly sending: (life: number, invocation: string) => void;
-  /** It hands over because it cannot lead well. */
+  /** Called when the server hands over leadership because it is unhealthy. */
   readonly gaveWay: () => void;
-  /** It leads from here on, and has done nothing yet. */
+  /** Called when the server has become leader, before it has acted. */
   readonly led: (epoch: number, tables: Tables) => void;
-  /** Its directory had nothing to go on from, and a shared checkpoint had. */
+  /** Called when the server starts from a shared checkpoint because its own directory has no usable state. */
   readonly foundElsewhere: () => void;
-  /** It can go on neither as leader nor as follower. */
+  /** Called when the server can continue neither as leader nor as follower. */
   readonly ended: (reason: Error) => void;
-  /** Something that no correct program does. */
+  /** Reports an error that indicates a bug. */
   readonly defect: (error: unknown) => void;
 };
 
@@ -76,7 +77,7 @@ export class ServerProcess {
   readonly #machine: ServerMachine;
   readonly #events: ServerEvents;
   readonly #id: string;
-  /** Of everything that is done at intervals. */
+  /** The clock for all periodic tasks. */
   readonly #slowClock: Clock;
   readonly #surroundings: EngineSurroundings;
   readonly #entries: MemoryEntries;
@@ -86,12 +87,12 @@ export class ServerProcess {
   readonly #member: Member;
   #standbys = 0;
   #engine: Engine | undefined;
-  /** While it leads, as far as it knows. */
+  /** Set while the server believes that it is the leader. */
   #serving:
     | { readonly engine: Engine; readonly ingress: HttpHandler; readonly admin: HttpHandler }
     | undefined;
 
-  /** `id`: tells it from all other processes. */
+  /** `id` must be unique among all processes. */
   constructor(machine: ServerMachine, id: string, events: ServerEvents) {
     this.#machine = machine;
     this.#id = id;
@@ -166,7 +167,7 @@ export class ServerProcess {
     this.#member.start().catch((reason: Error) => this.#events.ended(reason));
   }
 
-  /** Undefined while it does not lead, as far as it knows. */
+  /** Undefined unless the server believes that it is the leader. */
   get engine(): Engine | undefined {
     return this.#serving?.engine;
   }
@@ -175,12 +176,12 @@ export class ServerProcess {
     return this.#member.log?.epoch ?? 0;
   }
 
-  /** Position up to which it has followed or written the log. */
+  /** The position up to which the server has read or written the log. */
   get position(): number {
     return this.#member.state.position;
   }
 
-  /** What it would report to the leader. */
+  /** Whether the server could take over, as it would report to the leader. */
   get couldLead(): boolean {
     const { role, trouble } = this.#member.state;
     return role === "following" && trouble === undefined && this.#fitness.whyUnfit() === undefined;
