@@ -1,4 +1,4 @@
-/** A simulated HTTP client: one request at a time, which ends with the response or with the report that none will come. */
+/** A simulated HTTP client. It sends one request at a time, and reports either the response or that there will be none. */
 
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
@@ -15,13 +15,13 @@ export type HttpCall = {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** How long the answer is waited for, ms. */
+  /** How long to wait for the response. */
   readonly timeoutMs: number;
 };
 
 const HEAD_END = "\r\n\r\n";
 
-/** @param told Gets the response, or `undefined` if it is unknown whether the request was carried out. */
+/** @param told Receives the response, or `undefined` if the outcome of the request is unknown. */
 export function callHttp(
   network: Network,
   lifetime: Lifetime,
@@ -69,7 +69,7 @@ function send(socket: SimSocket, { method, path, headers = {}, body }: HttpCall)
   socket.write(Buffer.concat([Buffer.from(lines.join("\r\n") + HEAD_END), bytes]));
 }
 
-/** `undefined` while there is more to come. */
+/** Parses a response. Returns `undefined` if it is incomplete. */
 function parseAnswer(received: Buffer): HttpAnswer | undefined {
   const end = received.indexOf(HEAD_END);
   if (end < 0) return undefined;

@@ -1,4 +1,4 @@
-/** Settings of ingress and admin in simulated worlds: the server's defaults, if they matter here. */
+/** The ingress and admin settings in simulated worlds. The relevant ones match the server's defaults. */
 
 import { ReceiveBudget, type AdminSettings, type IngressSettings } from "@holdfast/server/internals";
 
@@ -11,7 +11,7 @@ export type HttpSettings = {
   readonly admin: AdminSettings;
 };
 
-/** Of one process: what its connections receive together has one bound. */
+/** Returns the settings for one process. All of its connections share one receive budget. */
 export function httpSettings(): HttpSettings {
   const budget = new ReceiveBudget(RECEIVING_BYTES_MAX, "ingress.receivingBytesMax");
   return { budget, ingress: { ...ingressSettings, budget }, admin: { ...adminSettings, budget } };

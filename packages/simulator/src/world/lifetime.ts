@@ -1,6 +1,6 @@
 /**
- * The lifetime of a simulated process. Its callbacks run only while it lives. After a crash none of them runs. While the process
- * is frozen they wait, and run together when it continues.
+ * The lifetime of a simulated process. Its callbacks run only while it is alive, so none runs after a crash. While the
+ * process is frozen, callbacks are held, and they all run when it resumes.
  */
 
 import type { Scheduler } from "./scheduler.ts";
@@ -38,7 +38,7 @@ export class Lifetime {
     };
   }
 
-  /** Hears of the end, once, whatever its reason. */
+  /** Registers a listener that is called once when the process ends, for any reason. */
   onEnd(listener: () => void): void {
     this.#onEnd.push(listener);
   }
@@ -50,19 +50,19 @@ export class Lifetime {
     for (const listener of this.#onEnd.splice(0)) listener();
   }
 
-  /** As SIGSTOP. */
+  /** Simulates SIGSTOP. */
   freeze(): void {
     this.#isFrozen = true;
   }
 
-  /** As SIGCONT: what came due meanwhile happens now, each thing as an event of its own. */
+  /** Simulates SIGCONT. Each callback that became due during the freeze now runs as a separate event. */
   thaw(): void {
     this.#isFrozen = false;
     for (const call of this.#held.splice(0)) this.#scheduler.after(0, call);
   }
 }
 
-/** Runs functions later, each after a delay of its own, and yet in the order in which they came. */
+/** Runs functions after individual delays, but always in the order in which they were submitted. */
 export class Lane {
   readonly #lifetime: Lifetime;
   readonly #delay: () => number;
@@ -75,7 +75,7 @@ export class Lane {
 
   readonly run = (run: () => void): void => {
     this.#waiting.push(run);
-    // The first event wakes the first in the queue.
+    // Whichever event fires first runs the function at the head of the queue.
     this.#lifetime.after(this.#delay(), () => this.#waiting.shift()?.());
   };
 }

@@ -9,7 +9,7 @@ import type { SimSocket } from "./sim-socket.ts";
 
 const ADDRESS = "somewhere:80";
 
-/** Two processes, the one connected to the other. */
+/** Creates two connected processes. */
 async function connected(seed: string, options: { readonly cutChance?: number } = {}) {
   const random = createRandom(seed);
   const scheduler = new Scheduler(random.fork("scheduler"));
@@ -41,7 +41,7 @@ function received(socket: SimSocket): { text: string; events: string[] } {
 }
 
 describe("a simulated connection", () => {
-  it("delivers bytes in their order, cut anywhere", async () => {
+  it("delivers bytes in order, however they are split", async () => {
     for (let seed = 0; seed < 30; seed++) {
       const { scheduler, near, far } = await connected(`seed ${seed}`, { cutChance: 0.8 });
       const seen = received(far);
@@ -52,7 +52,7 @@ describe("a simulated connection", () => {
     }
   });
 
-  it("delivers what a killed process had written, and then tells that it is gone", async () => {
+  it("delivers the data that a killed process had written, and then closes", async () => {
     const { scheduler, network, client, near, far } = await connected("seed");
     const seen = received(far);
     near.write("last words");
@@ -62,7 +62,7 @@ describe("a simulated connection", () => {
     assert.deepEqual(seen, { text: "last words", events: ["end", "close"] });
   });
 
-  it("says nothing when a machine loses power", async () => {
+  it("reports nothing when a machine loses power", async () => {
     const { scheduler, network, client, far } = await connected("seed");
     const seen = received(far);
     client.end();
@@ -72,7 +72,7 @@ describe("a simulated connection", () => {
     assert.deepEqual(seen.events, []);
   });
 
-  it("loses what is on its way when it is reset, and tells both ends", async () => {
+  it("loses in-flight data when it is reset, and notifies both ends", async () => {
     const { scheduler, network, near, far } = await connected("seed");
     const [nearSeen, farSeen] = [received(near), received(far)];
     near.write("lost");
@@ -82,7 +82,7 @@ describe("a simulated connection", () => {
     assert.deepEqual(farSeen, { text: "", events: ["error", "close"] });
   });
 
-  it("holds everything back while it is stalled, and delivers it afterwards", async () => {
+  it("holds data while it is stalled, and delivers it afterward", async () => {
     const { scheduler, network, near, far } = await connected("seed");
     const seen = received(far);
     network.stall(ADDRESS, 500, "to-listener");
@@ -93,7 +93,7 @@ describe("a simulated connection", () => {
     assert.equal(seen.text, "late");
   });
 
-  it("brings nothing across while the network is divided, no end of a connection and no new one either", async () => {
+  it("delivers no data, close or new connection during a network partition", async () => {
     const { scheduler, network, client, server, near, far } = await connected("seed");
     const [nearSeen, farSeen] = [received(near), received(far)];
     const reasons: string[] = [];
@@ -125,7 +125,7 @@ describe("a simulated connection", () => {
     assert.equal(seen.text, "slow, quick");
   });
 
-  it("asks a writer to hold back, and lets it go on when the bytes have arrived", async () => {
+  it("applies backpressure to a writer, and emits drain when the bytes have arrived", async () => {
     const { scheduler, near } = await connected("seed");
     let drains = 0;
     near.on("drain", () => {
@@ -137,7 +137,7 @@ describe("a simulated connection", () => {
     assert.equal(near.write("more"), true);
   });
 
-  it("gets to each process at an address in turn, and to none that has died", async () => {
+  it("is routed round-robin to the processes at an address, skipping dead ones", async () => {
     const { scheduler, network, client, server } = await connected("seed");
     const second = new Lifetime(scheduler);
     network.listen(ADDRESS, second, (socket) => socket.write("hello"), "second");
@@ -147,7 +147,7 @@ describe("a simulated connection", () => {
       network.connect(ADDRESS, client, {
         opened: (socket, name) => {
           names.push(name);
-          // What was said before this end was there is not lost.
+          // Data that was sent before this end was notified of the connection is not lost.
           socket.on("data", (chunk: Buffer) => greetings.push(chunk.toString()));
         },
         failed: (reason) => assert.fail(reason),
@@ -162,7 +162,7 @@ describe("a simulated connection", () => {
     assert.deepEqual(greetings, ["hello", "hello", "hello", "hello"]);
   });
 
-  it("is refused where no server listens, and times out where a machine does not answer", async () => {
+  it("is refused if no server is listening, and times out if the machine does not respond", async () => {
     const { scheduler, network, client, server } = await connected("seed");
     const reasons: string[] = [];
     const listener = { opened: () => assert.fail(), failed: (reason: string) => reasons.push(reason) };

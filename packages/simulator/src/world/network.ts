@@ -1,9 +1,9 @@
 /**
- * The network between simulated processes: connections as streams of bytes, each direction in order, with delays, cut at any
- * byte into chunks, reset at any moment, or stalled without a word.
+ * The network between simulated processes. A connection is an ordered byte stream in each direction. Data can be delayed or
+ * split into chunks at any byte, and a connection can be reset at any time or stall silently.
  *
- * A process that is killed closes its connections, after what it had written has been delivered. A machine that loses power
- * says nothing at all.
+ * When a process is killed, its connections close after the data that it had written is delivered. When a machine loses
+ * power, its peers are not notified.
  */
 
 import type { Random } from "../random.ts";
@@ -12,23 +12,23 @@ import type { Scheduler } from "./scheduler.ts";
 import { SimSocket, type Carrier } from "./sim-socket.ts";
 
 export type NetworkOptions = {
-  /** Delay of a chunk, ms. */
+  /** The range of the delay of a chunk. */
   readonly delayMinMs: number;
   readonly delayMaxMs: number;
-  /** Probability that a write arrives in pieces. */
+  /** The probability that a write is split into two chunks. */
   readonly cutChance: number;
 };
 
-/** How long a machine that does not answer is waited for, ms. */
+/** How long to wait for an unresponsive machine. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
 export type ConnectListener = {
-  /** `name`: that of the listener. */
+  /** `name` is the name of the listener that accepted the connection. */
   readonly opened: (socket: SimSocket, name: string) => void;
   readonly failed: (reason: string) => void;
 };
 
-/** `from`: of the process that connects. `term`: as it has it in the head of its request. */
+/** `from` is the lifetime of the connecting process. `term` is the term that it sends in its request headers. */
 export type Accept = (socket: SimSocket, from: Lifetime, term: string) => void;
 
 type Listening = {
@@ -42,15 +42,15 @@ export class Network {
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   readonly #options: NetworkOptions;
-  /** Of several at one address, connections get to each in turn. */
+  /** The listeners at each address. Connections are distributed among them round-robin. */
   readonly #listening = new Map<string, Listening[]>();
   readonly #connections = new Set<Connection>();
-  /** Addresses that nothing gets to, and until when. */
+  /** The unreachable addresses, with the time at which each becomes reachable again. */
   readonly #cutUntil = new Map<string, number>();
   #slowness = 1;
-  /** Connections that cuts struck, and attempts to connect that they kept from arriving. */
+  /** The number of connections and connection attempts that partitions have affected. */
   divided = 0;
-  /** Delays that were longer than usual. */
+  /** The number of delays that were lengthened by a slowdown. */
   slowed = 0;
 
   constructor(scheduler: Scheduler, random: Random, options: NetworkOptions) {
@@ -59,7 +59,7 @@ export class Network {
     this.#options = options;
   }
 
-  /** `isOpen`: whether new connections get to this listener at present. */
+  /** `isOpen` returns whether this listener currently accepts new connections. */
   listen(
     address: string,
     lifetime: Lifetime,
@@ -74,7 +74,7 @@ export class Network {
     return (this.#listening.get(address) ?? []).filter(({ lifetime }) => lifetime.isAlive);
   }
 
-  /** Picks the next living listener in turn, like a load balancer with health checks. */
+  /** Picks the next live listener round-robin, like a load balancer with health checks. */
   #next(address: string): Listening | undefined {
     const alive = this.#alive(address);
     const next = alive.find(({ isOpen }) => isOpen());
@@ -83,7 +83,7 @@ export class Network {
     return next;
   }
 
-  /** Calls back within `lifetime`, never within the call. */
+  /** Opens a connection. `listener` is always called asynchronously, and only while `lifetime` is alive. */
   connect(address: string, lifetime: Lifetime, listener: ConnectListener, term = ""): void {
     const delay = this.#delay();
     const target = this.#next(address);
@@ -98,7 +98,7 @@ export class Network {
     }
     const connection = new Connection(address, this.#scheduler, () => this.#delay(), this.#pieces);
     const socket = connection.join(lifetime);
-    // The other end's first data may arrive before this end knows that it is connected.
+    // The peer's first data may arrive before this end is notified that it is connected.
     socket.pause();
     const accepted = connection.join(target.lifetime);
     let isSettled = false;
@@ -113,7 +113,7 @@ export class Network {
         socket.resume();
       });
     });
-    // A process that is frozen or a machine without power does not answer, and does not refuse either.
+    // A frozen process or a machine without power neither accepts nor refuses the connection.
     lifetime.after(CONNECT_TIMEOUT_MS, () => {
       if (isSettled) return;
       isSettled = true;
@@ -128,7 +128,7 @@ export class Network {
     return (delayMinMs + (delayMaxMs - delayMinMs) * (this.#random.below(1_000) / 1_000)) * this.#slowness;
   }
 
-  /** What is written in one go may arrive in two. */
+  /** Randomly splits a write into two chunks. */
   readonly #pieces = (bytes: Buffer | undefined): ReadonlyArray<Buffer | undefined> => {
     if (bytes === undefined || bytes.length < 2 || !this.#random.chance(this.#options.cutChance))
       return [bytes];
@@ -144,28 +144,28 @@ export class Network {
     return [...this.#connections].filter((connection) => connection.address === address);
   }
 
-  /** Resets the connections to an address, and loses what is on its way. Returns how many there were. */
+  /** Resets the connections to an address and discards their in-flight data. Returns the number of connections. */
   reset(address: string): number {
     const hit = this.#matching(address);
     for (const connection of hit) connection.reset();
     return hit.length;
   }
 
-  /** For so long nothing arrives on the connections to an address: in both directions, or in one. */
+  /** Stalls the connections to an address for `ms`, in one or both directions. */
   stall(address: string, ms: number, direction: "both" | "to-listener" | "from-listener"): number {
     const hit = this.#matching(address);
     for (const connection of hit) connection.stall(ms, direction);
     return hit.length;
   }
 
-  /** Divides the network: for this time, nothing passes to or from the address, and new connections get no answer. */
+  /** Partitions the network. For `ms`, no data passes to or from the address, and new connections time out. */
   cut(address: string, ms: number): void {
     const until = this.#scheduler.now + ms;
     this.#cutUntil.set(address, Math.max(until, this.#cutUntil.get(address) ?? 0));
     this.divided += this.stall(address, ms, "both");
   }
 
-  /** Everything takes so many times as long. */
+  /** Multiplies all delays by `factor`. */
   slowDown(factor: number): void {
     this.#slowness = factor;
   }
@@ -176,14 +176,14 @@ export class Network {
     for (const connection of this.#connections) connection.stall(0, "both");
   }
 
-  /** The process has ended. `silently`: its machine lost power, so its peers are not notified. */
+  /** Handles the end of a process. If `silently` is true, its machine lost power, so its peers are not notified. */
   processEnded(lifetime: Lifetime, silently: boolean): void {
     for (const connection of Array.from(this.#connections)) connection.processEnded(lifetime, silently);
   }
 }
 
 type Direction = {
-  /** Oldest first. `undefined`: no more will come. */
+  /** The pending chunks, oldest first. `undefined` marks the end of the stream. */
   readonly queue: Array<Buffer | undefined>;
   stalledUntil: number;
 };
@@ -194,7 +194,7 @@ class Connection implements Carrier {
   readonly #scheduler: Scheduler;
   readonly #delay: () => number;
   readonly #pieces: (bytes: Buffer | undefined) => ReadonlyArray<Buffer | undefined>;
-  /** The end that connected, and the end that listened. */
+  /** The connecting end, followed by the listening end. */
   readonly #ends: SimSocket[] = [];
   readonly #directions: readonly [Direction, Direction] = [
     { queue: [], stalledUntil: 0 },
@@ -240,7 +240,7 @@ class Connection implements Carrier {
     const direction = this.#directions[side === 0 ? 0 : 1];
     const rest = direction.stalledUntil - this.#scheduler.now;
     if (rest > 0) {
-      // Whole milliseconds: less may be too little to make a later time.
+      // Round up to whole milliseconds. A smaller delay might not advance the floating-point time.
       this.#scheduleDelivery(side, Math.ceil(rest));
       return;
     }
@@ -250,7 +250,7 @@ class Connection implements Carrier {
     if (chunk !== undefined) this.#ends[side]?.delivered(chunk.length);
   }
 
-  /** Closes one end. The other end sees the close after all data that was sent before. */
+  /** Closes one end. The other end sees the close after all previously sent data. */
   left(from: SimSocket): void {
     const side = this.#ends.indexOf(from);
     const other = this.#ends[1 - side];

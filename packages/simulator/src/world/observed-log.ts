@@ -60,7 +60,7 @@ export class ObservedLog implements PartitionLog {
   }
 }
 
-/** Everything a log holds, from its first batch on. */
+/** Reads all batches in a log. */
 export async function batchesOf(log: PartitionLog): Promise<LoggedBatch[]> {
   const batches: LoggedBatch[] = [];
   for await (const batch of log.read(log.head())) batches.push(logged(batch));
@@ -68,7 +68,7 @@ export async function batchesOf(log: PartitionLog): Promise<LoggedBatch[]> {
 }
 
 function logged({ position, payload }: LogBatch): LoggedBatch {
-  // The writer goes on to use its memory, and records share it.
+  // Copy the payload, because the writer reuses its buffer and decoded records refer to it.
   const copy = payload.slice();
   return { position, records: decodeRecords(copy), hash: hash("sha1", copy) };
 }

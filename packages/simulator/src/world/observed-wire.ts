@@ -1,4 +1,4 @@
-/** Wraps a wire of the product, and reports the messages in both directions. */
+/** Wraps a product transport and reports the messages in both directions. */
 
 import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
@@ -7,7 +7,7 @@ import type { RestateAttempt, Session, SessionListener, Wire } from "@holdfast/s
 import type { Effect } from "../invariants/world-event.ts";
 
 export class ObservedWire implements Wire {
-  /** Only the native wire is simulated. */
+  /** Only the native transport is simulated. */
   readonly handsOver = true;
   readonly #wire: Wire;
   readonly #deployment: string;
@@ -22,9 +22,9 @@ export class ObservedWire implements Wire {
       readonly deployment: string;
       readonly life: number;
       readonly emit: (event: Effect) => void;
-      /** The wire puts an attempt on a connection, for which it may have waited. */
+      /** Called when the transport writes an attempt to a connection, possibly after waiting for one. */
       readonly sending: ((life: number, invocation: string) => void) | undefined;
-      /** Number of the attempt that is being started. */
+      /** Returns the number of the attempt that is being started. */
       readonly attemptOf: (invocation: string) => number;
     },
   ) {
@@ -59,7 +59,7 @@ export class ObservedWire implements Wire {
       },
       onLost: (code, reason, reached, next) => listener.onLost(code, reason, reached, next),
     };
-    // The wire reads the journal in the moment in which it sends it.
+    // The transport iterates over the journal only when it sends it, so iteration signals the send.
     const watched = Object.assign([...journal], {
       [Symbol.iterator]: () => {
         this.#sending?.(this.#life, invocation);

@@ -1,21 +1,24 @@
-/** What an operator does by requests that are not plain, because they change state by other methods than POST. */
+/**
+ * Operator actions that are applied directly to the engine. Their HTTP requests use methods other than POST, so they are not
+ * plain requests.
+ */
 
 import { objectKey } from "@holdfast/engine";
 import { encodeValue, type LimitRuleOptions } from "@holdfast/protocol";
 import { changeRules, requireRule, type Engine } from "@holdfast/server/internals";
 
-/** Adds an entry to the state of an object, if that has any. */
+/** Adds an entry to the state of an object, if the object has state. */
 export function patchState(engine: Engine | undefined, key: string): void {
   const state = engine?.tables.objects.get(objectKey("thing", key))?.state;
   if (engine === undefined || state === undefined) return;
   const entries = [...new Map([...state, ["patched", encodeValue(1)] as const])];
-  // The engine refuses this while the disk is full, which is a valid answer.
+  // The engine rejects this while the disk is full, which is valid behavior.
   engine
     .propose({ kind: "patch-state", service: "thing", key, expectedVersion: -1, entries })
     .catch(() => undefined);
 }
 
-/** Sets the rule of a pattern. `concurrency`: 0 takes it away. Whether it was done. */
+/** Sets the rule for a pattern, or removes it if `concurrency` is 0. Returns true on success. */
 export async function setLimit(
   engine: Engine | undefined,
   pattern: string,
@@ -27,7 +30,7 @@ export async function setLimit(
   return outcome?.ok === true;
 }
 
-/** Sets a rule as the admin API does. Whether it was done. */
+/** Sets a rule in the same way as the admin API. Returns true on success. */
 export async function setRule(
   engine: Engine | undefined,
   pattern: string,

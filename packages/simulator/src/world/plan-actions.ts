@@ -1,21 +1,21 @@
-/** Every action of the protocol's table, done to an invocation that it applies to. */
+/** Generates each action in the protocol's action table, together with an invocation that it applies to. */
 import { ACTION_NAMES, actionInfo, type InvocationAction } from "@holdfast/protocol";
 
 import type { Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
 
-/** The operations of a plan that are drawn here. */
+/** The plan operations that this module generates. */
 type Drawn =
   | { readonly kind: "submit"; readonly mode: "send"; readonly program: Program; readonly delayMs: number }
   | { readonly kind: InvocationAction; readonly of: number };
 
-/** The world has one deployment, so there is nowhere to move to. Random histories of the model have the record of a move. */
+/** `move` is excluded because these operations use a single deployment. The model's random histories cover the move record. */
 export const DRAWN_ACTIONS: readonly InvocationAction[] = ACTION_NAMES.filter((name) => name !== "move");
 
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const SLOW_STEP = { ...STEP, plan: "slow", ms: 4_000 } as const;
 
-/** In a sixth of the runs. */
+/** Adds the actions to one sixth of the runs. */
 export function drawActions(random: Random, span: number, add: (at: number, body: Drawn) => number): void {
   if (random.chance(5 / 6)) return;
   for (const kind of DRAWN_ACTIONS) {

@@ -1,8 +1,11 @@
-/** Work that is done again: a key that is used once more when it is free, and operators who mend a failure in several tries. */
+/**
+ * Generates repeated work: a key that is reused after it is released, and operators who make several attempts to repair a
+ * failure.
+ */
 import type { Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
 
-/** The operations of a plan that are drawn here. */
+/** The plan operations that this module generates. */
 type Again =
   | { readonly kind: "submit"; readonly mode: "send"; readonly program: Program; readonly delayMs: number }
   | { readonly kind: "again"; readonly of: number }
@@ -18,13 +21,13 @@ type Add = (at: number, body: Again) => number;
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const PLAIN = { service: "plain" } as const;
 
-/** In a third of the runs. */
+/** Adds the repeated work to one third of the runs. */
 export function drawAgain(random: Random, span: number, add: Add): void {
   if (random.chance(2 / 3)) return;
   const at = random.below(span);
   const send = (program: Program, delayMs = 0): number =>
     add(at, { kind: "submit", mode: "send", program, delayMs });
-  // A purge frees the key as the end of its retention does.
+  // A purge releases the key, just as the end of its retention does.
   const monthly = send({ target: { service: "flow", key: "monthly", handler: "run" }, body: [STEP] });
   add(at + 2_000, { kind: "purge", of: monthly });
   add(at + 3_000, { kind: "again", of: monthly });

@@ -22,13 +22,13 @@ export function withCancels(random: Random, plan: Plan): Plan {
       continue;
     }
     const of = add(at, submit);
-    // The next attempt replays the journal.
+    // A pause forces the next attempt to replay the journal.
     if (random.chance(0.3)) add(at + random.below(later - at), { kind: "pause", of });
     add(later, { kind: "cancel", of });
     if (random.chance(0.3))
       for (const kind of ["pause", "resume"] as const) add(later + random.below(50), { kind, of });
   }
-  // The cancellation meets a replay in which the library waits for its timers between several recorded steps.
+  // Make the cancellation arrive during a replay in which the library waits on its timers between recorded steps.
   const body = [{ kind: "library", errors: "wraps", steps: 20, pauseMs: 100 }] as const;
   const at = 10 + random.below(plan.healAt * 0.2);
   const of = add(at, {
@@ -61,7 +61,7 @@ function drawBody(random: Random): Node[] {
   if (random.chance(0.3)) body.splice(random.below(body.length + 1), 0, { kind: "flicker" });
   if (random.chance(0.3)) {
     const leaves = random.pick(["race-loser", "awakeable"] as const);
-    // A replay that awaits the loser for longer than the SDK's grace period is a mismatch.
+    // A replay that awaits the loser for longer than the SDK's grace period counts as a journal mismatch.
     const pauseMs = random.pick(leaves === "race-loser" ? [5, 50, 150] : [5, 50, 400]);
     return [...body, { kind: "late-wait", leaves, pauseMs }];
   }

@@ -1,4 +1,4 @@
-/** Adds rules for handlers, rates, weights, pauses and the options of calls to a plan, and crowds that have to queue. */
+/** Extends a plan with handler rules, rates, weights, pauses, call options, and bursts of calls that have to queue. */
 
 import type { LimitRuleOptions } from "@holdfast/protocol";
 
@@ -24,7 +24,7 @@ const BODIES: ReadonlyArray<Program["body"]> = [
   [STEP],
   [{ ...STEP, plan: "slow", ms: 300 }],
   [STEP, { kind: "sleep", ms: 100, named: false }, STEP],
-  // Each retry queues again under a rate.
+  // Under a rate limit, each retry has to queue again.
   [{ ...STEP, plan: "flaky", times: 3 }],
 ];
 

@@ -1,4 +1,4 @@
-/** Adds schedules to a plan. They run its programs a dozen times at most, and operators get in their way. */
+/** Adds schedules to a plan. Each runs one of the plan's programs at most a dozen times, while operators interfere with it. */
 
 import { SCHEDULE_ENTRIES_MAX } from "@holdfast/engine";
 import { OVERLAPS, scheduleJson } from "@holdfast/protocol";
@@ -10,7 +10,7 @@ import { WORLD_START_MS } from "./process-clock.ts";
 type Add = (at: number, body: OperationBody) => void;
 type Submit = Operation & { readonly kind: "submit" };
 
-/** Periods that divide a minute, or an hour, so that the monitor knows the times of an expression without a calendar. */
+/** The periods divide a minute or an hour evenly, so that the monitor can compute the occurrences without a calendar. */
 const CRONS = [
   ["* * * * * *", 1],
   ["*/5 * * * * *", 5],
@@ -18,7 +18,7 @@ const CRONS = [
   ["0 */15 * * * *", 900],
 ] as const;
 
-/** Milliseconds between two times of a schedule of this theme. */
+/** Returns the period of one of this theme's schedules, in milliseconds. */
 export function periodOf({ cron, every }: { readonly cron?: unknown; readonly every?: string }): number {
   return 1_000 * (CRONS.find(([text]) => text === cron)?.[1] ?? Number.parseInt(every ?? "", 10));
 }

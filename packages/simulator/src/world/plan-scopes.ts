@@ -1,6 +1,6 @@
 /**
- * Adds scopes and limits to an existing plan, so that plans without them stay unchanged. Such a plan has low limits, many
- * concurrent calls, and an operator who changes the limits.
+ * Adds scopes and limits to an existing plan, so that plans without them stay unchanged. The resulting plan has low limits,
+ * many concurrent calls, and an operator who changes the limits.
  */
 
 import type { FlowControl } from "@holdfast/protocol";
@@ -11,7 +11,7 @@ import type { Operation, OperationBody, Plan } from "./plan.ts";
 
 const LIMIT_KEYS = [undefined, undefined, "a", "a/x", "b"] as const;
 const PATTERNS = ["s", "s", "*", "s/a", "s/*", "s/a/*"] as const;
-/** 0: none any more. */
+/** 0 removes the limit. */
 const CONCURRENCIES = [0, 1, 1, 2, 3] as const;
 
 type Submit = Operation & { readonly kind: "submit" };
@@ -39,18 +39,21 @@ export function withScopes(random: Random, plan: Plan): Plan {
   return { ...plan, operations: scoped.sort((a, b) => a.at - b.at || a.id - b.id) };
 }
 
-/** Whether several of it run at the same time where they may. */
+/** Returns true if several copies of this submission can run concurrently within a scope. */
 function isCrowded({ scope, idempotencyKey, program }: Submit): boolean {
   const { target } = program;
   const isShared = target.service === "plain" || target.handler === "look";
   return scope !== undefined && idempotencyKey === undefined && isShared;
 }
 
-/** What handlers ask for within a workflow is of the workflow that has no scope, so those stay outside. */
+/**
+ * Puts a submission in a scope. Workflows stay unscoped, because the requests that their handlers make address the unscoped
+ * workflow.
+ */
 function within(random: Random, submit: Submit): Submit {
   const { program, idempotencyKey } = submit;
   const flow = program.target.service === "flow" ? {} : drawFlow(random);
-  // A key belongs to one request: its program stays as it is.
+  // An idempotency key is bound to one request, so its program must not change.
   if (idempotencyKey !== undefined) return { ...submit, ...flow };
   return { ...submit, ...flow, program: withScopedCalls(random, program) };
 }
@@ -60,7 +63,7 @@ function drawFlow(random: Random): FlowControl {
   return { scope: random.chance(0.9) ? "s" : "t", ...(limitKey === undefined ? {} : { limitKey }) };
 }
 
-/** Puts half of the calls and sends of its handlers into a scope as well: often the one in which they take a slot themselves. */
+/** Puts half of a program's calls and sends in a scope too, often the one in which the caller holds a slot. */
 function withScopedCalls(random: Random, program: Program): Program {
   const put = (_name: string, value: unknown): unknown =>
     isScopable(value) && random.chance(0.5) ? { ...value, ...drawFlow(random) } : value;
@@ -75,7 +78,8 @@ function isScopable(value: unknown): value is CallNode | SendNode {
 }
 
 /**
- * Repeats a submission several times at about the same moment. A little later, some of them may be ended, or the limit changed.
+ * Repeats a submission several times at about the same time. Shortly afterward, it may cancel or kill one of them, or change
+ * the limit.
  */
 function drawCrowd(
   random: Random,

@@ -1,13 +1,13 @@
 /**
- * Lets programs ask `ctx.since` before their nodes. Their code never changes, so the answer has to be true, whatever crashes take from
- * the journal. `changes/` has programs that do change.
+ * Makes programs call `ctx.since` before their nodes. Their code never changes, so the result must be true, whatever a crash
+ * removes from the journal. `changes/` has the programs that do change.
  */
 
 import type { Node, Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
 import type { Plan } from "./plan.ts";
 
-/** So many that most are asked once, and some again. */
+/** Enough names that most are used once and some are repeated. */
 const NAMES = 20;
 
 export function withSince(random: Random, plan: Plan): Plan {
@@ -18,7 +18,7 @@ export function withSince(random: Random, plan: Plan): Plan {
     return name === "body" ? asking(value as readonly Node[]) : value;
   };
   const operations = plan.operations.map((operation) =>
-    // A key belongs to one request: its program stays as it is.
+    // An idempotency key is bound to one request, so its program must not change.
     operation.kind === "submit" && operation.idempotencyKey === undefined
       ? { ...operation, program: JSON.parse(JSON.stringify(operation.program), put) as Program }
       : operation,

@@ -1,6 +1,6 @@
 /**
- * The plan of a run, fixed before it begins: the operations of clients and the faults, each with its time. It is drawn from the
- * seed. A failing plan is shrunk by removing parts, which changes nothing about the others.
+ * Generates the plan of a run from its seed. A plan is fixed before the run starts, and lists the client operations and the
+ * faults with their times. A failing plan is shrunk by removing items, which does not affect the other items.
  */
 
 import { type FlowControl, type InvocationAction, type LimitRuleOptions } from "@holdfast/protocol";
@@ -13,7 +13,10 @@ import { drawActions, DRAWN_ACTIONS } from "./plan-actions.ts";
 import { drawAgain } from "./plan-again.ts";
 import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 
-/** What a client or operator does. `of` is the id of the submission it is about; without that one nothing happens. */
+/**
+ * An action of a client or operator. `of` is the id of the submission that it refers to. If that submission is missing, the
+ * operation does nothing.
+ */
 export type Operation = { readonly id: number; readonly at: number } & OperationBody;
 
 export type OperationBody =
@@ -22,12 +25,12 @@ export type OperationBody =
       readonly mode: "call" | "send";
       readonly program: Program;
       readonly idempotencyKey?: string;
-      /** Of sends; 0: now. */
+      /** The delay of a send. 0 means no delay. */
       readonly delayMs: number;
-      /** The header with the options for its wait. */
+      /** The value of the header that holds the queueing options. */
       readonly queue?: string;
     } & FlowControl)
-  /** The same submission once more. */
+  /** Repeats an earlier submission. */
   | { readonly kind: "again"; readonly of: number }
   | { readonly kind: "attach" | "output" | "status"; readonly of: number }
   | {
@@ -36,9 +39,9 @@ export type OperationBody =
       readonly how?: ActionHow;
     }
   | { readonly kind: "patch-state"; readonly key: string }
-  /** How many may run at once from now on, in each bucket that the pattern matches. 0: as many as like. */
+  /** Sets the concurrency limit of each bucket that matches the pattern. 0 means unlimited. */
   | { readonly kind: "limit"; readonly pattern: string; readonly concurrency: number }
-  /** Sets a rule, or pauses a pattern for a while. */
+  /** Sets a rule, or temporarily pauses a pattern. */
   | {
       readonly kind: "rule";
       readonly pattern: string;
@@ -46,23 +49,23 @@ export type OperationBody =
     }
   | { readonly kind: "register"; readonly version: ServicesVersion }
   | { readonly kind: "list" }
-  /** A POST to the admin API about a schedule. */
+  /** A POST request to the admin API's schedule endpoints. */
   | { readonly kind: "schedule"; readonly path: string; readonly body: string }
-  /** Settles a promise of a workflow, which may not have begun. */
+  /** Settles a promise of a workflow that may not have started yet. */
   | { readonly kind: "settle"; readonly key: string; readonly name: string }
-  /** Restarts everything that has failed, as operators do after an outage. */
+  /** Restarts all failed invocations, as operators do after an outage. */
   | { readonly kind: "restart-failed"; readonly fromFailed?: boolean }
-  /** A call that returns its effect on an object. `value`: the number to add, or the value to set. */
+  /** A call to a `cell` object, whose response shows its effect. `value` is the number to add or the value to set. */
   | {
       readonly kind: "cell";
       readonly cell: string;
       readonly does: "add" | "set" | "get";
       readonly value: number;
     }
-  /** Settles an awakeable of an invocation that never was. `bytes`: of its id. */
+  /** Settles an awakeable of an invocation that never existed. `bytes` is the raw invocation id. */
   | { readonly kind: "stray"; readonly bytes: readonly number[] };
 
-/** Which part of an invocation a restart does again (absent: all of it), or where a resume goes on. */
+/** Selects which part of an invocation a restart repeats (by default all of it), or the deployment on which it resumes. */
 export type ActionHow = "from the failed step" | "with another result" | "on the latest deployment";
 
 export type Fault = { readonly id: number; readonly at: number } & FaultBody;
@@ -70,7 +73,7 @@ export type Fault = { readonly id: number; readonly at: number } & FaultBody;
 export type FaultBody = EngineFault | ClusterFault;
 
 type EngineFault =
-  /** The engine's process ends. `afterOperations`: within so many changes of the disk. */
+  /** The engine's process crashes after `afterOperations` more disk operations. */
   | {
       readonly kind: "engine-crash";
       readonly how: "kill" | "power";
@@ -78,7 +81,7 @@ type EngineFault =
       readonly downMs: number;
     }
   | { readonly kind: "engine-freeze"; readonly ms: number }
-  /** Planned stops, in which running steps may end. */
+  /** Graceful shutdowns, which let running steps finish. */
   | { readonly kind: "engine-stop"; readonly downMs: number }
   | { readonly kind: "handlers-stop"; readonly version: ServicesVersion; readonly downMs: number }
   | { readonly kind: "handlers-crash"; readonly version: ServicesVersion; readonly downMs: number }
@@ -90,30 +93,30 @@ type EngineFault =
       readonly ms: number;
       readonly direction: "both" | "to-listener" | "from-listener";
     }
-  /** The network is divided. */
+  /** A network partition. */
   | { readonly kind: "net-cut"; readonly to: Link; readonly ms: number }
   | { readonly kind: "net-slow"; readonly ms: number; readonly factor: number }
   | { readonly kind: "disk-full"; readonly ms: number }
   | { readonly kind: "disk-slow"; readonly ms: number; readonly factor: number }
-  /** The sync after so many more fails. */
+  /** A sync fails after `after` more successful ones. */
   | {
       readonly kind: "sync-fails";
       readonly after: number;
       readonly leaves: "what was written" | "what was there";
       readonly downMs: number;
     }
-  /** The open or read after so many more fails. */
+  /** An open or read fails after `after` more successful ones. */
   | { readonly kind: "open-fails" | "read-fails"; readonly after: number; readonly downMs: number }
   | { readonly kind: "commits-fail"; readonly ms: number }
   | { readonly kind: "clock-jump"; readonly ms: number }
   /**
-   * The engine's process ends, and a part of the log is another when it starts again: some bytes; a sector that is as it was
-   * before it was written, or that holds what was meant for another place.
+   * The engine's process crashes, and part of the log is corrupted before it restarts. The corruption is flipped bits, a
+   * stale sector or a misdirected sector.
    */
   | {
       readonly kind: "rot";
       readonly where: number;
-      /** Bits that are flipped in bytes that follow one another, or what happened to a sector. */
+      /** The bit masks to flip in consecutive bytes, or the kind of sector corruption. */
       readonly what: readonly number[] | "stale" | "misplaced";
     };
 
@@ -123,7 +126,7 @@ export type Plan = {
   readonly tuning: Tuning;
   readonly operations: readonly Operation[];
   readonly faults: readonly Fault[];
-  /** When everything is healed, ms. */
+  /** The time at which all faults are removed, in milliseconds. */
   readonly healAt: number;
 };
 
@@ -148,19 +151,20 @@ const FAULT_KINDS: ReadonlyArray<EngineFault["kind"]> = [
   "handlers-stop",
 ];
 
-/** Of an invocation's id. */
+/** The length of a raw invocation id. */
 const RAW_ID_BYTES = 24;
 
-/** While what was submitted has its first attempts, ms. */
+/** Delays that fall within the first attempts of a submitted invocation. */
 const SOON_MS = [100, 1_500] as const;
 /**
- * Number of requests by a client that polls for the output, and the longest time between two of them, ms: about that of a sync.
+ * The number of requests that a polling client sends, and the maximum interval between them, which is about the duration of
+ * a sync.
  */
 const POLLS = 25;
 const POLL_MS_MAX = 20;
-/** A handler that was cancelled takes its steps back within about so long, ms. */
+/** The approximate time within which a cancelled handler undoes its steps. */
 const CLEANING_UP_MS = 5_000;
-/** A fault that follows an operation strikes within so long, ms: while what was asked for is on its way. */
+/** A fault that follows an operation occurs within this time, while the request is still in flight. */
 const AT_ONCE_MS = 25;
 
 const BOUNCED_STEPS = 60;
@@ -170,7 +174,7 @@ const CRASHES: ReadonlyArray<EngineFault["kind"]> = Array.from({ length: 6 }, ()
 
 export type ProgramSource = (random: Random) => Program;
 
-/** Draws what happens in a run: first how much and of which kinds (swarm testing), then each thing. */
+/** Generates a plan. It first chooses the amounts and kinds of events (swarm testing), and then the individual events. */
 export function drawPlan(
   random: Random,
   drawProgram: ProgramSource,
@@ -197,11 +201,11 @@ function drawOperations(random: Random, span: number, drawProgram: ProgramSource
     const at = 10 + random.below(span);
     const drawn = drawProgram(random.fork(`program ${count}`));
     const key = !isWorkflow(drawn.target) && random.chance(0.3) ? random.pick(keys) : undefined;
-    // A key belongs to one request; the same with another body is a conflict, which is drawn now and then.
+    // An idempotency key is bound to one request. Occasionally reuse it with a different body to cause a conflict.
     const known = key === undefined ? drawn : (programs.get(key) ?? drawn);
     const program = key !== undefined && random.chance(0.2) ? changed(known) : known;
     if (key !== undefined) programs.set(key, known);
-    // A call returns the invocation's id only with the result. That is too late for most operations on the invocation.
+    // A call returns the invocation's id only with the result, which is too late for most follow-up operations.
     const mode = random.chance(0.35) ? "call" : "send";
     const delayMs = mode === "send" && random.chance(0.3) ? random.pick([10, 1_000, 3_600_000]) : 0;
     const id = add(at, {
@@ -230,12 +234,12 @@ function drawOperations(random: Random, span: number, drawProgram: ProgramSource
   return operations.sort((a, b) => a.at - b.at || a.id - b.id);
 }
 
-/** Another request to the same handler. */
+/** Returns a different request for the same handler. */
 function changed({ body, ...rest }: Program): Program {
   return { ...rest, body: [...body, { kind: "read", what: "log" }] };
 }
 
-/** A workflow's promises may be settled before its first call. */
+/** Settles some workflow promises before the workflow's first call. */
 function drawEarly(
   random: Random,
   operations: readonly Operation[],
@@ -250,12 +254,12 @@ function drawEarly(
   }
 }
 
-/** Returns the target's key. A workflow that no other operation uses has a key made from the operation's id. */
+/** Returns the target's key. A fresh workflow gets a unique key derived from the operation's id. */
 export function keyFor(target: Exclude<Target, { readonly service: "plain" }>, operation: number): string {
   return target.key === FRESH_KEY ? `operation-${operation}` : target.key;
 }
 
-/** In half of the runs: calls to one or two objects, many of them at the same time. */
+/** In half of the runs, adds bursts of concurrent calls to one or two objects. */
 function drawCells(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
   if (random.chance(0.5)) return;
   const cells = random.pick([["c0"], ["c0", "c1"]]);
@@ -275,7 +279,7 @@ function drawCells(random: Random, span: number, add: (at: number, body: Operati
   }
 }
 
-/** In a quarter of the runs: calls of one object, each of which fails while a step of it goes on. */
+/** In a quarter of the runs, adds calls to one object that each fail while one of their steps is still running. */
 function drawFailures(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
   if (random.chance(0.75)) return;
   const target: Target = { service: "thing", key: random.pick(THING_KEYS), handler: "go" };
@@ -294,7 +298,7 @@ function drawFailures(random: Random, span: number, add: (at: number, body: Oper
   }
 }
 
-/** In a sixth of the runs: invocations end or are put off by what operators do while they wait for each other. */
+/** In a sixth of the runs, adds operator actions that end or reschedule invocations while they wait for each other. */
 function drawEnds(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
   if (random.chance(5 / 6)) return;
   const at = random.below(span);
@@ -310,7 +314,7 @@ function drawEnds(random: Random, span: number, add: (at: number, body: Operatio
   });
   const step = { kind: "run", plan: "slow", times: 1, ms: 4_000 } as const;
   const thing = { service: "thing", key: random.pick(THING_KEYS), handler: "go" } as const;
-  // The holder of a lock, with the callee that it waits for, and then those behind it.
+  // Kill the lock holder along with the callee that it waits for, and then the invocations queued after it.
   for (let turn = 1; turn <= 4; turn++)
     add(at + 500 * turn, { kind: "kill", of: send(turn, thing, [turn % 2 === 0 ? step : call([step])]) });
   if (random.chance(0.5)) {
@@ -320,14 +324,14 @@ function drawEnds(random: Random, span: number, add: (at: number, body: Operatio
   const asleep = send(0, plain, [{ kind: "sleep", ms: 3_600_000, named: false }]);
   add(at + 3_000, { kind: "cancel", of: asleep });
   add(at + 100, { kind: "reschedule", of: send(0, plain, [step], 3_600_000) });
-  // The callee fails, and its caller with it.
+  // The callee fails, which also fails its caller.
   send(0, plain, [call([{ kind: "throw", error: "terminal", times: 1 }])]);
   add(at + 2_000, { kind: "restart-failed" });
 }
 
 /**
- * In a sixth of the runs: a handler that records one step after the other is paused and resumed at once, several times. What the
- * paused attempt had sent then arrives when the next one has begun.
+ * In a sixth of the runs, adds a handler with many consecutive steps that is repeatedly paused and immediately resumed. The
+ * messages of the paused attempt then arrive after the next attempt has started.
  */
 function drawBounces(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
   if (random.chance(5 / 6)) return;
@@ -346,8 +350,8 @@ function drawBounces(random: Random, span: number, add: (at: number, body: Opera
 }
 
 /**
- * In a quarter of the runs: a handler has so many steps to undo that they fill a small journal. It fails or waits, and is
- * cancelled more than once.
+ * In a quarter of the runs, adds a handler with enough steps to undo that they can fill a small journal. The handler fails
+ * or waits, and is cancelled more than once.
  */
 function drawSagas(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
   if (random.chance(0.75)) return;
@@ -384,7 +388,7 @@ function drawFollowUps(
   of: number,
   add: (at: number, body: OperationBody) => number,
 ): void {
-  // Most of what happens to an invocation happens soon, while its handler is likely to be at work.
+  // Schedule most follow-ups soon after the submission, while the handler is probably still running.
   const later = (): number => {
     const within = random.chance(0.5) ? random.pick(SOON_MS) : Math.floor((span - from) / 2);
     return from + 1 + random.below(Math.max(2, within));
@@ -397,12 +401,12 @@ function drawFollowUps(
     const at = later();
     const how = random.fork("how").pick([undefined, "from the failed step", "with another result"] as const);
     add(at, { kind, of, ...(kind !== "restart" || how === undefined ? {} : { how }) });
-    // What cleans up is asked to stop again.
+    // Cancel again while the handler is cleaning up.
     if (kind === "cancel")
       for (let again = random.below(4); again > 0; again--)
         add(at + random.below(CLEANING_UP_MS), { kind, of });
     if (kind === "pause") {
-      // While what the paused attempt has sent is still on its way.
+      // Resume while the paused attempt's messages are still in flight.
       add(at + random.below(4), { kind: "resume", of });
       add(later(), { kind: "resume", of });
     }
@@ -425,9 +429,9 @@ function drawPolls(
 }
 
 function drawFaults(random: Random, span: number, operations: readonly Operation[]): Fault[] {
-  // Which kinds strike in this run at all. Now and then none: what holds only under faults is no promise.
+  // Choose the kinds of fault for this run. Some runs have none, because the guarantees must also hold without faults.
   const kinds = random.chance(0.1) ? [] : FAULT_KINDS.filter(() => random.chance(0.4));
-  // What is durable shows only when the engine ends: often, and in half of the runs most often.
+  // Only a crash reveals what is durable, so make crashes the most frequent fault in half of the runs.
   if (kinds.length > 0 && random.chance(0.5)) kinds.push(...CRASHES);
   const count = kinds.length === 0 ? 0 : random.between(1, 30);
   const faults = Array.from({ length: count }, (_, id): Fault => ({
@@ -435,7 +439,7 @@ function drawFaults(random: Random, span: number, operations: readonly Operation
     at: random.chance(0.4) ? random.pick(operations).at + random.below(AT_ONCE_MS) : random.below(span),
     ...drawFault(random, random.pick(kinds), span),
   }));
-  // The engine dies again before it has recorded that it was started.
+  // Crash the engine again before it has recorded its restart.
   if (count > 0 && random.chance(0.1)) {
     const at = random.below(span);
     const crash = { kind: "engine-crash", how: "kill", afterOperations: 0, downMs: 1 } as const;
@@ -449,7 +453,7 @@ function drawFaults(random: Random, span: number, operations: readonly Operation
   return faults.sort((a, b) => a.at - b.at || a.id - b.id);
 }
 
-/** In a third of the runs: planned stops that come while handlers go from step to step. */
+/** In a third of the runs, adds graceful shutdowns while handlers are between steps. */
 function drawStops(random: Random, operations: readonly Operation[], faults: Fault[]): void {
   if (random.chance(2 / 3)) return;
   for (const operation of operations) {

@@ -1,14 +1,14 @@
-/** The clocks of one simulated process: a wall clock that may jump, and the product's own logic above it. */
+/** The clocks of a simulated process: a wall clock that may jump, and the product's clock logic on top of it. */
 
 import { clockFrom, type Clock } from "@holdfast/server/internals";
 
 import type { Lifetime } from "./lifetime.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** 2030-01-01T00:00:00Z: when worlds begin. */
+/** The start time of every world: 2030-01-01T00:00:00Z. */
 export const WORLD_START_MS = 1_893_456_000_000;
 
-/** The wall clock of a machine. Its processes share it, and it survives them. */
+/** The wall clock of a machine. It is shared by the machine's processes and outlives them. */
 export class WallClock {
   readonly #scheduler: Scheduler;
   #offset = 0;

@@ -12,7 +12,7 @@ function newScheduler(seed = "seed"): Scheduler {
 }
 
 describe("a scheduler", () => {
-  it("runs events in the order of their times", async () => {
+  it("runs events in time order", async () => {
     const scheduler = newScheduler();
     const times: number[] = [];
     for (const ms of [5, 1, 300, 2, 40]) scheduler.after(ms, () => times.push(scheduler.now));
@@ -20,7 +20,7 @@ describe("a scheduler", () => {
     assert.deepEqual(times, [1, 2, 5, 40, 300]);
   });
 
-  it("orders events of the same time by the seed", async () => {
+  it("orders simultaneous events by the seed", async () => {
     const orders = new Set<string>();
     for (let seed = 0; seed < 20; seed++) {
       const order: number[] = [];
@@ -35,7 +35,7 @@ describe("a scheduler", () => {
     assert.ok(orders.size > 10, `${orders.size} different orders`);
   });
 
-  it("begins no event before the promises that the last one settled have run", async () => {
+  it("runs all promise callbacks of an event before it starts the next event", async () => {
     const scheduler = newScheduler();
     const seen: string[] = [];
     scheduler.after(1, () => {
@@ -61,8 +61,8 @@ describe("a scheduler", () => {
   });
 });
 
-describe("the life of a process", () => {
-  it("ends with everything that it had asked for", async () => {
+describe("a process lifetime", () => {
+  it("drops its pending callbacks when it ends", async () => {
     const scheduler = newScheduler();
     const lifetime = new Lifetime(scheduler);
     const seen: string[] = [];
@@ -73,7 +73,7 @@ describe("the life of a process", () => {
     assert.deepEqual(seen, ["before"]);
   });
 
-  it("goes on after a freeze with all that came due meanwhile", async () => {
+  it("runs all callbacks that became due during a freeze when it resumes", async () => {
     const scheduler = newScheduler();
     const lifetime = new Lifetime(scheduler);
     const seen: number[] = [];
@@ -85,7 +85,7 @@ describe("the life of a process", () => {
     assert.deepEqual(seen, [50, 50]);
   });
 
-  it("keeps the order of a lane, however long each thing takes", async () => {
+  it("keeps the order of a lane, regardless of the individual delays", async () => {
     const scheduler = newScheduler();
     const delays = createRandom("delays");
     const lane = new Lane(new Lifetime(scheduler), () => delays.below(100));

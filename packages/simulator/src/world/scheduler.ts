@@ -1,8 +1,8 @@
 /**
- * Virtual time. Everything in a simulated world is an event here, and one event runs at a time. The next begins when all promises
- * settled by the last one have run.
+ * Implements virtual time. Everything in a simulated world is an event in this scheduler, and one event runs at a time. The
+ * next event starts after all promise callbacks triggered by the previous one have run.
  *
- * Events of the same instant run in an order drawn from the seed, because reality guarantees no order either.
+ * Simultaneous events run in an order derived from the seed, because real systems guarantee no order either.
  */
 
 import type { Random } from "../random.ts";
@@ -11,14 +11,14 @@ type ScheduledEvent = {
   readonly at: number;
   readonly tie: number;
   readonly order: number;
-  /** `undefined` once it was called off. */
+  /** `undefined` once the event has been cancelled. */
   run: (() => void) | undefined;
 };
 
-/** Why a run ended. */
+/** The reason why a run ended. */
 export type RunEnd = "idle" | "time" | "stopped" | "events";
 
-/** Taken before any trap replaces it. */
+/** Captured before a trap can replace it. */
 const realImmediate = setImmediate;
 
 export class Scheduler {
@@ -27,19 +27,19 @@ export class Scheduler {
   #now = 0;
   #order = 0;
   #isStopped = false;
-  /** Events that have run. */
+  /** The number of events that have run. */
   events = 0;
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  /** Milliseconds since the world began, with fractions. */
+  /** The fractional milliseconds since the world started. */
   get now(): number {
     return this.#now;
   }
 
-  /** Runs `run` in `ms`. Returns how to call it off. */
+  /** Schedules `run` after `ms`. Returns a function that cancels it. */
   after(ms: number, run: () => void): () => void {
     const event: ScheduledEvent = {
       at: this.#now + Math.max(0, ms),
@@ -53,12 +53,15 @@ export class Scheduler {
     };
   }
 
-  /** Ends `run` after the event that is running. */
+  /** Makes `run` return after the current event. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Runs events until `until` (ms), until nothing is left, until stopped, or until so many have run. */
+  /**
+   * Runs events until the time `until` (ms) is reached, no events are left, `stop` is called, or `eventsMax` events have
+   * run.
+   */
   run(until: number, eventsMax: number): Promise<RunEnd> {
     this.#isStopped = false;
     const last = this.events + eventsMax;

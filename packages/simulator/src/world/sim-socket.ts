@@ -1,20 +1,20 @@
-/** One end of a simulated connection: the part of Node's `Socket` that the product uses. */
+/** One end of a simulated connection. It implements the subset of Node's `Socket` that the product uses. */
 
 import type { ByteSocket } from "@holdfast/server/internals";
 
 import type { Lifetime } from "./lifetime.ts";
 
-/** Bytes on their way beyond which `write` asks to hold back. */
+/** The number of in-flight bytes above which `write` signals backpressure. */
 const HIGH_WATER_BYTES = 64 * 1024;
 
 type SocketEvent = "data" | "drain" | "end" | "close" | "error";
 type Listener = (value?: never) => void;
 
-/** What carries bytes from one end to the other. */
+/** Transports bytes from one end to the other. */
 export interface Carrier {
-  /** In the order of the calls. `undefined`: the sender sends no more. */
+  /** Delivers bytes in call order. `undefined` marks the end of the stream. */
   carry(from: SimSocket, bytes: Buffer | undefined): void;
-  /** The end `from` has gone; the other one learns of it. */
+  /** Notifies the other end that `from` has closed. */
   left(from: SimSocket): void;
 }
 
@@ -22,7 +22,7 @@ export class SimSocket implements ByteSocket {
   readonly lifetime: Lifetime;
   readonly #carrier: Carrier;
   readonly #listeners = new Map<SocketEvent, Listener[]>();
-  /** Received while paused. */
+  /** The chunks received while the socket is paused. */
   #buffered: Array<Buffer | undefined> = [];
   #underway = 0;
   #wantsDrain = false;
@@ -65,7 +65,7 @@ export class SimSocket implements ByteSocket {
 
   write(bytes: Uint8Array | string): boolean {
     if (this.#hasEnded || this.#isDestroyed) return false;
-    // The writer goes on to use its memory.
+    // Copy the bytes, because the writer reuses its buffer.
     const copy = Buffer.from(bytes as Uint8Array);
     this.#underway += copy.length;
     this.#carrier.carry(this, copy);
@@ -118,7 +118,7 @@ export class SimSocket implements ByteSocket {
 
   // -- the carrier's side --------------------------------------------------------------------------------------------
 
-  /** Bytes arrive, or (`undefined`) the peer's end of them. */
+  /** Called when bytes arrive, or with `undefined` when the peer has ended its stream. */
   received(chunk: Buffer | undefined): void {
     if (this.#isPaused || this.#buffered.length > 0) this.#buffered.push(chunk);
     else this.#take(chunk);
@@ -135,7 +135,7 @@ export class SimSocket implements ByteSocket {
     }
   }
 
-  /** So many bytes of what was written have arrived. */
+  /** Called when this many written bytes have reached the peer. */
   delivered(bytes: number): void {
     this.#underway -= bytes;
     if (!this.#wantsDrain || this.#underway > 0) return;
@@ -145,7 +145,7 @@ export class SimSocket implements ByteSocket {
     });
   }
 
-  /** The connection is no more. */
+  /** Called when the connection is closed or reset. */
   broken(error: Error | undefined): void {
     if (this.#isDestroyed) return;
     this.#isDestroyed = true;

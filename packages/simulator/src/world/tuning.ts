@@ -1,6 +1,6 @@
 /**
- * Settings of the product, drawn for each seed. Most limits are far smaller than in production, so that rare events happen all
- * the time: a new segment, a checkpoint, an eviction, an exhausted number, a full queue.
+ * The product settings that are randomized for each seed. Most limits are far smaller than in production, so that rare
+ * events become frequent: segment rollovers, checkpoints, evictions, exhausted counters and full queues.
  */
 
 import { defaultFoldSettings, type FoldSettings } from "@holdfast/engine";
@@ -15,47 +15,47 @@ import type { Random } from "../random.ts";
 
 export type Tuning = {
   readonly segmentBytes: number;
-  /** What a power cut can split. */
+  /** The granularity at which a power failure can tear a write. */
   readonly sectorBytes: number;
-  /** Most bytes that the disk takes in one write. */
+  /** The maximum number of bytes that the disk accepts in one write. */
   readonly writeBytesMax: number;
-  /** Sessions on one connection before it is replaced. */
+  /** The number of sessions after which a connection is replaced. */
   readonly sessionNumberMax: number;
-  /** What a session may have under way in either direction. */
+  /** The number of bytes that a session may have in flight in each direction. */
   readonly creditBytes: number;
-  /** Attempts that one process of handlers takes. */
+  /** The maximum number of concurrent attempts in one handler process. */
   readonly sessionsMax: number;
-  /** Handlers are told how far earlier attempts had come, as outside of the simulator. */
+  /** If set, handlers are told how far earlier attempts got, as they are in production. */
   readonly takesPassed?: true;
-  /** Processes behind each address of handlers. Default: one. */
+  /** The number of handler processes at each address. Defaults to 1. */
   readonly replicas?: number;
   readonly retentionIntervalMs: number;
   readonly fold: FoldSettings;
   readonly limits: EngineLimits;
   readonly checkpoints: CheckpointThresholds;
-  /** Longest time that the disk takes for a write and its sync, and the store for a commit, ms. */
+  /** The maximum durations of a disk write with its sync (`diskMs`) and of a store commit (`commitMs`). */
   readonly diskMs: number;
   readonly commitMs: number;
   readonly networkMs: number;
   readonly cutChance: number;
-  /** Several servers share a log. Default: one has its own. */
+  /** If set, several servers share a log. By default, a single server has its own log. */
   readonly cluster?: ClusterTuning;
 };
 
 export type ClusterTuning = {
   readonly servers: number;
-  /** How much the clock of each is ahead of the others', ms. */
+  /** The clock offset of each server. */
   readonly aheadMs: readonly number[];
-  /** Time without a sign of the leader after which another server leads, ms. */
+  /** How long the leader may be silent before another server takes over. */
   readonly takeOverMs: number;
-  /** Longest time that a request to the log's system or its answer takes, ms. */
+  /** The maximum delay of a request to the log system or of its response. */
   readonly logMs: number;
-  /** Entries between two checkpoints that all servers can read. */
+  /** The number of entries between two shared checkpoints. */
   readonly checkpointEntries: number;
 };
 
 export const SMALL_JOURNAL_ENTRIES = 40;
-/** How long a planned stop waits for steps, ms. Some take longer. */
+/** How long a graceful shutdown waits for running steps. Some steps take longer than this. */
 export const DRAIN_MS = 2_000;
 
 const KIB = 1024;

@@ -1,4 +1,4 @@
-/** Markers that only the world around the product can observe. */
+/** The markers that only the simulated world can observe, from outside the product. */
 export const WORLD_MARKERS = [
   "log: the machine stopped inside a change of the disk",
   "log: a failed sync ended the process",
