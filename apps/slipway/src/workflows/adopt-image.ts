@@ -12,13 +12,13 @@ import { predecessorOf, settingsWarnings } from "./inherited-settings.ts";
 import { shownStep, type Machine } from "./machine.ts";
 import { storeFailure } from "./store-patience.ts";
 
-/** For about a quarter of an hour. */
+/** Retries for about 15 minutes. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
 
 /** `inheritance` describes the inherited settings. */
 type Adopted = Built & { readonly inheritance?: string };
 
-/** In the place of upload and build: finds the digest of a deployment's image. From here on nothing looks at its tag again. */
+/** Resolves a deployment's image to a digest, replacing the upload and build steps. The tag is never read again. */
 export function adoptImage(ctx: Context, machine: Machine, deployment: string): Promise<Adopted> {
   const { database, images, clock } = machine;
   return shownStep(

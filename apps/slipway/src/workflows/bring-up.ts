@@ -20,11 +20,14 @@ import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
 import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
-/** With their pauses, ten minutes. */
+/** About ten minutes, including backoff. */
 const PULL_ATTEMPTS_MAX = 66;
-/** While a registry or the container engine does not answer. Other failures end, too: the environment makes no switch meanwhile. */
+/**
+ * Retries while a registry or the container engine is unavailable. Other failures are bounded too, because the environment
+ * cannot switch traffic in the meantime.
+ */
 export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
-/** For the request alone. As a limit of the step, it would also count the wait for a database that is away. */
+/** The timeout for the request only. A step timeout would also count time spent waiting for an unavailable database. */
 const VISIT_MS = 60_000;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_SERVER_ERROR = 500;
@@ -33,13 +36,13 @@ interface Facts {
   readonly plan: Plan;
   readonly host: string;
   readonly environment: string;
-  /** It has never been live, and no release command of it has succeeded. */
+  /** True if the deployment has never been live and its release command has never succeeded. */
   readonly isFirstTime: boolean;
 }
 
 /**
- * Starts a deployment, and resolves when it is healthy and has passed the step "visit". It has received no traffic by then. The
- * caller calls `standDown` if this fails or is interrupted.
+ * Starts a deployment, and resolves when it is healthy and has passed the "visit" step. It has received no traffic at that
+ * point. The caller must call `standDown` if this fails or is interrupted.
  */
 export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const { deployment } = claim.request;
@@ -55,8 +58,9 @@ export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Pro
 }
 
 /**
- * Finishes the release command of a workflow that was restarted while it held the turn. Later requests wait for the turn, so the request
- * cannot yield before that. It cannot give up the turn either, because the command may still be running in a cluster.
+ * Finishes the release command of a workflow that was restarted while it held the release lock. Later requests wait for that
+ * lock, so the request cannot yield before then. It cannot release the lock early either, because the command may still be
+ * running in a cluster.
  */
 export async function resumeRelease(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const facts = await ctx.run(`look at ${claim.request.deployment}`, () => factsOf(machine, claim));
@@ -80,7 +84,7 @@ async function factsOf({ database, baseDomain, instancesMax }: Machine, { reques
   const plan = parsePlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw gone(deployment);
   const isFirstTime = row.liveAt === null && !(await hasReleased(database.read, deployment));
-  // `start` looks, too. But what a release command changes stays changed, so it should not run for nothing.
+  // `start` checks capacity too. Check it now as well, because a release command's changes cannot be undone.
   if (isFirstTime && plan.release !== undefined) {
     const yielding = (await earlierStarts(database.read, request.id)).map((each) => each.deployment);
     const lack = await lackOfRoom(database.read, deployment, instancesMax, yielding);
@@ -89,7 +93,7 @@ async function factsOf({ database, baseDomain, instancesMax }: Machine, { reques
   return { plan, host: `${row.label}.${baseDomain}`, environment: row.id, isFirstTime };
 }
 
-/** Runs, for example, the migrations of a new version. If it fails, the version before goes on. */
+/** Runs the release command, such as a new version's migrations. If it fails, the previous version stays live. */
 function release(
   ctx: Context,
   machine: Machine,
@@ -122,9 +126,9 @@ function release(
         await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
         signal.throwIfAborted();
         const region = regionNamed(machine.regions, plan.regions[0] ?? "");
-        if (region.takes === "images") await machine.desired.apply(); // So that it keeps the outcome until it is recorded here.
+        if (region.takes === "images") await machine.desired.apply(); // Makes the region keep the outcome until it is recorded here.
         const own = readVariables(machine.secrets, row.variables, environment);
-        // It may compile something, such as the migration itself.
+        // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";
         await machine.caches.use({ project: row.projectId, priority }, (caches) => {
           const variables = plan.image === undefined ? { ...caches, ...own } : own;
@@ -144,7 +148,10 @@ function imageOf({ image }: Plan): { readonly image?: string } {
   return image === undefined ? {} : { image };
 }
 
-/** Unpacks an artifact from a bucket, and waits for that as a build does. Its environment is free for other switches meanwhile. */
+/**
+ * Unpacks an artifact from a bucket, waiting for the store as a build does. The environment remains free for other switches
+ * in the meantime.
+ */
 export function fetchArtifact(
   ctx: Context,
   machine: Machine,
@@ -152,21 +159,21 @@ export function fetchArtifact(
   artifact: string,
 ): Promise<void> {
   const fetch = waitingForStore(STORE_RETRY.attempts, async ({ attempt }) => {
-    // Asks first: while a region waits for the store, no instance of the environment starts.
+    // Check the store first, because no instance of the environment can start while a region is waiting for it.
     await machine.store.hold(artifact, deployment);
     await prepare(machine, deployment, attempt);
   });
   return shownStep(ctx, machine, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
 }
 
-/** It does not wait for the store: its environment could make no other switch meanwhile. */
+/** Unpacks without waiting for the store, because the environment could not make any other switch in the meantime. */
 export async function unpack(machine: Machine, deployment: string, attempt: number): Promise<void> {
   await prepare(machine, deployment, attempt).catch((error: unknown) => {
     throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
   });
 }
 
-/** Makes the folder that it runs in, or gets its image. For a large application, that takes longer than its start. */
+/** Creates the deployment's directory or pulls its image. For a large application, this takes longer than starting it. */
 async function prepare({ database, regions }: Machine, deployment: string, attempt: number): Promise<void> {
   const row = await database.read
     .selectFrom("deployment")
@@ -186,11 +193,11 @@ async function prepare({ database, regions }: Machine, deployment: string, attem
   }
 }
 
-/** From here on its instances are wanted, if there is room for them. */
+/** Adds the deployment's instances to the desired state, if there is capacity for them. */
 async function start(machine: Machine, claim: Claim, { attempt, signal }: StepContext): Promise<void> {
   const { database, clock, desired } = machine;
   const { deployment } = claim.request;
-  // Before, because the time to become healthy is limited.
+  // Unpack first, so that it does not count toward the health timeout.
   await whileFirst(machine, claim, signal, async () => {
     await unpack(machine, deployment, attempt);
     await untilAbandonedStopped(machine, claim.environment, deployment);
@@ -215,7 +222,10 @@ async function start(machine: Machine, claim: Claim, { attempt, signal }: StepCo
   await desired.apply();
 }
 
-/** Runs in the transaction of the start, so that two deployments cannot take the same room. Earlier starts in the environment yield theirs. */
+/**
+ * Runs in the start's transaction, so that two deployments cannot claim the same capacity. Earlier starts in the environment
+ * give up theirs.
+ */
 async function claimRoom(
   change: Change,
   { clock, instancesMax }: Machine,
@@ -255,7 +265,7 @@ async function lackOfRoom(
   );
 }
 
-/** All regions at once. With "all but one", one of them may come later: its region goes on trying. */
+/** Waits for all regions concurrently. With "all but one", one region may become healthy later, and keeps retrying. */
 async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: Plan): Promise<void> {
   const { deployment } = claim.request;
   const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;
@@ -289,8 +299,8 @@ function addressText({ host, port }: Address): string {
 }
 
 /**
- * Requests "/" through the edge before the switch. An API may have no page there, so a configured health path decides if "/" returns a
- * server error.
+ * Requests "/" through the edge proxy before the switch. An API may have no page there, so if "/" returns a server error,
+ * the configured health path decides the result.
  */
 function visit(
   ctx: Context,
@@ -310,7 +320,7 @@ function visit(
       name: "visit",
       retry: VISIT_RETRY,
       describe: (status) => `http://${host} answers ${status}`,
-      // A rollback has no step "pull", which reports the first kind for a new deployment.
+      // A rollback has no "pull" step, which is where a new deployment reports the `warningsBeforeStart`.
       warn: async () => [
         ...fallback,
         ...(isFirstTime ? [] : await warningsBeforeStart(machine, deployment)),
@@ -363,7 +373,7 @@ async function isReady({ database }: Machine, deployment: string): Promise<boole
   return row?.status === "ready";
 }
 
-/** Somebody has ended it meanwhile: its status says who and why. */
+/** The error for a deployment that was ended concurrently. Its status records who ended it and why. */
 function gone(deployment: string): TerminalError {
   return new TerminalError(`${deployment} has been ended meanwhile.`, { code: "ended", status: 409 });
 }

@@ -1,4 +1,4 @@
-/** Asks the regions of a version whether they would run it, before anything happens that cannot be undone. */
+/** Asks a version's regions whether they would accept it, before anything irreversible happens. */
 
 import { TerminalError, type Context } from "@holdfast/sdk";
 
@@ -10,7 +10,7 @@ import { shownStep, type Machine } from "./machine.ts";
 import { hasToEndFirst, regionNamed } from "./regions.ts";
 
 const MESSAGES_MAX = 50;
-/** For a registry login that is briefly unavailable. Each region waits for its own cluster. */
+/** Covers a briefly unavailable registry login. Each region handles waiting for its own cluster. */
 const RETRY = { attempts: 10, max: "10s" } as const;
 
 export function needsCheck(regions: readonly Region[], plan: Plan | undefined): boolean {
@@ -20,7 +20,7 @@ export function needsCheck(regions: readonly Region[], plan: Plan | undefined): 
   return canCheck || (plan?.patchWarnings ?? []).length > 0;
 }
 
-/** The step of a new deployment that shows the warnings. */
+/** Runs the "check" step of a new deployment, which displays the warnings. */
 export async function check(ctx: Context, machine: Machine, deployment: string): Promise<void> {
   const describe = (warnings: readonly string[]): string => withWarnings("", warnings);
   await shownStep(ctx, machine, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
@@ -29,9 +29,10 @@ export async function check(ctx: Context, machine: Machine, deployment: string):
 }
 
 /**
- * Returns the warnings of the patch and of the regions as complete sentences. Waits for a region that is unreachable, unless the version can go live without it.
+ * Returns the warnings from the patch and the regions as complete sentences. Waits for an unreachable region, unless the
+ * version can go live without it.
  *
- * @throws TerminalError "cluster_refused" that lists the problems of all regions.
+ * @throws TerminalError "cluster_refused", listing the problems of all regions.
  */
 export async function checkVersion(
   machine: Machine,
@@ -86,7 +87,7 @@ export async function checkVersion(
   };
   const warnings = [...(plan.patchWarnings ?? []), ...linesOf("warnings").map((line) => `${line}.`)];
   if (!hasProblems()) return warnings;
-  // The warnings may also call for changes, which the deployer can then make in the same round.
+  // Include the warnings, so that the user can fix them together with the problems.
   const head = `The cluster rejected ${deployment} in a dry run, so nothing was started or stopped:`;
   throw new TerminalError(
     [

@@ -1,4 +1,4 @@
-/** What the first steps of a deployment write into its row. */
+/** The updates that a deployment's first steps make to its row. */
 
 import { TerminalError } from "@holdfast/sdk";
 
@@ -30,7 +30,7 @@ export async function notePlan(
   );
 }
 
-/** Nodes pull the images of a patch with Slipway's login, which can read the images of every project. */
+/** Checks access to a patch's images. Nodes pull them with Slipway's login, which can read every project's images. */
 async function requireSidecarAccess(
   { database, images }: Machine,
   deployment: string,
@@ -66,12 +66,15 @@ export async function advance(
     .select("status")
     .where("id", "=", deployment)
     .executeTakeFirstOrThrow();
-  // A step that is executed again finds what came of its first execution.
+  // A re-executed step sees the status left by its first execution, which is not an error.
   const isOver = status === "cancelled" || status === "superseded" || status === "failed";
   if (isOver) throw new TerminalError(`${deployment} is ${status}.`, { code: "ended", status: 409 });
 }
 
-/** Supersedes a deployment whose build slot `later` needs. Returns false if `later` has ended in the queue, or the build has finished. */
+/**
+ * Supersedes a deployment whose build slot `later` needs. Returns false if `later` has ended while queued, or if the build
+ * has finished.
+ */
 export async function supersedeBuild(
   change: Change,
   earlier: string,

@@ -24,7 +24,7 @@ describe("a deployment", () => {
     );
   });
 
-  it("ends the version before, when visitors are at the new one", async () => {
+  it("stops the previous version once traffic has switched to the new one", async () => {
     await using world = await World.open();
     const first = await world.deploy();
     const second = await world.deploy();
@@ -33,7 +33,7 @@ describe("a deployment", () => {
     assert.equal((await world.production()).live, second);
   });
 
-  it("waits for its source, and looks for it when nobody says that it is there", async () => {
+  it("waits for its source, and polls for it if no notification arrives", async () => {
     await using world = await World.open();
     const { id } = await world.deployments.create({
       name: "shop",
@@ -49,7 +49,7 @@ describe("a deployment", () => {
     assert.equal(await world.statusOf(id), "ready");
   });
 
-  it("is not changed by a second message about its source, nor by one after its end", async () => {
+  it("ignores a second source notification, and one that arrives after it has finished", async () => {
     await using world = await World.open();
     const source = { kind: "upload", upload: "u1" } as const;
     const wanted = { name: "shop", origin: "/shop", source, trigger: "test", actor: "ada" };
@@ -92,7 +92,7 @@ describe("a deployment", () => {
     );
   });
 
-  it("names an earlier project of the same folder, but not one of the same image", async () => {
+  it("names an earlier project from the same directory, but not one with the same image", async () => {
     await using world = await World.open();
     await world.deploy();
     const earlierOf = async (wanted) =>
@@ -107,7 +107,7 @@ describe("a deployment", () => {
     );
   });
 
-  it("goes on behind its last finished step after a crash", async () => {
+  it("resumes after its last completed step after a crash", async () => {
     await using world = await World.open();
     const [region] = world.machine.regions;
     const id = await world.begin();
@@ -122,7 +122,7 @@ describe("a deployment", () => {
     assert.equal(world.machine.builder.builds.length, 1);
   });
 
-  it("asks for the regions and instances of its settings, and refuses unknown regions", async () => {
+  it("uses the regions and instance count from its settings, and rejects unknown regions", async () => {
     await using world = await World.open();
     world.machine.builder.settings = { regions: ["fra", "iad"], instances: 2 };
     const both = await world.deploy();
@@ -136,7 +136,7 @@ describe("a deployment", () => {
     assert.match(lost.failure.message, /There are: fra, iad/);
   });
 
-  it('is ready with "all but one" region, and the last one may come later', async () => {
+  it('is ready with "all but one" region, and the last region may follow later', async () => {
     await using world = await World.open();
     world.machine.builder.settings = { regions: ["fra", "iad"], ready: "all but one" };
     const id = await world.begin();
@@ -146,7 +146,7 @@ describe("a deployment", () => {
     assert.deepEqual(world.machine.regions[1].running, [id]);
   });
 
-  it("is refused when more instances would run than are allowed, and of two only one is", async () => {
+  it("is rejected if it would exceed the instance limit, and only one of two competing deployments is rejected", async () => {
     await using world = await World.open();
     world.machine.builder.settings = { instances: 6 };
     const ids = [
@@ -159,7 +159,7 @@ describe("a deployment", () => {
     assert.equal(details.find((detail) => detail?.status === "failed")?.failure?.code, "quota_exceeded");
   });
 
-  it("runs its release command once, and fails with it", async () => {
+  it("runs its release command once, and fails if the command fails", async () => {
     await using world = await World.open();
     world.machine.builder.release = "migrate";
     const first = await world.deploy();
@@ -188,7 +188,7 @@ describe("a deployment", () => {
     assert.doesNotMatch(world.machine.regions[0].releases.join(), new RegExp(huge));
   });
 
-  it("can be cancelled until it is ready, and nothing of it is left", async () => {
+  it("can be cancelled until it is ready, leaving nothing running", async () => {
     await using world = await World.open();
     const id = await world.begin();
     world.machine.regions[0].slow.add(id);
@@ -202,7 +202,7 @@ describe("a deployment", () => {
     await assert.rejects(world.deployments.cancel(next, "ada"), /it is ready/);
   });
 
-  it("of many that wait, only the newest is carried out", async () => {
+  it("supersedes older waiting deployments, so that only the newest runs", async () => {
     await using world = await World.open();
     const ids: string[] = [];
     for (let push = 0; push < 5; push++) {
@@ -222,7 +222,7 @@ describe("a deployment", () => {
     assert.deepEqual(statuses, ["superseded", "superseded", "superseded", "superseded", "ready"]);
   });
 
-  it("can be repeated with the same source, and one that was forgotten is begun", async () => {
+  it("can be redeployed from the same source, and is started if its workflow is missing", async () => {
     await using world = await World.open();
     const first = await world.deploy();
     const { id } = await world.deployments.redeploy(first, "ada");
@@ -232,7 +232,7 @@ describe("a deployment", () => {
       world.machine.builder.builds.map(({ source }) => source),
       ["sha256:source", "sha256:source"],
     );
-    // As a crash between the row and the workflow leaves it.
+    // Simulates a crash between inserting the row and starting the workflow.
     const forgotten = `${id}x`;
     await world.machine.database.change(async (change) => {
       const row = await change
@@ -252,7 +252,7 @@ describe("a deployment", () => {
     assert.equal((await world.production()).live, forgotten);
   });
 
-  it("that an operator killed is brought to an end", async () => {
+  it("is marked as failed if an operator kills its workflow", async () => {
     await using world = await World.open();
     const id = await world.begin();
     world.machine.regions[0].slow.add(id);
@@ -271,7 +271,7 @@ describe("a deployment", () => {
 });
 
 describe("a slow deployment", () => {
-  it("does not take the place of a newer one", async () => {
+  it("does not replace a newer one", async () => {
     await using world = await World.open();
     const slow = await world.begin();
     world.machine.regions[0].slow.add(slow);

@@ -30,18 +30,21 @@ export interface DeployRequest {
 
 export interface DeployResult {
   readonly deployment: string;
-  /** Host name of its environment. */
+  /** The environment's host name. */
   readonly host: string;
   readonly artifact: string;
-  /** "held": it is ready, and has to be promoted, because a rollback, promotion or stop was requested after it. */
+  /**
+   * "held" means that the deployment is ready but must be promoted, because a rollback, promotion or stop was requested
+   * after it.
+   */
   readonly outcome: "live" | "held";
-  /** The deployment that was live before. */
+  /** The previously live deployment. */
   readonly previous?: string;
 }
 
-/** After these, the upload is looked for: the message that it is complete may have been lost. */
+/** The intervals between polls for the upload, in case its completion notification was lost. */
 const UPLOAD_LOOKS = ["30s", "90s", "8m", "20m", "30m"] as const;
-/** For Slipway's own failures. A build that fails by itself is not repeated. */
+/** Applies to Slipway's own failures. A build that fails because of the application is not retried. */
 const BUILD_ATTEMPTS = 3;
 const SHOWN_DIGEST = "sha256:".length + 12;
 
@@ -51,8 +54,9 @@ const deployRequest = z.object({ deployment: z.string() });
 const uploadedTree = z.object({ digest: z.string(), files: z.number(), bytes: z.number() });
 
 /**
- * Brings a deployment on its way, from its source to its visitors. Every step is recorded, so after any interruption it goes on behind
- * the last one that had ended. If it fails for good, its status says so, and all that runs of it follows from the status.
+ * Defines the workflow that takes a deployment from its source to serving traffic. Every step is recorded, so after any
+ * interruption the workflow resumes after the last completed step. A permanent failure is recorded in the deployment's
+ * status, which in turn determines which of its instances run.
  */
 export function defineDeployment(machine: Machine) {
   return workflow(
@@ -67,7 +71,8 @@ export function defineDeployment(machine: Machine) {
         const { environment, host, artifact, hasImage, hasBucket, isChecked } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
-        // Before the environment is asked: while a registry or the store is gone, that stays free for a roll back.
+        // Do this before entering the environment, so that a rollback stays possible while a registry or the store is
+        // unavailable.
         if (hasImage) {
           await shownStep(
             ctx,
@@ -106,7 +111,7 @@ export function defineDeployment(machine: Machine) {
   );
 }
 
-/** The upload runs outside of this workflow. It may have ended already, or end within the hour. */
+/** Waits up to an hour for the upload, which runs outside this workflow and may already have finished. */
 async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Promise<void> {
   for (const patience of UPLOAD_LOOKS) {
     const uploaded = await ctx.promise("uploaded").get({ timeout: patience });
@@ -124,7 +129,10 @@ async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Prom
   });
 }
 
-/** Whether the source is known, as with the source of an earlier deployment. This one keeps it as well then. An image needs none. */
+/**
+ * Returns true if the source is already known, as when it comes from an earlier deployment, and adds this deployment as a
+ * holder. Returns "image" if no source is needed.
+ */
 async function holdSource({ database, store }: Machine, deployment: string): Promise<boolean | "image"> {
   const row = await database.read
     .selectFrom("deployment")
@@ -137,7 +145,7 @@ async function holdSource({ database, store }: Machine, deployment: string): Pro
   try {
     if (await store.hold(digest, deployment)) return true;
   } catch (error) {
-    if (error instanceof StoreUnavailableError) return true; // The build waits for the store, where people see it.
+    if (error instanceof StoreUnavailableError) return true; // The build step waits for the store, which users can see.
     throw error;
   }
   throw new TerminalError("The source is no longer stored, or is in the bucket of an earlier --store.", {
@@ -181,7 +189,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       const { folder } = JSON.parse(row.source) as DeploymentSource;
       const variables = readVariables(secrets, row.variables, row.environment);
       const links = await linksFor(database.read, row.environment);
-      // A variable that has become plain since the deployment began may have been a secret with its value of then.
+      // A variable that became plain after the deployment started may have been secret with its earlier value.
       const plain = (await variablesOf(database.read, row.environment))
         .filter(({ isSecret }) => isSecret === 0)
         .map(({ name, value, environmentId }) => [name, secrets.open(value, environmentId)] as const);
@@ -224,7 +232,7 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
-/** Where it goes. Earlier journals lack what calls for a pull, a fetch or a check. */
+/** Returns the deployment's target. Older journals lack the fields that trigger a pull, a fetch or a check. */
 async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
   const row = await database.read
     .selectFrom("deployment")

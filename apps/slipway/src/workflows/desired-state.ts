@@ -6,7 +6,7 @@ import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
 import type { Secrets } from "../model/interfaces/secrets.ts";
 import { clusterTermsOf, parsePlan, termsOf, type Plan } from "../model/plan.ts";
 
-/** All of the same moment have the same version. */
+/** A route without its version. All routes from one pass share the same version. */
 type Route = Omit<EdgeRoute, "version">;
 
 export interface DesiredStateParts {
@@ -14,29 +14,30 @@ export interface DesiredStateParts {
   readonly secrets: Secrets;
   readonly regions: readonly Region[];
   readonly edge: Edge;
-  /** What follows the label in the host names of deployments and environments: "localhost". */
+  /** The domain that follows the label in the host names of deployments and environments, such as "localhost". */
   readonly baseDomain: string;
   readonly onWarning: (message: string) => void;
 }
 
 /**
- * Tells regions and edge what the database says. What runs, and where visitors go, follows from it alone. So a change is a change of
- * rows, and then `apply`. After a crash between the two, the next `apply` makes up for it.
+ * Propagates the database's state to the regions and the edge proxy. The database alone determines what runs and where
+ * traffic goes. To make a change, update the rows and then call `apply`. After a crash between the two, the next `apply`
+ * catches up.
  */
 export class DesiredState {
   readonly #parts: DesiredStateParts;
   #generation = 0;
   #running: Promise<void> = Promise.resolve();
-  /** Begins when `#running` has ended. Who asks meanwhile shares it. */
+  /** The pass that starts when `#running` has finished. All callers in the meantime share it. */
   #next: Promise<void> | undefined = undefined;
-  /** Host names that led somewhere when the edge was last told. */
+  /** The host names that had a route in the last update of the edge proxy. */
   readonly #told = new Set<string>();
 
   constructor(parts: DesiredStateParts) {
     this.#parts = parts;
   }
 
-  /** Resolves when everything that was committed before this call has been passed on. */
+  /** Resolves when everything that was committed before this call has been propagated. */
   apply(): Promise<void> {
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
@@ -51,7 +52,8 @@ export class DesiredState {
   async #pass(): Promise<void> {
     const { regions, edge } = this.#parts;
     this.#generation += 1;
-    // Before what is wanted: a deployment that starts between the two is then in both, and not in neither.
+    // Read this before the desired instances. A deployment that starts between the two reads then appears in both instead of
+    // neither.
     const forClusters = regions.some(({ takes }) => takes === "images")
       ? { releasing: await this.#releasing() }
       : {};
@@ -107,7 +109,7 @@ export class DesiredState {
     return Object.fromEntries(rows.map(({ environment, id }) => [environment, id]));
   }
 
-  /** The programs that have to run, and their regions. Of all deployments of an environment, only the live one has workers. */
+  /** Returns the programs that must run, with their regions. Only an environment's live deployment has workers. */
   async #wanted(): Promise<readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[]> {
     const { database, onWarning } = this.#parts;
     const rows = await database.read
@@ -124,7 +126,7 @@ export class DesiredState {
       .execute();
     const running = new Set(rows.map(({ id }) => id));
     return rows.flatMap((row) => {
-      // It gets the files of the one that it replaces, which has to end first.
+      // A replacement takes over the files of the live deployment, which must stop first.
       const isTooEarly =
         row.replacingId === row.id && row.liveId !== null && row.liveId !== row.id && running.has(row.liveId);
       const plan = parsePlan(row.plan);
@@ -145,7 +147,10 @@ export class DesiredState {
     });
   }
 
-  /** Where each host name leads. Deployments that run have one of their own, so that they can be seen before they are live. */
+  /**
+   * Returns the route of each host name. Every running deployment has its own host name, so it can be viewed before it is
+   * live.
+   */
   async #routes(running: readonly InstanceSpec[]): Promise<Map<string, Route>> {
     const { database, baseDomain } = this.#parts;
     const environments = await database.read
@@ -216,7 +221,7 @@ function stateOf(row: {
   return row.replacingId === null ? {} : { state: "held" };
 }
 
-/** The variables that a deployment was begun with. */
+/** Decrypts the variables that a deployment was started with. */
 export function readVariables(
   secrets: Secrets,
   sealed: string,

@@ -21,11 +21,14 @@ import { deleteDeployment, deletePreview, endPreview, isWorkedOn } from "./previ
 import { retirementStop, type StoppedBy } from "./references.ts";
 import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
 
-/** How long the last requests of a version may take while visitors wait for the next one. Long ones have had their time before. */
+/**
+ * How long a version's last requests may take while traffic is held for the next version. Long requests were drained
+ * earlier.
+ */
 const DRAIN_WHILE_HELD = "2s";
-/** The same when an environment is stopped. */
+/** How long the last requests may take when an environment is stopped. */
 const DRAIN_BEFORE_STOP = "10s";
-/** A version may stop by itself between a look at it and the switch to it. Then it is started again, this often. */
+/** How many times a version is restarted if it stops between the status check and the traffic switch. */
 const STARTS_MAX = 3;
 
 const LOOK_AGAIN = "2s";
@@ -34,26 +37,28 @@ const CUT_OFF = { code: "engine_killed", message: "Its start was cut off." } as 
 
 const UP: readonly DeploymentStatus[] = ["verifying", "ready"];
 
-/** An environment before a switch. */
+/** The state of an environment before a switch. */
 interface View {
-  /** The deployment runs, has been visited, and has enough instances for the traffic. */
+  /** True if the deployment is running, has passed the "visit" step, and has enough instances for the traffic. */
   readonly isUp: boolean;
-  /** The version that is live and keeps files: it has to end before the next one starts. */
+  /** The live version, if it keeps files and therefore must stop before the next one starts. */
   readonly ending?: string;
   /**
-   * With `ending`: earlier versions that still run. Files move only while no version runs, so these end as well. The journals of an
-   * earlier Slipway have neither this nor the step that waits for long requests.
+   * Set together with `ending`: earlier versions that are still running. They must stop too, because files move only while
+   * no version is running. Journals from older Slipway versions have neither this field nor the step that waits for long
+   * requests.
    */
   readonly lingering?: readonly string[];
 }
 
 /**
- * An environment of a project. Its handlers run one at a time, so no two switches of its visitors ever interleave, however many are
- * asked for at once. Every long step in them is interrupted when a later request needs the environment.
+ * Defines the virtual object for a project's environment. Its handlers run one at a time, so traffic switches never
+ * interleave, however many are requested concurrently. Every long step is interrupted when a later request needs the
+ * environment.
  */
 export function defineEnvironment(machine: Machine) {
   return object("environment", {
-    /** Leads the environment's visitors to a deployment, which is started for that if it does not run. */
+    /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
     activate: async (ctx, request: ActivationRequest): Promise<Activation> => {
       const claim = { environment: ctx.key, request };
       for (let starts = 0; ; starts++) {
@@ -71,8 +76,8 @@ export function defineEnvironment(machine: Machine) {
     },
 
     /**
-     * Stops what is live. "idle": the next visitor starts it again. By a person: visitors are told that it was stopped, until somebody
-     * starts it again.
+     * Stops the live deployment. After an "idle" stop, the next request restarts it. After a user's stop, clients get an
+     * offline page until a user starts it again.
      */
     stop: async (ctx, by: StoppedBy): Promise<void> => {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
@@ -81,11 +86,11 @@ export function defineEnvironment(machine: Machine) {
       await ctx.run("stop", () => stopLive(machine, ctx.key, live));
     },
 
-    /** Ends a preview, and deletes everything of it. What is deployed into it meanwhile stays. */
+    /** Stops a preview and deletes all its data. Deployments made to it in the meantime are kept. */
     remove: async (ctx, actor: string): Promise<void> => {
       const { deployments, calls } = await ctx.run("end", () => endPreview(machine, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
-      // Workflows write about their deployments until they have ended.
+      // Wait for the workflows to finish, because they write to their deployments' rows until then.
       while (await ctx.run("look", () => isWorkedOn(machine, deployments))) await ctx.sleep(LOOK_AGAIN);
       for (const deployment of deployments)
         await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
@@ -93,7 +98,10 @@ export function defineEnvironment(machine: Machine) {
       if (isGone) await ctx.run("delete files", () => machine.workspace.removeFiles(ctx.key));
     },
 
-    /** After a replacement that was cut off, for example by an operator: starts again what was live, and lets its visitors in. */
+    /**
+     * Recovers from an interrupted replacement, such as one that an operator killed. Restarts the live version and resumes
+     * its traffic.
+     */
     settle: async (ctx): Promise<void> => {
       const { live, halfway } = await ctx.run("look", () => interruptedIn(machine, ctx.key));
       for (const deployment of halfway)
@@ -128,7 +136,7 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
     rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
     !lacksCapacity(regions, request.deployment);
   if (liveId === null || liveId === request.deployment) return { isUp };
-  // An earlier request has begun to stop the live version, and has yielded. This one takes over from there.
+  // An earlier request started to stop the live version and then yielded. This request continues from there.
   const isBegun = replacingId !== null || isHandingOver === 1;
   const plan = await storedPlan(machine, request.deployment);
   const isRunning = rows.some(({ id }) => id === liveId);
@@ -159,15 +167,15 @@ function describeSwitch({ outcome, from, to }: Activation): string {
 }
 
 /**
- * Starts the deployment. If the live one keeps files, it ends first, after its long requests. If the new one then fails, the live one
- * is started again with its files, before this fails.
+ * Starts the deployment. If the live version keeps files, it is stopped first, after its long requests complete. If the new
+ * version then fails, the live one is restarted with its files before this throws.
  */
 async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view: View): Promise<void> {
   const { deployment } = claim.request;
   const { ending, lingering } = view;
   try {
     if (ending !== undefined) {
-      // While the live one still has its visitors.
+      // Unpack while the live version is still serving traffic.
       await shownStep(
         ctx,
         machine,
@@ -195,7 +203,7 @@ async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view:
   }
 }
 
-/** Stops what the request has started, starts the live version again if that was stopped for it, and throws `error`. */
+/** Stops what the request has started, restarts the live version if it was stopped for the request, and throws `error`. */
 async function abandon(
   ctx: ObjectContext,
   machine: Machine,
@@ -208,7 +216,10 @@ async function abandon(
   throw error;
 }
 
-/** Ends the live version for the next one. From the first step on, the next one is not wanted before this one is gone. */
+/**
+ * Stops the live version to make way for the next one. From the first step on, the next version cannot start until the live
+ * one has stopped.
+ */
 async function end(
   ctx: ObjectContext,
   machine: Machine,
@@ -256,11 +267,11 @@ async function lastRequests(
       retry: { attempts: 1 },
     });
   } catch (error) {
-    if (error instanceof CancelledError) throw error; // Otherwise they have had their time.
+    if (error instanceof CancelledError) throw error; // Otherwise the drain timed out.
   }
 }
 
-/** Returns what is live, if it has to be stopped. */
+/** Returns the live deployment if it needs to be stopped. */
 async function closeEnvironment(
   { database, desired, clock }: Machine,
   environment: string,
@@ -297,7 +308,10 @@ async function closeEnvironment(
   return live?.status === "ready" ? live.id : null;
 }
 
-/** If the environment has files, the earlier versions stop too. A version that starts beside them would not get the files. */
+/**
+ * If the environment has files, earlier versions are stopped too. A version that starts alongside them would not get the
+ * files.
+ */
 async function stopLive(machine: Machine, environment: string, live: string): Promise<void> {
   const { database, regions, clock } = machine;
   if (await hasToEndFirst(regions, { live, environment }, undefined)) {
@@ -322,8 +336,8 @@ async function stopReady({ database, desired, clock }: Machine, deployment: stri
 }
 
 /**
- * Starts the live version again. If it cannot start, its clients get an error page, and the next request tries once more. If another
- * request needs the environment, traffic stays held and that request takes over.
+ * Restarts the live version. If it cannot start, clients get an error page, and the next request retries. If another request
+ * needs the environment, traffic stays held and that request takes over.
  */
 async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
   const { database, desired, clock } = machine;
@@ -382,7 +396,7 @@ async function retire(
   const replaced = outcome === "switch" ? from : undefined;
   if (replaced === undefined) return;
   const delay = await ctx.run("keep warm", () => keepWarmMs(machine, replaced));
-  // The switch is its id, not the deployment: that may come back, and be replaced again.
+  // Use the switch's id as the idempotency key, because the same deployment may go live and be replaced again.
   await ctx.send(retirementStop, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
 }
 

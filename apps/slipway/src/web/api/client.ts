@@ -144,7 +144,7 @@ export class SlipwayClient {
     return this.#ask("GET", path`/v1/deployments/${id}`);
   }
 
-  /** Starts a deployment. Use `follow` or `deployment` to track its progress. */
+  /** Starts a deployment. Use `events` or `deployment` to track its progress. */
   deploy({ key, ...body }: NewDeploymentRequest): Promise<DeploymentDetail> {
     return this.#ask("POST", "/v1/deployments", { body, key });
   }

@@ -16,7 +16,7 @@ import { RegistryServer } from "./registry-server.ts";
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
   const bucket = new BucketHarness();
 
-  it("the registry keeps its images in the bucket, and says when that is away", async () => {
+  it("the registry stores its images in the bucket, and reports when the bucket is unavailable", async () => {
     await using harness = await ApiHarness.open({
       registry: (request, admit) => server.answer(request, admit),
     });

@@ -17,7 +17,7 @@ const ADMIN = "for-commands";
 const [mine, secret] = [makeImage({ content: "mine" }), makeImage({ content: "secret" })];
 const secretBlobs = secret.blobs.map(digestOf).filter((each) => !mine.blobs.map(digestOf).includes(each));
 
-/** The project "vault" runs the image `secret`. The token is limited to "shop" and "blog". */
+/** Creates a fixture in which the project "vault" runs the image `secret`. The token is limited to "shop" and "blog". */
 async function open() {
   const time = { now: 0 };
   const harness = await ApiHarness.open({
@@ -65,7 +65,7 @@ async function open() {
 }
 
 describe("a limited token in the registry", () => {
-  it("pushes to its projects, pulls from them, and mounts between them", async () => {
+  it("pushes to its projects, pulls from them, and mounts blobs between them", async () => {
     await using own = await open();
     const index = makeIndex(mine);
     assert.equal((await own.push("shop", "latest", index)).status, 201);
@@ -84,7 +84,7 @@ describe("a limited token in the registry", () => {
     assert.equal((await own.team.deployments({ project: "blog" }))[0].isLive, true);
   });
 
-  it("cannot use another project's repository, or its uploads", async () => {
+  it("cannot use another project's repository or its uploads", async () => {
     await using own = await open();
     for (const path of ["tags/list", "manifests/latest", `blobs/${secretBlobs[0]}`]) {
       assert.equal((await own.ask("GET", `vault/${path}`)).status, 403);
@@ -98,7 +98,7 @@ describe("a limited token in the registry", () => {
       assert.equal((await own.ask(method, `shop/blobs/uploads/${id}`)).status, 404);
   });
 
-  it("cannot reach another project's content by digest, until it has uploaded the same content", async () => {
+  it("cannot access another project's content by digest until it has uploaded the same content", async () => {
     await using own = await open();
     const assertHidden = async () => {
       assert.ok(secretBlobs.length > 0);
@@ -121,7 +121,7 @@ describe("a limited token in the registry", () => {
     };
     assert.equal((await own.ask("GET", `shop/manifests/${secret.digest}`)).status, 404);
     await assertHidden();
-    // The text of the manifest, uploaded as a blob, does not grant its layers.
+    // Uploading the manifest's bytes as a blob does not grant access to its layers.
     assert.equal(
       (await own.ask("POST", `shop/blobs/uploads/?digest=${secret.digest}`, secret.manifest)).status,
       201,
@@ -165,7 +165,7 @@ describe("a limited token in the registry", () => {
       { name: "migrate", image: "registry.example/acme/chart" },
       { name: "copy", image: "registry.example/acme/blog" },
     ];
-    // In a complete Deployment, the deployed image replaces that of "app" and of "migrate".
+    // In a complete Deployment, the deployed image replaces the images of "app" and "migrate".
     const labels = { app: "shop" };
     const spec = {
       selector: { matchLabels: labels },
@@ -178,7 +178,7 @@ describe("a limited token in the registry", () => {
     assert.deepEqual([failure, isLive], [undefined, true]);
   });
 
-  it("cannot name such an image as a sidecar, also when an administrator deploys the source again", async () => {
+  it("cannot name a reserved image as a sidecar, even when an administrator redeploys the source", async () => {
     await using own = await open();
     for (const image of ["registry.example/acme/vault", `${own.host}/vault`]) {
       const spec = { template: { spec: { initContainers: [{ name: "copy", image }] } } };

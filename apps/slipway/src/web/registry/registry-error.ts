@@ -1,4 +1,4 @@
-/** A refusal in the words of the OCI distribution specification. Clients show its message to their users. */
+/** An error in the format of the OCI distribution specification. Clients show its message to the user. */
 export class RegistryError extends Error {
   override readonly name = "RegistryError";
   readonly status: number;

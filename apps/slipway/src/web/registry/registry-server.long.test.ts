@@ -19,7 +19,7 @@ import { RegistryServer } from "./registry-server.ts";
 const HOUR_MS = 3_600_000;
 const [one, two] = [makeImage({ content: "one" }), makeImage({ content: "two" })];
 
-/** The real registry and the real workflows, with regions that only remember. */
+/** Opens the real registry and the real workflows, with fake regions. */
 async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] } = {}) {
   const time = { now: 0 };
   const harness = await ApiHarness.open({
@@ -37,7 +37,7 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
     previewTags,
     onWarning: assert.fail,
   });
-  // The engine's clock does not wait for steps that read real files.
+  // The engine's virtual clock does not wait for steps that read real files.
   const settle = () =>
     until(async () => {
       await world.advance("1s");
@@ -124,7 +124,7 @@ describe("a push", () => {
     assert.equal(new Set(all.map(({ environment }) => environment)).size, 5);
   });
 
-  it("deploys latest to production and other tags to previews, and the same one once", async () => {
+  it("deploys latest to production and other tags to previews, and deploys a repeated push only once", async () => {
     await using own = await open();
     await Promise.all([own.push("latest", one), own.push("latest", one)]);
     await own.push("latest", one);
@@ -148,7 +148,7 @@ describe("a push", () => {
     assert.equal((await own.live()).number, 3);
   });
 
-  it("is not left out by a client that asks for the tag first", async () => {
+  it("is not skipped by a client that checks the tag first", async () => {
     await using own = await open();
     await own.push("latest", one);
     const [image, index] = ["manifest", "index"].map((kind) => `application/vnd.oci.image.${kind}.v1+json`);
@@ -160,7 +160,7 @@ describe("a push", () => {
       assert.equal(await head("latest", ofPull), 200);
   });
 
-  it("takes the settings from the label of this machine's platform, and deploys the index", async () => {
+  it("reads the settings from the label of the image for this platform, and deploys the index", async () => {
     await using own = await open();
     const label = '{ "release": "/app migrate", "instances": 2 }';
     const index = makeIndex(makeImage({ platform: "linux/mips", label: "?" }), makeImage({ label }));
@@ -187,7 +187,7 @@ describe("a push", () => {
     assert.doesNotMatch(rows, /hunter2/);
   });
 
-  it("is refused with the reason if the image cannot run", async () => {
+  it("is rejected with the reason if the image cannot run", async () => {
     await using own = await open();
     for (const [image, reason] of [
       [makeImage({ platform: "linux/mips" }), `is for linux/mips.*--platform ${PLATFORM}`],
@@ -208,13 +208,13 @@ describe("a push", () => {
     assert.deepEqual(await own.world.views.deployments({}), []);
   });
 
-  it("is refused with the way out where there are no containers", async () => {
+  it("is rejected with a suggested fix if no container engine is configured", async () => {
     await using own = await open({ canRun: false });
     assert.match(await refusal(await pushImage(own.shop, "latest", one)), /403 DENIED .*--containers/);
     await assert.rejects(own.harness.client.deploy({ image: "r.example/api" }), /--containers/);
   });
 
-  it("needs a token that may deploy, where tokens are asked for", async () => {
+  it("needs a token with the deploy role if tokens are required", async () => {
     await using own = await open({ api: { host: "127.0.0.1", localToken: "admin" } });
     const as = (password) => ({ authorization: `Basic ${btoa(`anybody:${password}`)}` });
     const ping = await own.ask("GET", "/v2/");
@@ -234,7 +234,7 @@ describe("a push", () => {
       assert.equal((await own.ask("HEAD", "manifests/latest", undefined, as(password))).status, 200);
   });
 
-  it("is not taken from a foreign web page", async () => {
+  it("is rejected from a cross-origin web page", async () => {
     await using own = await open();
     assert.equal((await pushImage(own.shop, "latest", one, { origin: "http://page.example" })).status, 403);
   });
@@ -243,7 +243,7 @@ describe("a push", () => {
 describe("a blob", () => {
   const digest = digestOf(Buffer.from("abcdef"));
 
-  it("arrives in chunks, in their order, and is pulled in ranges", async () => {
+  it("is uploaded in ordered chunks, and can be pulled in ranges", async () => {
     await using own = await open();
     const upload = (await own.ask("POST", `blobs/uploads/?mount=${digest}&from=other`)).headers.get(
       "location",
@@ -262,7 +262,7 @@ describe("a blob", () => {
     assert.equal((await own.ask("POST", `/v2/other/blobs/uploads/?mount=${digest}&from=shop`)).status, 201);
   });
 
-  it("leaves nothing if it is wrong, too large, one too many, or the store is gone", async () => {
+  it("leaves nothing behind if it is corrupt, too large, over the upload limit, or the store is unavailable", async () => {
     await using own = await open({ limits: { blobBytes: 6, atOnce: 1 } });
     const whole = (body) => own.ask("POST", `blobs/uploads/?digest=${digest}`, body);
     assert.match(await refusal(await whole("abcdeX")), /400 DIGEST_INVALID/);
@@ -277,7 +277,7 @@ describe("a blob", () => {
     assert.deepEqual([readdirSync(own.root), await own.blobs.list("images/")], [["store"], []]);
   });
 
-  it("is deleted when no deployment needs it, and nobody has asked for it within the hour", async () => {
+  it("is deleted when no deployment needs it and it has not been requested within the last hour", async () => {
     await using own = await open();
     const count = async () => (await own.images.collect(), (await own.blobs.list("images/")).length);
     await own.push("latest", makeIndex(one));
@@ -306,7 +306,7 @@ describe("a blob", () => {
 });
 
 describe("a deployment of a named image", () => {
-  it("keeps the digest that its tag had, also when it is deployed again", async () => {
+  it("keeps the digest that its tag resolved to, even when it is redeployed", async () => {
     await using own = await open();
     await own.push("next", makeImage({ label: '{ "instances": 3, "health": "/up" }' }));
     const first = await own.harness.client.deploy({
@@ -326,7 +326,7 @@ describe("a deployment of a named image", () => {
     assert.partialDeepStrictEqual(await own.live(), { number: 2, image });
   });
 
-  it("does not leave behind what a version without an image has written, unless it says so", async () => {
+  it("does not abandon the files that a version without an image has written, unless its settings allow it", async () => {
     await using own = await open();
     const first = await own.world.deploy({ project: "shop" });
     own.world.machine.regions[1].written.set(first, ["shop.db"]);
@@ -340,7 +340,7 @@ describe("a deployment of a named image", () => {
     assert.equal((await own.live()).number, 4);
   });
 
-  it("gives a cluster the images and nothing else, and no application whose files are on this machine", async () => {
+  it("sends only images to a cluster, and no application whose files are on this machine", async () => {
     await using own = await open();
     const { machine, views } = own.world;
     const [local, cluster] = machine.regions;
@@ -359,7 +359,7 @@ describe("a deployment of a named image", () => {
     assert.equal(refused.failure.code, "image_required");
   });
 
-  it("waits for a registry that is gone, and fails with a code if it stays away", async () => {
+  it("waits for an unavailable registry, and fails with an error code if it stays unavailable", async () => {
     await using own = await open();
     await own.push("latest", one);
     const { images } = own.world.machine;

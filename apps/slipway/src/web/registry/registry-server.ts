@@ -27,18 +27,18 @@ export interface RegistryOptions {
   readonly deployments: Deployments;
   readonly onWarning: (message: string) => void;
   readonly limits?: Partial<UploadLimits>;
-  /** Patterns of the tags that start previews. Default: all. */
+  /** Patterns for the tags that start previews. Defaults to all tags. */
   readonly previewTags?: readonly string[];
 }
 
-/** Throws `ApiError` unless whoever sends the request has the role. */
+/** Throws `ApiError` unless the caller has the role. */
 export type Admit = (role: "read" | "deploy") => Promise<Visitor>;
 
 interface Asked {
   readonly request: Request;
   readonly query: URLSearchParams;
   readonly project: string;
-  /** The last part of the path: a digest, a tag or an upload. */
+  /** The last path segment: a digest, a tag or an upload id. */
   readonly item: string;
   readonly actor: string;
   readonly scope: Scope;
@@ -47,10 +47,12 @@ interface Asked {
 const REGION = { actor: "region", scope: undefined };
 
 /**
- * Slipway's own registry, as the OCI distribution specification has it. A repository is a project, and a push to a tag deploys.
+ * Slipway's built-in registry, which implements the OCI distribution specification. Each repository is a project, and
+ * pushing a tag deploys it.
  *
- * Crash argument: blobs and manifest are stored, then one transaction writes the deployment, which is the tag. A crash before that
- * leaves blobs that nothing uses. After it, the next start goes on with the deployment, and the same push finds it.
+ * Crash safety: the blobs and the manifest are stored first. One transaction then records the deployment, which serves as
+ * the tag. A crash before that transaction leaves only unused blobs. After it, Slipway resumes the deployment at its next
+ * start, and a repeated push finds that deployment.
  */
 export class RegistryServer {
   readonly #options: RegistryOptions;
@@ -62,7 +64,7 @@ export class RegistryServer {
     this.#uploads = new BlobUploads(imageStore, workDirectory, { ...UPLOAD_LIMITS, ...options.limits });
   }
 
-  /** Answers requests below /v2/. Never rejects. */
+  /** Handles requests under /v2/. Never rejects. */
   async answer(request: Request, admit: Admit): Promise<Response> {
     try {
       const isReading = request.method === "GET" || request.method === "HEAD";
@@ -81,7 +83,7 @@ export class RegistryServer {
     if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});
     const [, project = "", kind, item = ""] = PATH.exec(pathname.replaceAll(/%3a/gi, ":")) ?? [];
     if (kind === undefined) throw new RegistryError(404, "UNSUPPORTED", `There is no ${pathname}.`);
-    // An answer to HEAD has no message. After 404 a client begins its upload, and is told then.
+    // A HEAD response cannot carry a message. After a 404, the client starts its upload and gets the real error then.
     if (request.method === "HEAD" && !isInScope(scope, project))
       throw new RegistryError(404, "NAME_UNKNOWN", `There is no ${project}.`);
     if (hostLabel(project) !== project)
@@ -180,7 +182,7 @@ export class RegistryServer {
     const { images, deployments, previewTags = ALL_TAGS } = this.#options;
     if (tag !== LATEST && !matchesTag(previewTags, tag))
       return deployments.storeTag(project, tag, manifest.digest, scope);
-    // Whoever pushes hears nothing later, so what certainly cannot run is refused here.
+    // The client never learns about later failures, so reject an image here if it certainly cannot run.
     await inspectImage(images.imageStore, manifest, { image: `${project}:${tag}` });
     await deployments.create({
       name: project,
@@ -244,7 +246,7 @@ export class RegistryServer {
     if (error instanceof ApiError) return new RegistryError(error.status, "DENIED", message, error.headers);
     if (error instanceof StoreUnavailableError)
       return new RegistryError(503, "UNAVAILABLE", message, { "Retry-After": "5" });
-    // Clients show the message of this answer. After others they hide it, or try again with another format.
+    // Clients show the message of a 403 DENIED. With other errors, they hide it or retry with another format.
     if (error instanceof RefusedError || error instanceof TerminalError)
       return new RegistryError(403, "DENIED", message);
     if (isDiskFull(error))
@@ -255,8 +257,9 @@ export class RegistryServer {
 }
 
 /**
- * containerd, which pushes for Docker and BuildKit, asks for the tag first, and sends nothing if that is the same. But the same push may
- * have to deploy again. It accepts the one type that it is about to send, and whoever pulls accepts several.
+ * Detects containerd's tag check before a push. containerd, which pushes for Docker and BuildKit, sends nothing if the tag
+ * is unchanged, but a repeated push may need to deploy again. This check accepts only the media type that is about to be
+ * sent, whereas a pull accepts several.
  */
 function isBeforePush({ method, headers }: Request): boolean {
   return method === "HEAD" && /^application\/vnd\.[^,]+, \*\/\*$/.test(headers.get("accept") ?? "");
@@ -267,7 +270,7 @@ function checkedDigest(text: string | null): string {
   throw new RegistryError(400, "DIGEST_INVALID", 'A digest is "sha256:" with 64 hexadecimal digits.');
 }
 
-/** Clients go on with a pull that broke off. For other kinds of ranges they get the whole. */
+/** Parses the range with which a client resumes an interrupted pull. Other kinds of ranges get the whole blob. */
 function rangeOf(header: string, size: number): Required<BlobRange> | undefined {
   const [, from, to = ""] = /^bytes=(\d+)-(\d*)$/.exec(header) ?? [];
   if (from === undefined) return undefined;
