@@ -7,7 +7,7 @@ import { liveText } from "../text/deployment-report.ts";
 
 const HOST = "shop.localhost";
 
-/** `first` is live and keeps files, so it ends before `second` starts. */
+/** `first` is live and keeps files, so it stops before `second` starts. */
 async function beginReplacing(world: World) {
   const [region] = world.machine.regions;
   const first = await world.deploy();
@@ -17,7 +17,7 @@ async function beginReplacing(world: World) {
 }
 
 describe("an environment", () => {
-  it("makes one switch of two hundred requests for the same deployment", async () => {
+  it("switches only once for two hundred requests for the same deployment", async () => {
     await using world = await World.open();
     const first = await world.deploy();
     const second = await world.deploy();
@@ -39,7 +39,7 @@ describe("an environment", () => {
     assert.deepEqual(world.machine.regions[0].running, [first]);
   });
 
-  it("is rolled back once, however often somebody clicks, and starts again what had stopped", async () => {
+  it("is rolled back once, however often the user clicks, and restarts the stopped version", async () => {
     await using world = await World.open();
     const first = await world.deploy();
     await world.deploy();
@@ -56,7 +56,7 @@ describe("an environment", () => {
     assert.equal(await world.statusOf(live ?? ""), "ready");
   });
 
-  it("is rolled back along what was live, and never to what a roll back has left", async () => {
+  it("is rolled back through previously live versions, and never to one that a rollback replaced", async () => {
     await using world = await World.open();
     const [first, second, third] = [await world.deploy(), await world.deploy(), await world.deploy()];
     const { id } = await world.production();
@@ -66,12 +66,12 @@ describe("an environment", () => {
     await world.deploy();
     assert.deepEqual([await back(), await back()], [second, first]);
     await assert.rejects(back(), /nothing before/);
-    // Whoever comes late is told what is live.
+    // A request with a stale `seen` changes nothing and returns the live version.
     assert.deepEqual([await back({ seen: second }), await back({ seen: second, to: third })], [first, first]);
     assert.deepEqual([await back({ to: third }), await back()], [third, first]);
   });
 
-  it("does not lead to a deployment that was under way when it was rolled back, but to later ones", async () => {
+  it("does not switch to a deployment that was in flight during a rollback, but does switch to later ones", async () => {
     await using world = await World.open();
     const first = await world.deploy();
     await world.deploy();
@@ -94,7 +94,7 @@ describe("an environment", () => {
     assert.equal((await world.production()).live, next);
   });
 
-  it("keeps a replaced version warm as long as its settings say", async () => {
+  it("keeps a replaced version warm for the configured time", async () => {
     await using world = await World.open();
     world.machine.builder.settings = { keepWarmMs: 60_000 };
     const first = await world.deploy();
@@ -104,14 +104,14 @@ describe("an environment", () => {
     await world.environments.promote(first, { actor: "ada" });
     await world.advance("10s");
     await world.environments.promote(second, { actor: "ada" });
-    // The call of the first switch comes now, and finds that it has been live again since.
+    // The first switch's retirement call runs now, and finds that the version has been live again since.
     await world.advance("40s");
     assert.deepEqual(world.machine.regions[0].running, [first, second]);
     await world.advance("30s");
     assert.deepEqual(world.machine.regions[0].running, [second]);
   });
 
-  it("ends a version that keeps files before the next one starts, and holds its visitors", async () => {
+  it("stops a version that keeps files before the next one starts, and holds its traffic", async () => {
     await using world = await World.open();
     const [region] = world.machine.regions;
     const first = await world.deploy();
@@ -126,7 +126,7 @@ describe("an environment", () => {
   });
 
   for (const keepsFiles of [true, false]) {
-    it(`stops a warm version with the live one only if that keeps files (${keepsFiles})`, async () => {
+    it(`stops a warm version together with the live one only if the live one keeps files (${keepsFiles})`, async () => {
       await using world = await World.open();
       world.machine.builder.settings = { keepWarmMs: 60_000 };
       const [region] = world.machine.regions;
@@ -138,7 +138,7 @@ describe("an environment", () => {
     });
   }
 
-  it("says that visitors wait while a version that keeps files is replaced", async () => {
+  it("reports that traffic is held while a version that keeps files is replaced", async () => {
     await using world = await World.open();
     const { region, first, second } = await beginReplacing(world);
     region.slow.add(second);
@@ -152,7 +152,7 @@ describe("an environment", () => {
     assert.equal((await world.production()).awaited, undefined);
   });
 
-  it("goes back to a version that keeps files when the next one fails", async () => {
+  it("falls back to a version that keeps files when the next one fails", async () => {
     await using world = await World.open();
     const { region, first, second } = await beginReplacing(world);
     region.broken.set(second, "the harbour is closed");
@@ -165,7 +165,7 @@ describe("an environment", () => {
   });
 
   for (const end of ["fails", "is cancelled"] as const) {
-    it(`has all the time it needs to start the version before again when the next one ${end}`, async () => {
+    it(`waits as long as needed to restart the previous version when the next one ${end}`, async () => {
       await using world = await World.open();
       const { region, first, second } = await beginReplacing(world);
       if (end === "fails") region.broken.set(second, "the harbour is closed");
@@ -187,7 +187,7 @@ describe("an environment", () => {
     });
   }
 
-  it("lets visitors in again when an operator kills a replacement", async () => {
+  it("resumes traffic when an operator kills a replacement", async () => {
     await using world = await World.open();
     const { region, first, second } = await beginReplacing(world);
     region.slow.add(second);
@@ -198,7 +198,7 @@ describe("an environment", () => {
       .select("invocationId")
       .where("id", "=", second)
       .executeTakeFirstOrThrow();
-    // Ends the call that it waits for, too.
+    // This also kills the call that the workflow is waiting for.
     await world.engine.handle(invocationId ?? "").act("kill");
     await world.look();
     await world.advance("10s");
@@ -207,7 +207,7 @@ describe("an environment", () => {
     assert.equal(await world.statusOf(second), "failed");
   });
 
-  it("is stopped and started again by its user", async () => {
+  it("can be stopped and restarted by a user", async () => {
     await using world = await World.open();
     const live = await world.deploy();
     const { id } = await world.production();
@@ -219,7 +219,7 @@ describe("an environment", () => {
     assert.equal(world.machine.edge.routes.get(HOST)?.state, undefined);
   });
 
-  it("knows why it could not start again, until it can", async () => {
+  it("reports why it could not restart, until a restart succeeds", async () => {
     await using world = await World.open();
     const live = await world.deploy();
     const { id } = await world.production();
@@ -235,7 +235,7 @@ describe("an environment", () => {
     assert.equal((await world.views.deployment(live))?.failure, undefined);
   });
 
-  it("that is a preview is stopped when nobody visits it, and production is not", async () => {
+  it("is stopped when idle if it is a preview, but not if it is production", async () => {
     await using world = await World.open();
     const live = await world.deploy();
     const preview = await world.deploy({ environment: "next" });
@@ -246,7 +246,7 @@ describe("an environment", () => {
     await world.advance("2m");
     await world.look();
     assert.deepEqual(world.machine.regions[0].running, [live]);
-    // Its visitors are not sent away: the next one starts it again.
+    // Requests are not rejected. The next one restarts the preview.
     assert.equal(world.machine.edge.routes.get("shop-next.localhost")?.deployment, preview);
     const { environments } = world;
     await Promise.all(Array.from({ length: 5 }, () => environments.wakeForVisitor(preview)));

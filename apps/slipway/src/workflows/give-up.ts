@@ -8,8 +8,8 @@ import { describeFailure } from "../model/failure.ts";
 import type { Machine } from "./machine.ts";
 
 /**
- * Ends a deployment that cannot go on, and with it everything that runs of it. What was live before is only stopped: it can be started
- * again. Changes nothing if the deployment has ended already, for example because somebody cancelled it.
+ * Fails a deployment that cannot continue, and stops all its instances. A deployment that has been live is only stopped, so
+ * it can be started again. Does nothing if the deployment has already ended, for example because it was cancelled.
  */
 export async function giveUp(
   machine: Pick<Machine, "database" | "clock" | "desired">,

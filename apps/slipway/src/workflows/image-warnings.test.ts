@@ -59,7 +59,7 @@ it("goes live with a warning if / fails and the health path succeeds", async () 
   );
 });
 
-it("fails if / fails and the health path returns a client error through the edge", async () => {
+it("fails if / fails and the health path returns a client error through the edge proxy", async () => {
   await using world = await openWithImages();
   const { builder, edge } = world.machine;
   builder.settings = { health: "/ready" };

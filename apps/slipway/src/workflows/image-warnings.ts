@@ -1,4 +1,4 @@
-/** Warnings about how an image runs in its regions. They appear in the descriptions of steps, and never in the journal. */
+/** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
 import type { Reader } from "../database/database.ts";
 import { linksFor } from "../database/links.ts";
@@ -9,7 +9,10 @@ import { unsavedFilesText } from "../model/unsaved-files-text.ts";
 import { filesLeftBehind } from "./leaving-files.ts";
 import type { Machine } from "./machine.ts";
 
-/** What is known once the image has been pulled. This includes the files that are lost with the live version's containers. */
+/**
+ * Returns the warnings that are known once the image has been pulled, including the files that will be lost with the live
+ * version's containers.
+ */
 export async function warningsBeforeStart(machine: Machine, deployment: string): Promise<readonly string[]> {
   const row = await machine.database.read
     .selectFrom("deployment")
@@ -61,7 +64,7 @@ async function linkWarnings(
     );
 }
 
-/** What the release command and the first containers have shown. */
+/** Returns the warnings found by running the release command and the first containers. */
 export async function warningsAfterStart(
   machine: Machine,
   deployment: string,
@@ -70,7 +73,7 @@ export async function warningsAfterStart(
   if (plan.image === undefined) return [];
   const local = machine.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
-  // Only a new deployment is rejected for this. A rollback must stay possible.
+  // Only new deployments are rejected for this, because a rollback must stay possible.
   const leftBehind = (await filesLeftBehind(machine, deployment)) ?? [];
   return [leftBehind, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
 }

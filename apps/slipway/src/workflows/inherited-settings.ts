@@ -1,4 +1,7 @@
-/** A push has no slipway.json, so it inherits the settings of the version that it replaces. Settings that change anyway are reported. */
+/**
+ * A pushed image has no slipway.json, so it inherits the settings of the version that it replaces. Settings that still
+ * change are reported.
+ */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { differences } from "../model/differences.ts";
@@ -7,7 +10,7 @@ import type { Machine } from "./machine.ts";
 
 type ImageSource = Extract<DeploymentSource, { readonly kind: "image" }>;
 
-/** They only affect a build or the choice of the project. */
+/** Settings that affect only the build or the choice of project. */
 const NOT_INHERITED = new Set(["$schema", "name", "install", "build", "static", "dockerfile"]);
 
 export interface Predecessor {
@@ -16,7 +19,7 @@ export interface Predecessor {
   readonly inherited: Readonly<Record<string, unknown>>;
 }
 
-/** The version to compare an image with, unless the image comes with settings of its own. */
+/** Returns the version to compare an image with, or undefined if the image comes with its own settings. */
 export async function predecessorOf(
   { database }: Machine,
   deployment: string,
@@ -38,7 +41,7 @@ export async function predecessorOf(
     const plan = parsePlan(row?.plan ?? null);
     if (row === undefined || plan === undefined) continue;
     const source = JSON.parse(row.source) as DeploymentSource;
-    // Plans of earlier versions of Slipway have no `externalSettings`.
+    // Plans from older versions of Slipway have no `externalSettings`.
     const external = plan.externalSettings ?? (source.kind === "image" ? source.settings : undefined);
     const entries = tag === undefined && settingsFrom === undefined ? [] : Object.entries(external ?? {});
     return {

@@ -12,8 +12,9 @@ export async function refuseLeavingFiles(machine: Machine, deployment: string): 
 }
 
 /**
- * A container sees DATA_DIR, but not the folder in which the previous version ran. It would start without that version's data and look
- * healthy. A pod sees neither. Undefined if the deployment has no image, needs no files, or sees them all.
+ * Describes the files that an image deployment would leave behind. A container sees DATA_DIR, but not the previous version's
+ * working directory, so it would start without that data and appear healthy. A pod sees neither. Returns undefined if the
+ * deployment has no image, needs no files, or sees them all.
  */
 export async function filesLeftBehind(
   { database, regions }: Machine,
@@ -36,7 +37,7 @@ export async function filesLeftBehind(
   )
     return `${row.live} keeps files on this machine, in DATA_DIR or its folder. No pod in ${cluster} would see them.`;
   if (parsePlan(row.livePlan)?.image !== undefined) return undefined;
-  // Once the image has started, the files have moved into its folder, where no container sees them.
+  // Once the image has started, the files have moved into its deployment directory, where no container can see them.
   const found = await Promise.all(
     regions.flatMap((region) =>
       [row.live, deployment].map((each) => region.filesInFolder(each, row.environmentId)),

@@ -28,7 +28,7 @@ function untilRunning(world, ...deployments) {
 }
 
 describe("a version with a long request", () => {
-  it("runs on beside the next one until that has ended", async () => {
+  it("keeps running alongside the next one until the request completes", async () => {
     await using world = await World.open();
     const { region, first, endRequest } = await withLongRequest(world, { keepsFiles: false });
     const second = await world.deploy();
@@ -39,7 +39,7 @@ describe("a version with a long request", () => {
     await untilRunning(world, second);
   });
 
-  it("serves everybody meanwhile if it keeps files, also after a crash", async () => {
+  it("serves all traffic in the meantime if it keeps files, even after a crash", async () => {
     await using world = await World.open();
     const { edge, region, first, endRequest } = await withLongRequest(world, { keepsFiles: true });
     const second = await world.deploy();
@@ -52,7 +52,7 @@ describe("a version with a long request", () => {
     assert.deepEqual(region.history, [[first], [], [second]]);
   });
 
-  it("is not touched when the deployment that waits for it is cancelled", async () => {
+  it("is unaffected when the deployment that waits for it is cancelled", async () => {
     await using world = await World.open();
     const { edge, region, first } = await withLongRequest(world, { keepsFiles: true });
     await world.deployments.cancel(await world.deploy(), "ada");
@@ -63,7 +63,7 @@ describe("a version with a long request", () => {
   });
 
   for (const keepsFiles of [true, false]) {
-    it(`ends at the limit that the next one sets, ${keepsFiles ? "with" : "without"} files`, async () => {
+    it(`stops at the next version's drain timeout, ${keepsFiles ? "with" : "without"} files`, async () => {
       await using world = await World.open();
       await withLongRequest(world, { keepsFiles });
       world.machine.builder.settings = { drainMs: 1 };
@@ -71,7 +71,7 @@ describe("a version with a long request", () => {
     });
   }
 
-  it("keeps no version waiting that says that it keeps no files", async () => {
+  it("does not delay a version that declares that it keeps no files", async () => {
     await using world = await World.open();
     const { edge, region, first } = await withLongRequest(world, { keepsFiles: true });
     world.machine.builder.settings = { keepsFiles: false };
@@ -81,7 +81,7 @@ describe("a version with a long request", () => {
     assert.ok(!edge.changes.includes(`${HOST} -> held`));
   });
 
-  it("ends before files move from a later version to the one after that", async () => {
+  it("stops before files move from a later version to the one after that", async () => {
     await using world = await World.open();
     world.machine.builder.settings = { keepWarmMs: 3_600_000 };
     const { region, first, endRequest } = await withLongRequest(world, { keepsFiles: false });
@@ -94,7 +94,7 @@ describe("a version with a long request", () => {
     assert.deepEqual(region.history.slice(-2), [[], [third]]);
   });
 
-  it("is replaced from the journal of a Slipway that did not wait for long requests", async () => {
+  it("is replaced from a journal written by a Slipway that did not wait for long requests", async () => {
     await using world = await World.open();
     const { first, endRequest } = await withLongRequest(world, { keepsFiles: true });
     const { services } = world.core;

@@ -9,18 +9,18 @@ import { labelsOf } from "../model/workers.ts";
 import type { Machine } from "./machine.ts";
 import { commandsOf } from "./regions.ts";
 
-/** The files of an environment are to go from its live deployment to the next one. */
+/** Describes a handover of an environment's files from the live deployment to the next one. */
 interface HandOver {
   readonly environment: string;
   readonly next: string;
   readonly live: string;
-  /** Earlier ones that still run. */
+  /** Earlier deployments that are still running. */
   readonly lingering: readonly string[];
 }
 
 /**
- * Waits for the requests at versions that `next` replaces, for as long as its setting `drain` allows. Returns what has come of it, for
- * people. After a crash the time begins again.
+ * Waits for the in-flight requests of the versions that `next` replaces, up to its `drain` setting. Returns a user-facing
+ * description of the result. The timeout restarts after a crash.
  */
 export async function awaitRequests(
   machine: Machine,
@@ -40,15 +40,15 @@ export async function awaitRequests(
 }
 
 /**
- * While the live version, which keeps files, serves everybody: waits for its long requests and those of `lingering` versions, and ends
- * its workers. These come last, because requests may need them.
+ * Winds down a live version that keeps files, while it still serves all traffic. Waits for its long requests and those of
+ * the `lingering` versions, and then stops its workers. Workers stop last, because requests may need them.
  */
 export async function windDown(
   machine: Machine,
   { environment, next, live, lingering }: HandOver,
   { signal: cancelled, idempotencyKey }: Pick<StepContext, "signal" | "idempotencyKey">,
 ): Promise<string> {
-  // People see these as steps. In the workflow they are one, because one limit holds for all of it.
+  // Users see these as separate steps. The workflow runs them as one, because a single timeout covers them all.
   const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
     machine.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
   const workers = labelsOf((await storedPlan(machine, live))?.workers).join(", ");
@@ -70,7 +70,7 @@ export async function windDown(
     }
     await whenUnused(machine, live, signal, { isLive: true });
   });
-  if (workers !== "") await endWorkers(); // In case the limit came first.
+  if (workers !== "") await endWorkers(); // In case the timeout expired first.
   return note;
 }
 
@@ -92,7 +92,7 @@ async function handOver(
   await Promise.all(regions.map((region) => region.whenStopped(live)));
 }
 
-/** Resolves when a deployment has no long request. A command that somebody runs beside it counts as one. */
+/** Resolves when a deployment has no long requests. A one-off command that runs alongside it counts as one. */
 export async function whenUnused(
   machine: Machine,
   deployment: string,
@@ -106,7 +106,7 @@ export async function whenUnused(
   } while (commandsOf(machine.regions, deployment).length > 0);
 }
 
-/** Resolves when no command runs beside a deployment, or when the signal aborts. */
+/** Resolves when no one-off command is running for the deployment, or when the signal aborts. */
 async function awaitCommands({ regions }: Machine, deployment: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted && commandsOf(regions, deployment).length > 0)
     await Promise.race([Promise.all(commandsOf(regions, deployment)), once(signal, "abort")]);

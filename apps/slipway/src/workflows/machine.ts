@@ -17,7 +17,7 @@ import type { Uploads } from "../model/interfaces/uploads.ts";
 import type { Workspace } from "../model/interfaces/workspace.ts";
 import type { DesiredState } from "./desired-state.ts";
 
-/** What the durable part works with. */
+/** The dependencies of Slipway's durable services. */
 export interface Machine {
   readonly database: Database;
   readonly desired: DesiredState;
@@ -26,38 +26,41 @@ export interface Machine {
   readonly builder: Builder;
   readonly images: ImageSources;
   readonly store: TreeStore;
-  /** The store is in one, so it may be away. */
+  /** True if the store is in a bucket, and may therefore be unavailable. */
   readonly hasBucket: boolean;
   readonly uploads: Uploads;
   readonly objects: ObjectStore;
   readonly edge: Edge;
-  /** Undefined if the edge does not listen for TLS. */
+  /** Undefined if the edge proxy does not listen for TLS. */
   readonly certificates: Certificates | undefined;
   readonly regions: readonly Region[];
   readonly recorder: StepRecorder;
   readonly workspace: Workspace;
   readonly baseDomain: string;
   readonly caches: Caches;
-  /** Most instances of all deployments that may run at a time. */
+  /** The maximum number of concurrent instances across all deployments. */
   readonly instancesMax: number;
 }
 
-/** It has no `timeout`: each execution is a row, so a limit would count the wait for a database that is away. */
+/** Omits `timeout`. Each execution writes a row, so a timeout would count time spent waiting for an unavailable database. */
 export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
   readonly deployment: string;
   readonly name: string;
-  /** Takes long or must not be repeated: even if the workflow begins again, its result is used. Its name is unique in the deployment. */
+  /**
+   * For steps that are slow or must not be repeated. The result is reused even if the workflow restarts. The step's name
+   * must be unique in the deployment.
+   */
   readonly isOnce?: boolean;
-  /** For people. */
+  /** Returns a user-facing description of the result. */
   readonly describe?: (result: Result) => string;
   /** Called after the work has succeeded. The warnings follow the description, and are not part of the result. */
   readonly warn?: () => Promise<readonly string[]>;
 }
 
 /**
- * A step that people see on the deployment's page, with every attempt. Its result must fit in JSON.
+ * Runs a step that appears on the deployment's page, with every attempt. Its result must be JSON-serializable.
  *
- * Steps without a line there are plain `ctx.run`.
+ * Steps that should not appear there use plain `ctx.run`.
  */
 export function shownStep<Result>(
   ctx: Context,

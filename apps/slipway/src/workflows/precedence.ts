@@ -1,4 +1,4 @@
-/** Makes the steps of a request wait for later requests and yield to them. `database/requests.ts` has the rules. */
+/** Makes a request's steps wait for later requests and yield to them. See `database/requests.ts` for the rules. */
 
 import { TerminalError } from "@holdfast/sdk";
 
@@ -9,7 +9,7 @@ import { allowWake } from "../database/transition.ts";
 import { failureOf, giveUp } from "./give-up.ts";
 import type { Machine } from "./machine.ts";
 
-/** A request, as its steps see it. */
+/** A request and its environment, as passed to the request's steps. */
 export interface Claim {
   readonly environment: string;
   readonly request: ActivationRequest;
@@ -17,7 +17,7 @@ export interface Claim {
 
 export interface Condition {
   readonly isMet: boolean;
-  /** When the condition can change without a change in the database, ms since the epoch. */
+  /** The time at which the condition can change without a database change, in epoch milliseconds. */
   readonly recheckAt?: number | undefined;
 }
 
@@ -57,9 +57,9 @@ export async function until(
 }
 
 /**
- * Runs `work` until the request has to yield or has ended. Then it aborts the signal of `work`, and does not wait for it.
+ * Runs `work` until the request has to yield or has ended. It then aborts the signal of `work` without waiting for it.
  *
- * Crash argument: the reason to yield is a row, so a step that runs again after a crash finds it before it does anything.
+ * Crash safety: the reason to yield is stored in a row, so a step that reruns after a crash sees it before doing anything.
  *
  * @throws TerminalError "interrupted".
  */

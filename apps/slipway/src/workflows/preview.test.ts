@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { World } from "../testing/world.ts";
 
-it("a preview is removed with everything of it, also while something is deployed into it", async () => {
+it("a preview is removed with all its data, even during a deployment to it", async () => {
   await using world = await World.open();
   const production = await world.deploy();
   const live = await world.deploy({ environment: "next" });

@@ -1,4 +1,4 @@
-/** The end of a preview, in steps that can be repeated. */
+/** The idempotent steps that remove a preview. */
 
 import { appendEvent } from "../database/event-log.ts";
 import { endRequests, pendingRequests } from "../database/requests.ts";
@@ -6,7 +6,10 @@ import { transition } from "../database/transition.ts";
 import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
 
-/** Deletes its branch, leads nobody there any more, and ends what runs. Returns its deployments, and the workflows that still work on some. */
+/**
+ * Deletes the preview's branch, removes its route, and stops its deployments. Returns those deployments and the workflow
+ * invocations that are still working on them.
+ */
 export async function endPreview({ database, desired, clock }: Machine, environment: string, actor: string) {
   const at = clock.now();
   const ended = await database.change(async (change) => {
@@ -44,7 +47,7 @@ export async function endPreview({ database, desired, clock }: Machine, environm
   return ended;
 }
 
-/** `Watch` notes the end of a workflow. */
+/** Returns true if a workflow is still working on any of these deployments. `Watch` records when a workflow completes. */
 export async function isWorkedOn({ database }: Machine, deployments: readonly string[]): Promise<boolean> {
   if (deployments.length === 0) return false;
   const row = await database.read
@@ -66,7 +69,7 @@ export async function deleteDeployment(
   await workspace.remove(deployment);
 }
 
-/** False: somebody has deployed into it meanwhile, so the environment stays. */
+/** Returns false if a new deployment was made to the preview in the meantime. The environment is then kept. */
 export async function deletePreview(
   { database, desired, clock }: Machine,
   environment: string,
@@ -90,7 +93,7 @@ export async function deletePreview(
       .select(["projectId", "name"])
       .where("id", "=", environment)
       .executeTakeFirst();
-    // It was deleted by an earlier execution of this step.
+    // An earlier execution of this step has already deleted it.
     if (row === undefined) return true;
     for (const table of ["variable", "domain"] as const)
       await change.deleteFrom(table).where("environmentId", "=", environment).execute();

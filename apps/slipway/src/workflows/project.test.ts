@@ -6,7 +6,7 @@ import { World } from "../testing/world.ts";
 const HOST = "shop.localhost";
 
 describe("a project", () => {
-  it("is off the net at once, and deleted in three days with all that belongs to it", async () => {
+  it("goes offline immediately, and is deleted with all its data after three days", async () => {
     await using world = await World.open();
     const live = await world.deploy();
     const { id: environment } = await world.production();
@@ -23,7 +23,7 @@ describe("a project", () => {
     assert.equal(await world.statusOf(await world.deploy()), "ready");
   });
 
-  it("can be restored until the last second, and a second deletion has its full time", async () => {
+  it("can be restored until the last second, and a second deletion gets the full delay", async () => {
     await using world = await World.open();
     const live = await world.deploy();
     await world.deletions.delete("shop", "ada");
@@ -43,7 +43,7 @@ describe("a project", () => {
     assert.deepEqual(await world.views.projects(), []);
   });
 
-  it("is deleted although the call for it was lost", async () => {
+  it("is deleted even if the scheduled call was lost", async () => {
     await using world = await World.open();
     await world.deploy();
     await world.deletions.delete("shop", "ada");
@@ -59,7 +59,7 @@ describe("a project", () => {
     assert.deepEqual(await world.views.projects(), []);
   });
 
-  it("ends what is under way when it is to be deleted", async () => {
+  it("cancels in-flight deployments when its deletion is scheduled", async () => {
     await using world = await World.open();
     const id = await world.begin();
     world.machine.regions[0].slow.add(id);
@@ -71,7 +71,7 @@ describe("a project", () => {
     assert.deepEqual(world.machine.regions[0].running, []);
   });
 
-  it("of the same name from another folder is refused, with the ways out", async () => {
+  it("with the same name from another directory is rejected, with suggested fixes", async () => {
     await using world = await World.open();
     await world.deploy({ name: "api", origin: "/north/api" });
     await assert.rejects(
@@ -85,7 +85,7 @@ describe("a project", () => {
     assert.deepEqual(names, ["api", "south-api"]);
   });
 
-  it("has another host name than one whose long name begins alike", async () => {
+  it("gets a different host name from a project whose long name has the same prefix", async () => {
     await using world = await World.open();
     const name = "a-very-long-name-that-describes-the-billing-of-the-northern-region-of-";
     for (const end of ["europe", "america"]) await world.deploy({ name: name + end, origin: `/${end}` });
@@ -96,7 +96,7 @@ describe("a project", () => {
 });
 
 describe("projects", () => {
-  it("know each other's addresses, which stay the same", async () => {
+  it("get each other's addresses, which are stable", async () => {
     await using world = await World.open();
     await world.deploy({ name: "shop-api", origin: "/api" });
     await world.deploy({ name: "shop", origin: "/shop" });

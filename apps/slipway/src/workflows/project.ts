@@ -10,13 +10,16 @@ import type { Machine } from "./machine.ts";
 import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
 
-/** The call for a deletion may come this early by the machine's clock, ms. If it comes earlier, the deletion has been postponed. */
+/**
+ * How early the purge call may arrive by the machine's clock, in milliseconds. If it arrives earlier, the deletion has been
+ * postponed.
+ */
 const EARLY_MS = 60_000;
 
 export interface DeletionRequest {
-  /** Given by the caller: the same id is the same deletion. */
+  /** Chosen by the caller. Requests with the same id are the same deletion. */
   readonly id: string;
-  /** When everything is deleted, ms since the epoch. Until then it can be restored. */
+  /** When the project is purged, in epoch milliseconds. It can be restored until then. */
   readonly dueAt: number;
   readonly actor: string;
   readonly reason?: string;
@@ -24,17 +27,17 @@ export interface DeletionRequest {
 
 export type DeletionOutcome =
   | { readonly kind: "scheduled"; readonly id: string; readonly dueAt: number }
-  /** It was to be deleted already: this changes nothing. */
+  /** A deletion was already scheduled, so the request had no effect. */
   | { readonly kind: "unchanged"; readonly id: string; readonly dueAt: number };
 
 /**
- * A project, as far as its end is concerned. Its handlers run one at a time: of a restore and the deletion at the same moment, whichever
- * comes first wins.
+ * Defines the virtual object that deletes and restores a project. Its handlers run one at a time, so if a restore races with
+ * the purge, the first one wins.
  */
 export function defineProject(machine: Machine) {
   const { database, desired, clock } = machine;
   return object("project", {
-    /** Takes the project off the net, and plans to delete it. */
+    /** Takes the project offline and schedules its deletion. */
     delete: async (ctx, request: DeletionRequest): Promise<DeletionOutcome> => {
       const outcome = await ctx.run("schedule", async () => {
         const scheduled = await database.change((change) => schedule(change, ctx.key, request, clock.now()));
@@ -48,7 +51,7 @@ export function defineProject(machine: Machine) {
       return outcome;
     },
 
-    /** Takes the deletion back. Returns false if there is none, or if it is too late. */
+    /** Cancels the scheduled deletion. Returns false if there is none, or if it is too late. */
     restore: async (ctx, actor: string): Promise<boolean> => {
       const restored = await ctx.run("restore", async () => {
         const found = await database.change((change) => restore(change, ctx.key, actor, clock.now()));
@@ -62,7 +65,7 @@ export function defineProject(machine: Machine) {
       return true;
     },
 
-    /** Deletes everything that belongs to the project. Each step can be repeated, and the rows go last. */
+    /** Deletes everything that belongs to the project. Each step is idempotent, and the rows are deleted last. */
     purge: async (ctx, deletion: string): Promise<void> => {
       const deployments = await ctx.run("begin", () =>
         database.change((change) => beginPurge(change, ctx.key, deletion, clock.now())),
@@ -104,7 +107,7 @@ async function schedule(
     .where("project.id", "=", projectId)
     .executeTakeFirstOrThrow();
   if (project.deletionId !== null) {
-    // The step may have been executed before: then this is its own work.
+    // If the ids match, an earlier execution of this step scheduled the deletion.
     const kind = project.deletionId === id ? "scheduled" : "unchanged";
     return { kind, id: project.deletionId, dueAt: project.dueAt ?? dueAt };
   }
@@ -136,7 +139,7 @@ async function schedule(
   return { kind: "scheduled", id, dueAt };
 }
 
-/** Its host names get another page. */
+/** Increments the route versions, because the project's host names now serve a different page. */
 async function grow(change: Change, projectId: string): Promise<void> {
   await change
     .updateTable("environment")
@@ -178,7 +181,7 @@ async function noteCall({ database }: Machine, deletion: string, invocationId: s
   );
 }
 
-/** Null when there is nothing to restore. */
+/** Returns null if there is nothing to restore. */
 async function restore(change: Change, projectId: string, actor: string, at: number) {
   const deletion = await change
     .selectFrom("deletion")
@@ -204,7 +207,10 @@ async function restore(change: Change, projectId: string, actor: string, at: num
   return { id: deletion.id, call: deletion.call, stopped };
 }
 
-/** The deployments to delete. Null when the project was restored, deleted by another call, or is due later by now: `Watch` calls then. */
+/**
+ * Returns the deployments to delete. Returns null if the project was restored, was deleted by another call, or is now due
+ * later. In the last case, `Watch` calls again when it is due.
+ */
 async function beginPurge(
   change: Change,
   projectId: string,

@@ -11,7 +11,7 @@ import {
   retirementStop,
 } from "./references.ts";
 
-it("references name the handlers that are defined", async () => {
+it("references match the defined handlers", async () => {
   await using world = await World.open();
   const { environment, project, retirement } = world.core.services;
   for (const [reference, { service, handler, kind }] of [

@@ -1,6 +1,6 @@
 /**
- * References to handlers whose definitions depend on each other: an environment sends retirements, and a project starts its
- * environments again. `services.test.ts` compares them with the definitions.
+ * References to handlers whose definitions depend on each other: an environment sends retirements, and a project restarts
+ * its environments. `references.test.ts` compares them with the definitions.
  */
 
 import type { HandlerRef } from "@holdfast/sdk";
@@ -9,11 +9,11 @@ import type { Activation, ActivationRequest } from "../database/activate.ts";
 
 export interface Retirement {
   readonly deployment: string;
-  /** The switch that replaced it. */
+  /** The traffic switch that replaced the deployment. */
   readonly activation: string;
 }
 
-/** `request` is the id of the request's row. Stops that an earlier version of Slipway accepted have none. */
+/** `request` is the id of the request's row. Stops accepted by older versions of Slipway have none. */
 export type StoppedBy = "idle" | { readonly actor: string; readonly request?: string };
 
 function reference<Args extends readonly unknown[], Output>(

@@ -14,14 +14,14 @@ export function lacksCapacity(regions: readonly Region[], deployment: string): b
   return regions.some((region) => region.lacksCapacity?.(deployment) === true);
 }
 
-/** The ends of the commands that people run beside a deployment. */
+/** Returns the exit promises of the one-off commands that run alongside a deployment. */
 export function commandsOf(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
   return regions.flatMap((region) => region.commandsOf(deployment));
 }
 
 /**
- * Whether the live version has to end before the one with that plan starts: as the plan says, else if it has written files, or if a
- * command runs that may be about to write the first ones.
+ * Returns true if the live version must stop before the next one starts. The plan's `keepsFiles` decides if it is set.
+ * Otherwise this is true if the live version has written files, or has a running command that may be about to write some.
  */
 export async function hasToEndFirst(
   regions: readonly Region[],
@@ -29,7 +29,7 @@ export async function hasToEndFirst(
   next: Plan | undefined,
 ): Promise<boolean> {
   if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
-  const local = regions.filter(({ takes }) => takes !== "images"); // What a pod writes is lost anyway.
+  const local = regions.filter(({ takes }) => takes !== "images"); // Files written in a pod are lost anyway.
   if (commandsOf(local, live).length > 0) return true;
   return (await Promise.all(regions.map((region) => region.keepsFiles(live, environment)))).includes(true);
 }

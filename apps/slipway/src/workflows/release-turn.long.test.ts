@@ -11,7 +11,7 @@ import { behindText } from "../text/waiting.ts";
 
 const ADA = { actor: "ada" };
 
-/** Two versions without a release command, then one for every later deployment. Steps are stored, as they are in production. */
+/** Deploys two versions without a release command, and gives every later deployment one. Steps are stored, as in production. */
 async function withRelease(world: World, settings: Partial<AppSettings> = {}) {
   Object.assign(world.machine, { recorder: new DatabaseRecorder(world.machine) });
   const [region] = world.machine.regions;
@@ -33,7 +33,7 @@ async function withRelease(world: World, settings: Partial<AppSettings> = {}) {
   return { region, first, second, begin, unblock, released, environment: (await world.production()).id };
 }
 
-/** A deployment that was built but held, so that its promotion runs the release command. */
+/** Creates a deployment that is built but held, so that promoting it runs the release command. */
 async function heldDeployment(world: World, live: string): Promise<string> {
   const id = await world.begin({ tree: undefined });
   await world.environments.promote(live, ADA);
@@ -52,7 +52,7 @@ async function restartWorkflow(world: World, deployment: string): Promise<void> 
 }
 
 describe("a release command", () => {
-  it("can be cancelled with the command in the status of a deployment that it blocks", async () => {
+  it("can be cancelled with the command shown in the status of a deployment that it blocks", async () => {
     await using world = await World.open();
     const { region, begin } = await withRelease(world, { keepsFiles: true });
     const blocker = await begin(region.hangingReleases);
@@ -71,7 +71,7 @@ describe("a release command", () => {
     assert.equal((await world.production()).live, hotfix);
   });
 
-  it("does not run after that of a newer deployment that goes live", async () => {
+  it("does not run after the release command of a newer deployment that goes live", async () => {
     await using world = await World.open();
     const { region, begin, unblock, released } = await withRelease(world);
     const running = await begin(region.hangingReleases);
@@ -153,7 +153,7 @@ describe("a release command", () => {
   });
 });
 
-describe("the release command of a promotion that has been superseded", () => {
+describe("the release command of a superseded promotion", () => {
   async function superseded(world: World) {
     const { region, first, second } = await withRelease(world, { releaseGraceMs: 60_000 });
     const [held, other] = [await heldDeployment(world, second), await heldDeployment(world, second)];

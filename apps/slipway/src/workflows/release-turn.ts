@@ -1,4 +1,7 @@
-/** The release commands of an environment run one at a time, and a command that hangs does not block a later request. */
+/**
+ * A lock that makes an environment's release commands run one at a time, without letting a hung command block a later
+ * request.
+ */
 
 import { TerminalError, type Context } from "@holdfast/sdk";
 
@@ -16,19 +19,20 @@ import { UNDER_WAY } from "../model/deployment-status.ts";
 import type { Machine } from "./machine.ts";
 import { requireFirst, standing, until, whileFirst, type Claim, type Condition } from "./precedence.ts";
 
-/** Default of `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
+/** The default for `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
 const RELEASE_GRACE_MS = 15 * 60_000;
 
-/** Runs the command, and aborts its signal when it has to make way. Settles only after the command has ended. */
+/** Runs the command, and aborts its signal when it has to yield. Settles only after the command has exited. */
 export type RunCommand = (
   signal: AbortSignal,
   command: (signal: AbortSignal) => Promise<void>,
 ) => Promise<void>;
 
 /**
- * Calls `step` when no other release command of the environment is running. If `step` fails, the caller gives up the turn with `standDown`.
+ * Calls `step` once no other release command of the environment is running. If `step` fails, the caller must release the
+ * lock with `standDown`.
  *
- * Crash argument: the turn is a column of the request, so it survives a crash, as a command in a cluster does.
+ * Crash safety: the lock is a column of the request's row, so it survives a crash, just as a command in a cluster does.
  */
 export async function inReleaseTurn(
   ctx: Context,
@@ -85,8 +89,8 @@ async function takeTurn(machine: Machine, claim: Claim, signal: AbortSignal): Pr
 }
 
 /**
- * The request that the release command of the request `id` has to wait for. Of the commands that wait, the newest goes first. None begins
- * while a later request is starting, because an older migration could undo a newer one.
+ * Returns the request that the release command of request `id` must wait for. The newest waiting command runs first. No
+ * command starts while a later request is starting, because an older migration could undo a newer one.
  */
 export function releaseAhead(requests: readonly RequestRow[], id: string): RequestRow | undefined {
   const own = requests.find((row) => row.id === id);
@@ -99,7 +103,7 @@ export function releaseAhead(requests: readonly RequestRow[], id: string): Reque
   );
 }
 
-/** A request other than `id` whose release command is running in the environment's exclusive handler. */
+/** Returns a request other than `id` whose release command is running in the environment's exclusive handler. */
 export function exclusiveRelease(requests: readonly RequestRow[], id: string): RequestRow | undefined {
   return requests.find((row) => row.id !== id && row.releasingSince !== null && row.isQueued === 1);
 }
@@ -144,7 +148,7 @@ async function runStoppably(
   }
 }
 
-/** Returns the error if the command has to stop now, or the time at which it will have to. */
+/** Returns an error if the command must stop now, or the time at which it must stop, if there is one. */
 async function reasonToStop(
   { database, clock }: Machine,
   { environment, request }: Claim,

@@ -12,7 +12,7 @@ const ROUNDS = 6;
 const EVENTS = 9;
 const ADA = { actor: "ada" };
 
-/** Checks one run against a model that is only a list: the targets of the requests that can still succeed, oldest first. */
+/** Checks one run against a simple model: a list of the targets of the requests that can still succeed, oldest first. */
 class Run {
   readonly #world: World;
   readonly #random: ReturnType<typeof createRandom>;
@@ -82,7 +82,7 @@ class Run {
     if (fate === "stuck") region.slow.add(id);
     if (fate === "hanging") region.hangingReleases.add(id);
     if (fate === "broken") region.broken.set(id, "it crashes");
-    // Its release command ends the one that hangs.
+    // This deployment's release command stops the hanging one.
     this.#stuck = this.#stuck.filter((each) => !region.hangingReleases.has(each));
     if (fate === "healthy") this.#succeed(id);
     else if (fate !== "broken") this.#stuck.push(id);
@@ -135,7 +135,7 @@ class Run {
     await this.#world.restart();
   }
 
-  /** A request that can succeed is live by now, whatever is stuck before it. */
+  /** Checks that a request that can succeed is live by now, regardless of any stuck requests before it. */
   async #check(): Promise<void> {
     const world = this.#world;
     await world.look();
@@ -145,12 +145,12 @@ class Run {
 }
 
 describe(
-  "the newest request that can succeed goes live, and waits for no stuck one",
+  "the newest request that can succeed goes live without waiting for stuck ones",
   { concurrency: true },
   () => {
     for (let round = 0; round < ROUNDS; round++) {
       const keepsFiles = round % 2 === 1;
-      it(`with the seed ${SEED}, round ${round}`, async () => {
+      it(`with seed ${SEED}, round ${round}`, async () => {
         await using world = await World.open();
         world.machine.builder.settings = { releaseGraceMs: 15_000, keepsFiles };
         world.machine.builder.release = "migrate";

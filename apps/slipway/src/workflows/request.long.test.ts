@@ -171,7 +171,7 @@ for (const keepsFiles of [false, true]) {
 }
 
 describe("requests", () => {
-  it("make one switch of two hundred concurrent rollbacks", async () => {
+  it("cause only one switch for two hundred concurrent rollbacks", async () => {
     await using world = await World.open();
     const [, second] = [await world.deploy(), await world.deploy(), await world.deploy()];
     const { id } = await world.production();
@@ -181,7 +181,7 @@ describe("requests", () => {
     assert.equal((await world.views.history(id)).length, 4);
   });
 
-  it("give the room of an earlier start to a later one", async () => {
+  it("give the capacity of an earlier start to a later one", async () => {
     await using world = await World.open();
     world.machine.builder.settings = { instances: 4 };
     await world.deploy();
@@ -192,7 +192,7 @@ describe("requests", () => {
     assert.equal(await world.statusOf(stuck), "superseded");
   });
 
-  it("hold a deployment that began before a promotion, and run its release command when it is promoted", async () => {
+  it("hold a deployment that started before a promotion, and run its release command when it is promoted", async () => {
     await using world = await World.open();
     const [first] = [await world.deploy(), await world.deploy()];
     world.machine.builder.release = "migrate";
@@ -206,7 +206,7 @@ describe("requests", () => {
     assert.deepEqual(world.machine.regions[0].releases, [`${late}: migrate`]);
   });
 
-  it("are not blocked by a live version that cannot start again after a failed replacement", async () => {
+  it("are not blocked by a live version that cannot restart after a failed replacement", async () => {
     await using world = await World.open();
     const [region] = world.machine.regions;
     world.machine.builder.settings = { keepsFiles: true };
@@ -268,7 +268,7 @@ describe("requests and restarts", () => {
     assert.equal((await restart).outcome, "superseded");
   });
 
-  it("let a restart override an earlier stop that has not begun", async () => {
+  it("let a restart override an earlier stop that has not started", async () => {
     await using world = await World.open();
     const live = await world.deploy();
     const { id: environmentId } = await world.production();
@@ -290,7 +290,7 @@ describe("requests and restarts", () => {
     await assertServes(world, live);
   });
 
-  it("let traffic restart a sleeping version after they have interrupted such a restart and failed", async () => {
+  it("let traffic restart a sleeping version after a request interrupted such a restart and then failed", async () => {
     await using world = await World.open();
     const [region] = world.machine.regions;
     world.machine.builder.settings = { keepsFiles: true };
@@ -309,7 +309,7 @@ describe("requests and restarts", () => {
 });
 
 describe("interrupted requests", () => {
-  it("are carried out after a crash between their row and their workflow", async () => {
+  it("are carried out after a crash between inserting their row and starting their workflow", async () => {
     await using world = await World.open();
     const [first] = [await world.deploy(), await world.deploy()];
     const { id: environmentId } = await world.production();

@@ -50,7 +50,8 @@ export function defineRequest(machine: Machine) {
 }
 
 /**
- * Starts a deployment and switches traffic to it, unless a later request succeeds first. The caller calls `finishRequest` afterwards.
+ * Starts a deployment and switches traffic to it, unless a later request succeeds first. The caller must call
+ * `finishRequest` afterwards.
  *
  * The start runs outside the environment's exclusive handler, unless the live version has to stop for it.
  */
@@ -153,7 +154,10 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
   }
 }
 
-/** Deletes the request's row. If an earlier request stopped the live version and then yielded to this one, starts that version again. */
+/**
+ * Deletes the request's row. If an earlier request stopped the live version and then yielded to this one, restarts that
+ * version.
+ */
 export async function finishRequest(
   ctx: Context,
   { database, clock }: Machine,

@@ -5,7 +5,7 @@ import { awaitRequests, whenUnused } from "./long-requests.ts";
 import type { Machine } from "./machine.ts";
 import type { Retirement } from "./references.ts";
 
-/** Stops a deployment that has been replaced. It can be started again from its artifact. */
+/** Stops a deployment that has been replaced. It can be restarted from its artifact. */
 export function defineRetirement(machine: Machine) {
   const { database, desired, clock } = machine;
   return service("retirement", {
@@ -20,7 +20,7 @@ export function defineRetirement(machine: Machine) {
           );
         });
       } catch (error) {
-        // An earlier Slipway has recorded the end of their time as a failure of the step.
+        // Older versions of Slipway recorded the drain timeout as a failure of this step.
         if (error instanceof CancelledError || !(error instanceof TerminalError)) throw error;
       }
       await ctx.run("stop", async () => {
@@ -42,7 +42,7 @@ function placeOf({ database }: Machine, deployment: string) {
     .executeTakeFirst();
 }
 
-/** It may have been live again since, and been replaced again: then a later call stops it, at its own time. */
+/** The deployment may have gone live and been replaced again since. In that case, a later call stops it on its own schedule. */
 async function isStillReplaced(
   { database }: Machine,
   deployment: string,

@@ -15,7 +15,7 @@ export interface Services {
   readonly retirement: ReturnType<typeof defineRetirement>;
 }
 
-/** The durable part of Slipway, on the given machine. */
+/** Defines Slipway's durable services on the given machine. */
 export function defineServices(machine: Machine): Services {
   return {
     deployment: defineDeployment(machine),

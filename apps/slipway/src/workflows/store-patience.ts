@@ -3,10 +3,13 @@ import { TerminalError, type RetryOptions, type StepContext } from "@holdfast/sd
 import { reasonOf } from "../model/error-reason.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 
-/** Half an hour. */
+/** Retries for about 30 minutes. */
 export const STORE_RETRY = { attempts: 35, initial: "1s", max: "1m" } as const satisfies RetryOptions;
 
-/** For a step with `STORE_RETRY`: it waits for the store all that time, and is given up after `attempts` for any other reason. */
+/**
+ * Wraps the work of a step that uses `STORE_RETRY`. An unavailable store is retried for the whole period. Any other error
+ * fails the step after `attempts`.
+ */
 export function waitingForStore<Result>(
   attempts: number,
   work: (step: StepContext) => Promise<Result>,
