@@ -1,4 +1,5 @@
-// DBOS as it is meant: inside a program. Arguments: the address of the database, milliseconds of warm-up and of measuring.
+// Runs DBOS embedded in a program, as it is designed to be used. Arguments: the database URL, and the warm-up and
+// measurement durations in milliseconds.
 
 import { DBOS } from "@dbos-inc/dbos-sdk";
 

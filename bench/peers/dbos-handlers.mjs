@@ -1,5 +1,5 @@
-// The workflows of the benchmark with DBOS, behind an HTTP server that answers the same paths as the other contenders.
-// Arguments: host and port to listen on, the address of the database, and whether this is a "new" start or one "again".
+// The benchmark's workflows for DBOS, behind an HTTP server that serves the same paths as the other contenders.
+// Arguments: the host and port to listen on, the database URL, and "new" for a first start or "again" for a restart.
 
 import { createServer } from "node:http";
 
@@ -32,7 +32,7 @@ const nap = workflow("nap", async () => {
 });
 
 const fan = workflow("fan", async () => {
-  // Starting one takes the next number of the parent's steps, so they are started in order and run together.
+  // Each start uses the parent's next step number, so the children are started sequentially and then run concurrently.
   const handles = [];
   for (let call = 0; call < FAN_CALLS; call++) handles.push(await DBOS.startWorkflow(answer)());
   const answers = await Promise.all(handles.map((handle) => handle.getResult()));
@@ -74,7 +74,7 @@ async function answerTo(path, body) {
   const [, service, second, third, fourth] = path.split("/");
   const input = body === "" ? [] : [JSON.parse(body)];
   if (service === "bench" && third === undefined) {
-    // Not as a method: DBOS takes what a workflow is called on for an instance of a class of its own.
+    // Do not call it as a method, because DBOS would treat the receiver as an instance of one of its own classes.
     const call = CALLS[second];
     return { status: 200, body: await call(...input) };
   }

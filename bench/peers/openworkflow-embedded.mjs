@@ -1,5 +1,5 @@
-// OpenWorkflow on SQLite, with its worker in the program. Arguments: the database's file, milliseconds of warm-up and of
-// measuring.
+// Runs OpenWorkflow on SQLite with an in-process worker. Arguments: the database file, and the warm-up and measurement
+// durations in milliseconds.
 
 import { OpenWorkflow } from "openworkflow";
 import { BackendSqlite } from "openworkflow/sqlite";
@@ -18,7 +18,7 @@ const flow = engine.defineWorkflow({ name: "flow" }, async ({ input: steps, step
 });
 
 const load = loadOfArguments();
-// It runs one workflow at a time unless it is told otherwise.
+// By default, a worker runs one workflow at a time.
 const worker = engine.newWorker({ concurrency: load.concurrency });
 await worker.start();
 await keepGoing(load, async (key, steps) => {

@@ -1,5 +1,5 @@
-// The handlers of the benchmark, served to Restate. Arguments: host and port of the ingress.
-// Word for word what ../src/handlers/holdfast.ts does.
+// The benchmark's handlers for Restate. Arguments: the host and port of the ingress.
+// They mirror ../src/handlers/holdfast.ts exactly.
 
 import { createServer } from "node:http2";
 
@@ -43,7 +43,7 @@ const bench = restate.service({
       await ctx.run("publish", () => resolver.resolve(id));
       return promise;
     },
-    // Holdfast gives up the attempt of a handler that sleeps for long at once; Restate does after this much silence.
+    // Holdfast suspends a handler immediately for a long sleep. Restate suspends it after this inactivity timeout.
     sleeper: restate.createServiceHandler(
       { inactivityTimeout: { milliseconds: 100 } },
       async (ctx, [ms, key]) => {
@@ -76,7 +76,7 @@ const counter = restate.object({
   },
 });
 
-/** Keys whose handler has been entered before: Restate does not tell a handler which attempt it is. */
+/** Keys whose handler has run before. Restate does not tell a handler its attempt number. */
 const entered = new Set();
 
 const long = restate.workflow({

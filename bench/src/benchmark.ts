@@ -1,4 +1,4 @@
-/** One run of the benchmark, from the first process to the last. */
+/** Runs the benchmark once, including starting and stopping all its processes. */
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { contendersNamed } from "./contenders/all-contenders.ts";
@@ -18,7 +18,7 @@ const WARMUP_SHARE = 0.25;
 
 export interface Listener {
   onProgress(text: string): void;
-  /** With all results so far, which name what is missing. */
+  /** Called after each scenario with all results so far, which also list the missing scenarios. */
   onScenario(record: ScenarioRecord, results: Results): void;
 }
 
@@ -76,7 +76,7 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
   return resultsSoFar();
 }
 
-/** What a run with these options measures, in this order. */
+/** Returns the scenarios that a run with these options measures, in order. */
 export function scenariosOf(options: Options): readonly string[] {
   return labelsOf(chosenCells(options));
 }

@@ -16,7 +16,7 @@ const PATH = `${process.env["PATH"]}:/usr/sbin:/sbin`;
 
 export type Docker = Pick<Podman, "address" | "network" | "run" | "stop">;
 
-/** Why Docker's engine cannot be started here. Undefined if it can. */
+/** Returns the reason Docker's engine cannot be started on this machine, or undefined if it can. */
 export function dockerMissing(): string | undefined {
   const isInstalled = spawnSync("dockerd", ["--version"], { env: { PATH } }).status === 0;
   return isInstalled ? ownNetworkMissing() : "needs dockerd: apt-get install docker.io";
@@ -39,7 +39,7 @@ export async function startDocker(): Promise<Docker> {
   };
   const file = join(folder, "daemon.json");
   writeFileSync(file, JSON.stringify(settings));
-  // With its own mounts and /run, the engine leaves no mount behind and does not find the machine's containerd.
+  // With its own mount namespace and /run, the engine leaves no mounts behind and does not find the host's containerd.
   const script = 'mount -t tmpfs tmpfs /run && exec dockerd --config-file "$1"';
   const env = { PATH, HOME: folder, DOCKER_HOST: address };
   const daemon = spawn("unshare", ["--mount", "sh", "-c", script, "sh", file], {

@@ -1,4 +1,7 @@
-/** The control plane of a real Kubernetes on free ports, for tests and demonstrations: etcd, API server, controllers and scheduler. */
+/**
+ * A real Kubernetes control plane on free ports, for tests and demos: etcd, the API server, the controllers and the
+ * scheduler.
+ */
 
 import { execFile } from "node:child_process";
 import { createSign, generateKeyPairSync, randomBytes } from "node:crypto";
@@ -20,10 +23,10 @@ const PROGRAMS = [
   "kubectl",
 ];
 const ISSUER = "https://kubernetes.default.svc";
-/** The API server takes a token for so long after its end. */
+/** The API server accepts a token for this long after it expires. */
 const LEEWAY_SECONDS = 60;
 
-/** The cluster's programs are looked for where `.ci/run` puts them, and then on the path. */
+/** The search path for the cluster's programs: first the directory where `.ci/run` installs them, then PATH. */
 export const KUBERNETES_PATH = [
   join(homedir(), FOLDER, "bin"),
   process.env["PATH"],
@@ -35,7 +38,7 @@ export function isInstalled(program: string): boolean {
   return KUBERNETES_PATH.split(delimiter).some((folder) => existsSync(join(folder, program)));
 }
 
-/** Why no control plane can be started here. Undefined if one can. */
+/** Returns the reason a control plane cannot be started on this machine, or undefined if it can. */
 export function kubernetesMissing(): string | undefined {
   const missing = PROGRAMS.find((program) => !isInstalled(program));
   const how = `micromamba create -y -p ~/${FOLDER} -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd`;
@@ -43,21 +46,24 @@ export function kubernetesMissing(): string | undefined {
 }
 
 export interface ClusterOptions {
-  /** The name of its context. */
+  /** The name of the cluster's kubeconfig context. */
   readonly name?: string;
-  /** Where pods reach its API server. It then listens on all addresses, so this is for a network namespace of one's own. */
+  /**
+   * The address at which pods reach the API server. The server then listens on all addresses, so use this only in a separate
+   * network namespace.
+   */
   readonly address?: string;
 }
 
-/** It has no node: pods stay pending until `KubernetesNode` brings one. */
+/** A cluster without nodes. Pods stay pending until a `KubernetesNode` joins. */
 export class KubernetesCluster implements AsyncDisposable {
   readonly name: string;
   readonly folder: string;
-  /** Of the API server, on loopback: a test's process connects to nothing else. */
+  /** The API server's URL. It is on loopback, because test processes connect to nothing else. */
   readonly url: string;
-  /** A file that gives all rights. */
+  /** The path of a kubeconfig with full permissions. */
   readonly kubeconfig: string;
-  /** That of `kubeconfig`. */
+  /** The token in `kubeconfig`. */
   readonly token = randomBytes(16).toString("hex");
   readonly certificateFile: string;
   readonly #address: string | undefined;
@@ -85,9 +91,9 @@ export class KubernetesCluster implements AsyncDisposable {
     this.#etcdUrl = etcdUrl;
   }
 
-  /** Makes its files in `folder`, and starts it. */
+  /** Creates the cluster's files in `folder` and starts the cluster. */
   static async start(folder: string, options: ClusterOptions = {}): Promise<KubernetesCluster> {
-    // As its certificate names it.
+    // Use the host name that appears in the server's certificate.
     const url = `https://${options.address === undefined ? "127.0.0.1" : "localhost"}:${await takeFreePort()}`;
     const cluster = new KubernetesCluster(folder, options, url, `http://127.0.0.1:${await takeFreePort()}`);
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
@@ -119,8 +125,8 @@ export class KubernetesCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts it on the same objects and port. It refuses to resume a watch that has missed a change: 410 Gone. The controllers are started
-   * anew too: they would pause for up to a minute before they look again, and take the nodes for lost meanwhile.
+   * Restarts the API server with the same objects and port. A watch that missed a change then gets 410 Gone. The controllers
+   * are restarted too, because they would otherwise back off for up to a minute and consider the nodes lost.
    */
   async restartApiServer(): Promise<void> {
     await this.killApiServer();
@@ -139,7 +145,7 @@ export class KubernetesCluster implements AsyncDisposable {
       "token-auth-file": join(this.folder, "tokens.csv"),
       "authorization-mode": "RBAC",
       "kubelet-preferred-address-types": "InternalIP",
-      // The pods of a node that is gone are given up after seconds, not after five minutes.
+      // Evict the pods of a lost node after seconds instead of five minutes.
       "default-not-ready-toleration-seconds": 1,
       "default-unreachable-toleration-seconds": 1,
     };
@@ -147,7 +153,7 @@ export class KubernetesCluster implements AsyncDisposable {
     await this.#startControllers();
   }
 
-  /** As a crash. Pods go on. */
+  /** Simulates a crash of the API server. Pods keep running. */
   async killApiServer(): Promise<void> {
     await Promise.all([this.#scheduler, this.#controllers, this.#apiServer].map((server) => server.kill()));
   }
@@ -169,19 +175,19 @@ export class KubernetesCluster implements AsyncDisposable {
     ]);
   }
 
-  /** Starts one more of Kubernetes' programs. It ends with the cluster. */
+  /** Starts another Kubernetes program, which stops with the cluster. */
   run(program: string, flags: Flags): Promise<void> {
     const server = new ServerProcess();
     this.#others.push(server);
     return server.start(commandOf(program, flags));
   }
 
-  /** Whether the API server answers this path with 200. */
+  /** Returns true if the API server responds to this path with 200. */
   async has(path: string): Promise<boolean> {
     return (await this.read(path)) !== undefined;
   }
 
-  /** What the API server answers to this path. Undefined for anything but 200. It takes far less time than `kubectl`. */
+  /** Returns the API server's response for this path, or undefined unless the status is 200. Much faster than `kubectl`. */
   read(path: string): Promise<string | undefined> {
     const headers = { authorization: `Bearer ${this.token}` };
     return new Promise((resolve, reject) => {
@@ -193,19 +199,19 @@ export class KubernetesCluster implements AsyncDisposable {
     });
   }
 
-  /** Runs `kubectl` with all rights, and resolves with its output. `input` is for `--filename=-`. */
+  /** Runs `kubectl` with full permissions, and resolves with its output. `input` is for `--filename=-`. */
   kubectl(words: readonly string[], input = ""): Promise<string> {
     const env = { PATH: KUBERNETES_PATH, HOME: this.folder, KUBECONFIG: this.kubeconfig };
     return new Promise((resolve, reject) => {
       execFile("kubectl", words, { env, maxBuffer: Infinity }, (error, output) =>
         error === null ? resolve(output) : reject(new Error(error.message)),
       )
-        .stdin?.on("error", () => undefined) // Most commands do not read it.
+        .stdin?.on("error", () => undefined) // Most commands do not read stdin.
         .end(input);
     });
   }
 
-  /** A token of a service account that the API server refuses after `seconds`. It would itself issue none for less than ten minutes. */
+  /** Signs a service account token that expires after `seconds`. The API server itself issues none for less than ten minutes. */
   async tokenOf(namespace: string, name: string, seconds: number): Promise<string> {
     const account = await this.read(`/api/v1/namespaces/${namespace}/serviceaccounts/${name}`);
     if (account === undefined) throw new Error(`There is no service account ${name} in ${namespace}.`);
@@ -229,7 +235,7 @@ export class KubernetesCluster implements AsyncDisposable {
   }
 }
 
-/** The text of a kubeconfig with a context for each cluster, by its name. The first is the current one. */
+/** Returns a kubeconfig with one context per cluster, named after it. The first is the current context. */
 export function kubeconfigOf(
   entries: readonly { readonly cluster: KubernetesCluster; readonly user: object }[],
 ): string {
@@ -248,7 +254,7 @@ export function kubeconfigOf(
 
 type Flags = Readonly<Record<string, string | number | boolean>>;
 
-/** It counts as started at once. */
+/** Builds a command that counts as started immediately. */
 function commandOf(command: string, flags: Flags) {
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   return { command, args, environment: { PATH: KUBERNETES_PATH }, health: () => Promise.resolve(true) };

@@ -1,7 +1,8 @@
 /**
- * A node whose pods really run: a kubelet and containerd. They have mounts, processes and a cgroup of their own, so a node that is killed
- * takes all of its pods with it, as a machine does. The pods' bridge is in the network of this process, which has to be its own
- * (own-network.ts). It pulls from registries on loopback without TLS, and from those with the API server's certificate. There is no DNS.
+ * A node that runs real pods, using a kubelet and containerd. It has its own mount namespace, PID namespace and cgroup, so
+ * killing the node kills all its pods, as on a real machine. The pods' bridge is created in this process's network
+ * namespace, which must be a separate one (own-network.ts). The node pulls from loopback registries without TLS, and from
+ * registries that use the API server's certificate. There is no DNS.
  */
 
 import { execFileSync } from "node:child_process";
@@ -34,7 +35,10 @@ const PAUSE = "localhost/pause:1";
 const REMOVE_TRIES = 200;
 const REMOVE_MS = 50;
 
-/** Runs in the node's folder. A kubelet changes settings of the whole kernel unless it finds them as it wants them, so files cover them. */
+/**
+ * Runs in the node's directory. The kubelet changes kernel-wide settings unless they already have the values that it wants,
+ * so the script mounts files with those values over them.
+ */
 const START = `set -e
 for folder in /run /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
 for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \\
@@ -46,7 +50,7 @@ until [ -S /run/containerd/containerd.sock ]; do kill -0 $!; sleep 0.1; done
 ctr --namespace k8s.io images import pause.tar
 exec kubelet --config kubelet.json "$@"`;
 
-/** Why no node can be started here. Undefined if one can. */
+/** Returns the reason a node cannot be started on this machine, or undefined if it can. */
 export function nodeMissing(): string | undefined {
   const isThere =
     ["containerd", "runc", "catatonit", "iptables"].every(isInstalled) &&
@@ -71,7 +75,7 @@ export class KubernetesNode implements AsyncDisposable {
     this.#folder = join(cluster.folder, name);
   }
 
-  /** Resolves when the cluster gives it pods. */
+  /** Resolves when pods can be scheduled on the node. */
   static async start(cluster: KubernetesCluster, name: string): Promise<KubernetesNode> {
     if (!isInOwnNetwork()) throw new Error("A node needs a network namespace of its own: enterOwnNetwork().");
     const node = new KubernetesNode(cluster, name);
@@ -113,7 +117,7 @@ export class KubernetesNode implements AsyncDisposable {
     });
   }
 
-  /** As a machine that loses its power: the cluster is not told. */
+  /** Simulates a power loss. The cluster is not notified. */
   async kill(): Promise<void> {
     await this.#server.kill();
     for (const hierarchy of hierarchies()) await removeCgroup(join(hierarchy, this.#cgroup));
@@ -124,9 +128,12 @@ export class KubernetesNode implements AsyncDisposable {
   }
 }
 
-/** Makes the cluster's services work: their addresses for pods, and their node ports on loopback. One cluster of a network can have that. */
+/**
+ * Starts kube-proxy, which provides service addresses for pods and node ports on loopback. Only one cluster per network
+ * namespace can use it.
+ */
 export async function startKubeProxy(cluster: KubernetesCluster, node: KubernetesNode): Promise<void> {
-  // With zeros, it leaves the settings of the whole kernel alone.
+  // Zero values keep kube-proxy from changing kernel-wide settings.
   const untouched = { "conntrack-max-per-core": 0, "oom-score-adj": 0 };
   await cluster.run("kube-proxy", {
     kubeconfig: cluster.kubeconfig,
@@ -173,14 +180,14 @@ function kubeletSettings(cgroup: string, port: number) {
     resolvConf: "",
     volumePluginDir: "/var/lib/volume-plugins",
     nodeLeaseDurationSeconds: 8,
-    // However full the machine's disk is, no pod is evicted and no image deleted.
+    // Never evict pods or delete images, however full the machine's disk is.
     evictionHard: { "memory.available": "0%" },
     imageGCHighThresholdPercent: 100,
     localStorageCapacityIsolation: false,
   };
 }
 
-/** The first container of each pod only holds its namespaces. `catatonit -P` does that, and needs no library. */
+/** Builds the pause image, whose container only holds a pod's namespaces. `catatonit -P` does that and needs no libraries. */
 function writePauseImage(folder: string): void {
   const tar = (...words: readonly string[]) => execFileSync("tar", ["-cf", ...words], { cwd: folder });
   const program = execFileSync("sh", ["-c", "command -v catatonit"], {
@@ -206,12 +213,12 @@ function writePauseImage(folder: string): void {
   tar("pause.tar", "manifest.json", "config.json", "layer.tar");
 }
 
-/** Version 2 of cgroups has one tree, version 1 one for each controller. */
+/** cgroup v2 has a single hierarchy. cgroup v1 has one per controller. */
 function hierarchies(): readonly string[] {
   return existsSync(join(CGROUPS, "cgroup.controllers")) ? [CGROUPS] : foldersIn(CGROUPS);
 }
 
-/** Waits for the processes that the kernel is still ending. */
+/** Retries while the kernel is still killing the cgroup's processes. */
 async function removeCgroup(path: string): Promise<void> {
   for (let tries = 1; existsSync(path); tries++) {
     for (const inner of foldersIn(path)) await removeCgroup(inner);

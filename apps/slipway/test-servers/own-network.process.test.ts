@@ -1,4 +1,4 @@
-// Every connection here is tried in a new namespace, so no packet leaves even if the guard is broken.
+// Every connection here is attempted in a new namespace, so no packet leaves the machine even if the guard is broken.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -12,7 +12,10 @@ import { OWN_ADDRESS, ownNetworkMissing, runInOwnNetwork } from "./own-network.t
 
 const BLOCKED = "ERR_IP_BLOCKED";
 
-/** How a guarded process fares with a pod's address, and with the two next to the pods' range. `run` starts Node with the given words. */
+/**
+ * Returns a guarded process's connection errors for a pod address, and for the two addresses adjacent to the pod range.
+ * `run` starts Node with the given arguments.
+ */
 async function outcomesOf(run) {
   const file = join(new TemporaryDirectory().path, "outcomes");
   const script = `const ask = (host) => new Promise((tell) => net.connect(80, host).on("error", ({ code }) => tell(code)));
@@ -21,12 +24,12 @@ async function outcomesOf(run) {
   return readFileSync(file, "utf8").split(",");
 }
 
-describe("the guard of the tests", { skip: ownNetworkMissing() }, () => {
-  it("lets a process in a test's own network try the pods, and nothing else", async () => {
+describe("the test network guard", { skip: ownNetworkMissing() }, () => {
+  it("allows only pod addresses in a test's own network namespace", async () => {
     assert.deepEqual(await outcomesOf(runInOwnNetwork), ["ENETUNREACH", BLOCKED, BLOCKED]);
   });
 
-  it("refuses the pods in any other network, whatever the variables say", async () => {
+  it("blocks pod addresses in any other namespace, regardless of environment variables", async () => {
     const env = { PATH: `${process.env.PATH}:/usr/sbin:/sbin`, SLIPWAY_OUTER_NETWORK: "net:[1]" };
     const withInterface = `ip address add ${OWN_ADDRESS}/32 dev lo; ip link add out type veth peer name in
       ip address add 192.0.2.1/32 dev out; ip link set in up; ip link set out up

@@ -1,12 +1,15 @@
-/** Bridges and rules of a firewall change the network that they are made in. So whoever makes them runs again in a namespace of its own. */
+/**
+ * Bridges and firewall rules modify the network namespace that they are created in. A process that needs them therefore
+ * reruns itself in a new namespace.
+ */
 
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readlinkSync } from "node:fs";
 
 /**
- * This machine, as pods reach it. It exists only in that namespace, from which no route leads out. The tests' guard (loopback-only.ts)
- * knows the namespace by it, and allows the pods' addresses there.
+ * The address at which pods reach this machine. It exists only in the new namespace, which has no route to the outside. The
+ * test guard (loopback-only.ts) recognizes the namespace by this address, and allows the pods' addresses there.
  */
 export const OWN_ADDRESS = "10.200.0.1";
 
@@ -15,7 +18,7 @@ const END_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const PATH = `${process.env["PATH"]}:/usr/sbin:/sbin`;
 const network = (): string => readlinkSync("/proc/self/ns/net");
 
-/** Why there can be no such namespace here. Undefined if there can. */
+/** Returns the reason a network namespace cannot be created on this machine, or undefined if it can. */
 export function ownNetworkMissing(): string | undefined {
   const { status } = spawnSync("unshare", ["--net", "ip", "link"], { env: { PATH } });
   return status === 0 ? undefined : "needs root on Linux, and ip: apt-get install iproute2";
@@ -25,7 +28,10 @@ export function isInOwnNetwork(): boolean {
   return process.env[OUTER] !== undefined && process.env[OUTER] !== network();
 }
 
-/** Runs Node with these words in a new namespace, with this process's output and signals. Resolves with its exit code. */
+/**
+ * Runs Node with these arguments in a new namespace, sharing this process's output and forwarding its signals. Resolves with
+ * the exit code.
+ */
 export async function runInOwnNetwork(words: readonly string[]): Promise<number> {
   const script = `ip link set lo up && ip address add ${OWN_ADDRESS}/32 dev lo && exec "$@"`;
   const env = { ...process.env, PATH, [OUTER]: network() };
@@ -38,7 +44,10 @@ export async function runInOwnNetwork(words: readonly string[]): Promise<number>
   return code ?? 1;
 }
 
-/** For the top of a test's file: runs the file in a new namespace and ends with it. Returns only there. */
+/**
+ * Call at the top of a test file. Reruns the file in a new namespace and exits with its exit code. Returns only inside that
+ * namespace.
+ */
 export async function enterOwnNetwork(): Promise<void> {
   if (!isInOwnNetwork()) process.exit(await runInOwnNetwork([...process.execArgv, ...process.argv.slice(1)]));
 }

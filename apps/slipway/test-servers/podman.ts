@@ -11,27 +11,30 @@ import { ContainerEngine } from "../src/runtimes/containers/container-engine.ts"
 const START_MS_MAX = 60_000;
 const LOOK_MS = 50;
 
-/** A container engine with storage of its own. */
+/** A container engine with its own storage. */
 export interface Podman extends AsyncDisposable {
-  /** For `--containers`. */
+  /** The value for `--containers`. */
   readonly address: string;
-  /** For `--container-network`. */
+  /** The value for `--container-network`. */
   readonly network: "host" | "bridge";
-  /** Both settings, for a command line. */
+  /** Both settings as command-line flags. */
   readonly flags: readonly string[];
-  /** With these variables, `podman` and `buildah` use its storage, and registries on loopback without TLS. */
+  /**
+   * Environment variables that make `podman` and `buildah` use this engine's storage, and allow loopback registries without
+   * TLS.
+   */
   readonly environment: Readonly<Record<string, string>>;
-  /** Runs `podman` on its storage, and resolves with the output. */
+  /** Runs `podman` on this engine's storage, and resolves with the output. */
   run(...words: readonly string[]): Promise<string>;
-  /** Kills the service. Its containers go on. */
+  /** Kills the service. Its containers keep running. */
   kill(): Promise<void>;
-  /** Starts the service again after `kill`. */
+  /** Restarts the service after `kill`. */
   start(): Promise<void>;
-  /** Ends the service and all containers, and deletes the storage. */
+  /** Stops the service and all containers, and deletes the storage. */
   stop(): Promise<void>;
 }
 
-/** Why podman cannot be started here. Undefined if it can. */
+/** Returns the reason podman cannot be started on this machine, or undefined if it can. */
 export function podmanMissing(): string | undefined {
   if (process.platform !== "linux" || process.getuid?.() !== 0)
     return "needs root on Linux for its containers";
@@ -40,8 +43,8 @@ export function podmanMissing(): string | undefined {
 }
 
 /**
- * Starts `podman system service`. A bridge changes the network that it is made in, so ask for one only in a network namespace of your
- * own. Without `bridge`, podman finds none of the programs that could make one.
+ * Starts `podman system service`. A bridge modifies the current network namespace, so set `bridge` only in a separate one.
+ * Without `bridge`, podman cannot find the plugins that create one.
  */
 export async function startPodman({ bridge = false }: { readonly bridge?: boolean } = {}): Promise<Podman> {
   const folder = mkdtempSync(join(tmpdir(), "podman-"));
@@ -58,8 +61,8 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
   const start = async (): Promise<void> => {
     rmSync(socket, { force: true });
     const started = spawn("podman", ["system", "service", "--time=0", address], {
-      cwd: folder, // A file "oom" is left there when a container is killed for memory.
-      env: { ...env, CONTAINERS_REGISTRIES_CONF: "/dev/null" }, // As installed, it does without TLS nowhere.
+      cwd: folder, // An "oom" file is left here after an out-of-memory kill.
+      env: { ...env, CONTAINERS_REGISTRIES_CONF: "/dev/null" }, // As in a default installation, always require TLS.
       stdio: ["ignore", "ignore", "pipe"],
     });
     service = started;
@@ -75,7 +78,7 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
   };
   const stop = async (): Promise<void> => {
     await kill();
-    await run("rm", "--all", "--force", "--time=0").catch(() => undefined); // The mounts go all the same.
+    await run("rm", "--all", "--force", "--time=0").catch(() => undefined); // The mounts are removed regardless.
     const mounts = readFileSync("/proc/self/mounts", "utf8").match(new RegExp(`(?<= )${folder}/\\S+`, "g"));
     for (const mount of (mounts ?? []).toReversed()) spawnSync("umount", ["--lazy", mount]);
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
@@ -108,7 +111,7 @@ function configure(folder: string, bridge: boolean): Readonly<Record<string, str
     ),
     CONTAINERS_CONF: write("containers.conf", [
       "[containers]",
-      // Its own defaults are more than a machine may allow that is a container itself.
+      // podman's defaults can exceed the limits of a machine that is itself a container.
       'default_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]',
       "[network]",
       'network_backend = "cni"',

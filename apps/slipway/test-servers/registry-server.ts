@@ -1,4 +1,4 @@
-/** The registry of the Distribution project on a free port of loopback, for tests and demonstrations. */
+/** Runs the Distribution project's registry on a free loopback port, for tests and demos. */
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -8,17 +8,17 @@ import { takeFreePort } from "../src/network/free-port.ts";
 import { ServerProcess } from "./server-process.ts";
 
 export const REGISTRY_LOGIN = { username: "ada", password: "hunter2" } as const;
-/** Of that password, by bcrypt. */
+/** The bcrypt hash of that password. */
 const HASH = "$2b$04$1Qct/WWfd6Hw15llFgBhGulpNwIACnmUZszRIg4eJ3txXf3l8sV4q";
 
-/** Why it cannot be started here. Undefined if it can. */
+/** Returns the reason the registry cannot be started on this machine, or undefined if it can. */
 export function registryMissing(): string | undefined {
   const isThere = spawnSync("docker-registry", ["--version"]).status === 0;
   return isThere ? undefined : "needs docker-registry: apt-get install docker-registry";
 }
 
 export class RegistryServer implements AsyncDisposable {
-  /** With its port. */
+  /** The host and port. */
   readonly host: string;
   /** For `--registry-auth`: a config.json with `REGISTRY_LOGIN`. */
   readonly authFile: string;
@@ -31,7 +31,10 @@ export class RegistryServer implements AsyncDisposable {
     this.#settingsFile = join(folder, "settings.yml");
   }
 
-  /** Makes its files in `folder`, and starts it. `auth` is that part of its settings; without it, it asks for `REGISTRY_LOGIN`. */
+  /**
+   * Creates the registry's files in `folder` and starts it. `auth` is the auth section of its configuration. By default, it
+   * requires `REGISTRY_LOGIN`.
+   */
   static async start(folder: string, auth?: object): Promise<RegistryServer> {
     const registry = new RegistryServer(folder, await takeFreePort());
     const { username, password } = REGISTRY_LOGIN;
@@ -52,7 +55,7 @@ export class RegistryServer implements AsyncDisposable {
     return registry;
   }
 
-  /** Starts it on the same files and port. */
+  /** Starts the registry with the same files and port. */
   restart(): Promise<void> {
     const args = ["serve", this.#settingsFile];
     return this.#server.start({ command: "docker-registry", args, health: `http://${this.host}/v2/` });

@@ -10,7 +10,7 @@ import { ServerProcess } from "./server-process.ts";
 
 export const S3_MISSING = "needs versitygw: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0";
 
-/** Where Go puts it, or on the path. */
+/** Finds versitygw in Go's bin directory or on PATH. */
 export function s3Program(): string | undefined {
   const go = spawnSync("go", ["env", "GOPATH"], { encoding: "utf8" }).stdout?.trim() ?? "";
   const programs = [...(go === "" ? [] : [join(go, "bin", "versitygw")]), "versitygw"];
@@ -19,9 +19,9 @@ export function s3Program(): string | undefined {
 
 export class S3Server implements AsyncDisposable {
   readonly endpoint: string;
-  /** The only ones that it takes. */
+  /** The only credentials that the server accepts. */
   keys = newKeys();
-  /** Where it sends its events from its next start on. Somebody has to listen there by then. */
+  /** The webhook URL for events, used from the next start on. A listener must be running there by then. */
   eventsUrl: string | undefined = undefined;
   readonly #directory: string;
   readonly #server = new ServerProcess();
@@ -31,7 +31,7 @@ export class S3Server implements AsyncDisposable {
     this.endpoint = `http://127.0.0.1:${port}`;
   }
 
-  /** It has its address, and does not run yet. `directory` gets its buckets. */
+  /** Allocates the server's address without starting it. Buckets are stored in `directory`. */
   static async prepare(directory: string): Promise<S3Server> {
     mkdirSync(directory, { recursive: true });
     return new S3Server(directory, await takeFreePort());
@@ -54,14 +54,14 @@ export class S3Server implements AsyncDisposable {
     await this.#server.kill();
   }
 
-  /** As if the keys had expired, and others had been issued. */
+  /** Simulates a key rotation, which invalidates the old keys. */
   async changeKeys(): Promise<void> {
     await this.kill();
     this.keys = newKeys();
     await this.start();
   }
 
-  /** The keys as `--store-credentials-file` has them. */
+  /** The keys in the format of `--store-credentials-file`. */
   get credentialsText(): string {
     const lines = Object.entries(this.keys).map(([name, value]) => `${name.toLowerCase()} = ${value}\n`);
     return `[default]\n${lines.join("")}`;
@@ -71,7 +71,7 @@ export class S3Server implements AsyncDisposable {
     mkdirSync(join(this.#directory, name));
   }
 
-  /** The keys of its complete objects. */
+  /** Returns the keys of a bucket's complete objects. */
   objectsIn(bucket: string): readonly string[] {
     const root = join(this.#directory, bucket);
     return readdirSync(root, { recursive: true, withFileTypes: true })

@@ -9,9 +9,9 @@ const SHOWN_CHARACTERS = 4_000;
 export interface ServerCommand {
   readonly command: string;
   readonly args: readonly string[];
-  /** All that it gets, beside PATH. */
+  /** The server's entire environment, apart from PATH. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** It has started when this address gives any answer, or when this function says so. */
+  /** The server counts as started when this URL returns any response, or when this function returns true. */
   readonly health: string | (() => Promise<boolean>);
 }
 
@@ -20,7 +20,7 @@ process.once("exit", () => {
   for (const child of running) child.kill("SIGKILL");
 });
 
-/** A server for tests and demonstrations. It ends with this process at the latest. */
+/** A server process for tests and demos. It is killed when this process exits, if it is still running. */
 export class ServerProcess {
   #child: ChildProcess | undefined = undefined;
 
@@ -45,7 +45,7 @@ export class ServerProcess {
     }
   }
 
-  /** As a crash. */
+  /** Kills the server, simulating a crash. */
   async kill(): Promise<void> {
     const child = this.#child;
     if (child?.kill("SIGKILL") === true) await once(child, "exit");

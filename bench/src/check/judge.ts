@@ -1,4 +1,5 @@
-// How long a check of many open journals takes, and what calls notice of it. docs/changing-code.md has the method.
+// Measures how long a replay check of many in-flight journals takes, and its effect on call latency. See
+// docs/changing-code.md for the method.
 //
 //   node bench/src/check/judge.ts [--journals 10000] [--steps 5]
 
@@ -13,7 +14,7 @@ import { describeMachine } from "../machine/machine.ts";
 
 const SERVICES = fileURLToPath(new URL("services.ts", import.meta.url));
 const HOLDFAST = fileURLToPath(new URL("../../../packages/cli/src/main.ts", import.meta.url));
-/** Time between two calls, ms. None waits for the one before. */
+/** The interval between calls, in milliseconds. A call does not wait for the previous one. */
 const CALL_EVERY_MS = 5;
 const SENDS_AT_ONCE = 200;
 const QUIET_MS = 5_000;
@@ -83,7 +84,7 @@ async function besideCalls(url: string, work: () => Promise<Report | undefined>)
 function command(adminUrl: string): Promise<Report> {
   const words = [HOLDFAST, "check", SERVICES, "--against", adminUrl, "--json"];
   return new Promise((resolve, reject) => {
-    // It ends with 1, because some stop.
+    // The command exits with 1, because some invocations are incompatible.
     execFile(process.execPath, words, { env: { ...process.env, ...NEW } }, (_error, stdout, stderr) =>
       stdout === "" ? reject(new Error(stderr)) : resolve(JSON.parse(stdout) as Report),
     );

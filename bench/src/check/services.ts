@@ -1,9 +1,9 @@
-// The handlers of `judge.ts`. As a program, this file serves them and prints their address.
+// The handlers for `judge.ts`. When run as a program, this file serves them and prints their URL.
 
 import { serve, service, type Context, type Servable } from "@holdfast/sdk";
 
 const STEPS = Number(process.env["BENCH_STEPS"]);
-/** The new version has one step more for every hundredth order. */
+/** The new version has an extra step for every hundredth order. */
 const IS_NEW = process.env["BENCH_VERSION"] === "new";
 
 export const orders: Servable = service("orders", {

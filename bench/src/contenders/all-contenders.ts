@@ -5,7 +5,10 @@ import { holdfast, holdfastRestateSdk } from "./holdfast.ts";
 import { openworkflow } from "./openworkflow.ts";
 import { restate, restateCluster, restateTuned } from "./restate.ts";
 
-/** In the order of the table. `postgres` is the address of the PostgreSQL that shall be used, if there is one. */
+/**
+ * Returns the named contenders in the order of the results table. `postgres` is the URL of an existing PostgreSQL server to
+ * use, if any.
+ */
 export function contendersNamed(
   names: readonly ContenderName[],
   postgres: string | undefined,

@@ -1,4 +1,4 @@
-/** What is measured: one interface for Holdfast and its peers. */
+/** The common interface of the systems under test: Holdfast and its peers. */
 import type { Address } from "../http/connection.ts";
 
 export const CONTENDER_NAMES = [
@@ -20,60 +20,60 @@ export type Role = "server" | "handlers";
 
 export interface Contender {
   readonly name: ContenderName;
-  /** As its package says it, or as its program does. */
+  /** Returns the version that the contender's package or program reports. */
   version(): string;
-  /** What was set otherwise than by default, each with its reason. */
+  /** The non-default settings, each with its reason. */
   readonly settings: ReadonlyArray<readonly [setting: string, reason: string]>;
-  /** Why it cannot be measured here; undefined when it can. May install it. */
+  /** Returns the reason the contender cannot be measured on this machine, or undefined if it can. May install the contender. */
   absence(): Promise<string | undefined>;
-  /** The only scenarios that it is in, beside those that name it; undefined: all. */
+  /** The only scenarios that the contender takes part in, apart from those that name it explicitly. Undefined means all. */
   readonly scenarios?: readonly string[];
-  /** What it has no such thing for, by scenario, with the reason. */
+  /** The scenarios that the contender does not support, each with the reason. */
   readonly lacks: ReadonlyMap<string, string>;
-  /** How its engine runs inside a program of one's own, if it does. */
+  /** Prepares a program that runs the engine in-process. Undefined if the engine cannot be embedded. */
   readonly embedded: ((directory: string) => Promise<EmbeddedProgram>) | undefined;
-  /** Starts server and handlers with a new, empty data directory below `directory`. */
+  /** Starts the server and the handlers with a new, empty data directory under `directory`. */
   start(directory: string): Promise<RunningContender>;
 }
 
 export interface RunningContender {
   readonly name: ContenderName;
-  /** Where requests go. Every contender answers the same paths. */
+  /** The address for requests. Every contender serves the same paths. */
   readonly ingress: Address;
   readonly admin: Address | undefined;
   readonly dataDirectory: string;
-  /** Milliseconds from the newest start of the server to its first answer. */
+  /** Milliseconds from the server's most recent start to its first response. */
   readonly readyMs: number;
-  /** Processes of a role; their descendants belong to it too. */
+  /** Returns the pids of a role. Their descendants belong to the role too. */
   pids(role: Role): readonly number[];
-  /** What the handlers noted; see handlers/control.ts. */
+  /** Returns the counters and notes that the handlers recorded. See handlers/control.ts. */
   control(): Promise<ControlView>;
-  /** `kill -9` of the server alone. */
+  /** Sends SIGKILL to the server only. */
   killServer(): Promise<void>;
-  /** Starts the server again on the same directory and ports, and returns when it answers. */
+  /** Restarts the server with the same directory and ports, and resolves when it responds. */
   restartServer(): Promise<void>;
-  /** Makes a handler that only waits begin a new attempt, where that does not come about by itself. */
+  /** Forces a waiting handler to start a new attempt. Defined only for contenders where that does not happen automatically. */
   readonly forceReplay: (() => Promise<void>) | undefined;
-  /** Where it has several servers. `killServer` ends the one that leads then, and `ingress` is where it listens. */
+  /** Set if the contender has several servers. `killServer` then kills the leader, and `ingress` is the leader's address. */
   readonly members?: Members;
   stop(): Promise<void>;
 }
 
-/** Servers that take over from each other. */
+/** A group of servers that fail over to each other. */
 export interface Members {
-  /** Looks which one leads. Call it before a measurement, and after a server was ended. */
+  /** Determines the current leader. Call this before a measurement and after killing a server. */
   findLeader(): Promise<void>;
-  /** Where one that does not lead takes requests. */
+  /** The ingress address of a server that is not the leader. */
   readonly another: Address;
-  /** Starts one more on an empty directory. Resolves with the time until it could take over, ms. */
+  /** Starts another server on an empty directory. Resolves with the milliseconds until it is able to take over. */
   join(): Promise<number>;
 }
 
-/** A program that opens the engine, keeps workflows of ten steps going, and sends an EmbeddedReport. */
+/** A program that opens the engine, continuously runs ten-step workflows, and sends an `EmbeddedReport`. */
 export interface EmbeddedProgram {
   readonly command: string;
   readonly args: readonly string[];
-  /** Ends what it needed beside it. */
+  /** Stops any supporting processes. */
   stop(): Promise<void>;
 }
 
@@ -85,7 +85,7 @@ export interface EmbeddedReport {
 
 export interface ControlView {
   readonly counts: Readonly<Record<string, number>>;
-  /** How many different keys were counted, by name. */
+  /** The number of distinct keys counted, by name. */
   readonly distinct: Readonly<Record<string, number>>;
   readonly notes: Readonly<Record<string, number | string>>;
 }

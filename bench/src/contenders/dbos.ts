@@ -1,4 +1,7 @@
-/** DBOS: a library in a Node program of ours with an HTTP server, and the PostgreSQL that it keeps everything in. */
+/**
+ * The DBOS contender: the library in our own Node program with an HTTP server, plus the PostgreSQL server that stores its
+ * state.
+ */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 
@@ -54,7 +57,7 @@ class RunningDbos implements RunningContender {
   readonly dataDirectory: string;
   readonly #directory: string;
   readonly #database: string;
-  /** Undefined for a PostgreSQL that was running before: its processes are not known. */
+  /** Undefined for an existing PostgreSQL server, whose processes are unknown. */
   readonly #postgres: PostgresServer | undefined;
   #readyMs = 0;
   #program: Child | undefined;
@@ -100,7 +103,7 @@ class RunningDbos implements RunningContender {
     return readControl(this.#controlPort);
   }
 
-  /** What runs workflows is in the program; the database is what survives. */
+  /** Kills the program, because that is what runs the workflows. The database survives. */
   async killServer(): Promise<void> {
     await this.#program?.kill();
   }
@@ -109,7 +112,7 @@ class RunningDbos implements RunningContender {
     await this.#startProgram("again");
   }
 
-  /** A workflow of DBOS that waits stays in memory; only a new process replays it. */
+  /** A waiting DBOS workflow stays in memory, so only a new process replays it. */
   async forceReplay(): Promise<void> {
     await this.killServer();
     await this.restartServer();
@@ -134,7 +137,7 @@ class RunningDbos implements RunningContender {
   }
 }
 
-/** A database that is not there yet: DBOS makes it. */
+/** Returns the URL of a database that does not exist yet. DBOS creates it. */
 function newDatabase(server: string): string {
   const url = new URL(server);
   url.pathname = `/holdfast_bench_${Date.now()}`;

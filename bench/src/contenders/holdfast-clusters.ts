@@ -1,4 +1,7 @@
-/** Three servers of Holdfast whose log is in another system: PostgreSQL, without and with a synchronous standby, and NATS JetStream. */
+/**
+ * Clusters of three Holdfast servers with an external log: PostgreSQL with and without a synchronous standby, and NATS
+ * JetStream.
+ */
 import { natsProgram, postgresPrograms, PostgresServer, NatsServers } from "@holdfast/testkit";
 
 import type { Contender, ContenderName } from "./contender.ts";
@@ -36,7 +39,7 @@ export const holdfastClusters: readonly Contender[] = [
 interface Shared {
   readonly name: ContenderName;
   readonly system: string;
-  /** Of the system. */
+  /** The settings of the log system. */
   readonly settings: Contender["settings"];
   readonly absence: () => string | undefined;
   readonly startLog: () => Promise<LogSystem>;
@@ -81,7 +84,7 @@ async function findLeader(all: readonly Places[], asked: Places): Promise<Places
 }
 
 async function startDatabase(hasStandby: boolean): Promise<LogSystem> {
-  // Nothing is committed before the standby is there.
+  // With this setting, no commit completes until the standby is running.
   const settings = hasStandby ? ["synchronous_standby_names='*'"] : [];
   const primary = await PostgresServer.start({ settings });
   const servers = [primary];

@@ -1,6 +1,6 @@
 /**
- * Holdfast as a user runs it: `holdfast serve` with its defaults, handlers in a process of their own. Once with its own SDK,
- * once with the very program that Restate is measured with.
+ * Holdfast as users run it: `holdfast serve` with default settings, and the handlers in a separate process. One variant uses
+ * Holdfast's own SDK. The other uses the same handler program as the Restate contender.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

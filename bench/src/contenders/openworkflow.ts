@@ -1,4 +1,4 @@
-/** OpenWorkflow on SQLite, the nearest to an engine without a server. */
+/** OpenWorkflow on SQLite, the closest peer to an engine that needs no server. */
 import { join } from "node:path";
 
 import type { Contender } from "./contender.ts";

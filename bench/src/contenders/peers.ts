@@ -1,4 +1,4 @@
-/** The peers' packages: installed on first use, from a lock file of their own, into a folder that git ignores. */
+/** The peers' packages are installed on first use, from their own lock file, into a directory that Git ignores. */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ const SHOWN_CHARACTERS = 300;
 
 let failure: string | undefined;
 
-/** Installs all of them once. Returns why that was not possible, if it was not. */
+/** Installs all peers once. Returns the reason if the installation failed. */
 export function installPeers(): string | undefined {
   failure ??= install();
   return failure;
@@ -39,7 +39,7 @@ function install(): string | undefined {
   return undefined;
 }
 
-/** The version that the lock file names. */
+/** Returns a package's version from the lock file. */
 export function peerVersion(name: string): string {
   const lock = JSON.parse(readFileSync(LOCK, "utf8")) as {
     readonly packages: Readonly<Record<string, { readonly version: string }>>;

@@ -1,11 +1,11 @@
-/** What contenders of several processes have in common: the programs of their servers, and handlers that are registered with them. */
+/** Shared code for multi-process contenders: starting their servers, and starting and registering their handlers. */
 import { Child, until } from "@holdfast/testkit";
 
 import type { Address } from "../http/connection.ts";
 import type { ContenderName } from "./contender.ts";
 
 export const HOST = "127.0.0.1";
-/** Recovery of a million sleepers is part of what is measured, so it may take its time. */
+/** This is generous, because recovering a million sleeping invocations is one of the measurements. */
 const READY_MS_MAX = 120_000;
 const READY_PAUSE_MS = 2;
 const REGISTER_MS_MAX = 60_000;
@@ -20,15 +20,15 @@ export interface Places {
   readonly dataDirectory: string;
   readonly ingressPort: number;
   readonly adminPort: number;
-  /** One more that is free, for servers that need three. */
+  /** An additional free port, for servers that need three. */
   readonly otherPort: number;
 }
 
 export interface HandlersProgram {
   readonly name: ContenderName;
-  /** The program of the handlers, which is given host and port of the ingress. */
+  /** The handler program. It receives the host and port of the ingress as arguments. */
   readonly handlers: string;
-  /** The body with which the handlers at this address are registered. */
+  /** Returns the request body that registers the handlers at this URL. */
   readonly registration: (url: string) => object;
 }
 
@@ -37,13 +37,13 @@ export interface RunningHandlers {
   readonly controlPort: number;
 }
 
-/** Call it right behind the spawning. Resolves with the time until the server answered, ms. */
+/** Call immediately after spawning the server. Resolves with the milliseconds until it responded. */
 export async function untilHealthy(name: ContenderName, server: Child, address: Address): Promise<number> {
   const spawnedAt = performance.now();
   const ask = async (): Promise<boolean> => {
     if (server.exit !== undefined) throw server.failure(`${name} ended`);
     const answer = await fetch(`http://${address.host}:${address.port}/restate/health`).catch(() => {
-      // The server does not listen yet: until() asks again.
+      // The server is not listening yet, so until() retries.
     });
     return answer?.ok === true;
   };
@@ -67,7 +67,7 @@ export async function startHandlers(
       readonly url: string;
       readonly controlPort: number;
     }>();
-    // A server that answers at its ingress may still be on the way to its own database.
+    // A server whose ingress responds may still be initializing its database.
     const register = async (): Promise<boolean> => {
       const response = await fetch(`http://${HOST}:${adminPort}/deployments`, {
         method: "POST",

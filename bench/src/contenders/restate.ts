@@ -1,4 +1,7 @@
-/** Restate: its server, and handlers with its SDK in a process of their own. Once as it comes, once tuned. */
+/**
+ * The Restate contenders: its server, with handlers that use its SDK in a separate process. One variant uses the defaults,
+ * and one is tuned.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
@@ -14,7 +17,7 @@ const SERVER = join(
   `node_modules/@restatedev/restate-server-${process.platform}-${process.arch}/bin/restate-server`,
 );
 
-/** Settings by the name of their environment variable, each with its reason. None weakens what a sync stands for. */
+/** Tuning settings by environment variable, each with its reason. None of them weakens durability. */
 const TUNING: ReadonlyArray<readonly [variable: string, value: string, reason: string]> = [
   [
     "RESTATE_DEFAULT_NUM_PARTITIONS",
@@ -27,7 +30,10 @@ const TUNING: ReadonlyArray<readonly [variable: string, value: string, reason: s
 ];
 
 const HANDLERS = join(PEERS, "restate-handlers.mjs");
-/** Its partitions move between the servers in the first seconds. Workflows under way then are called twice, and answer with an error. */
+/**
+ * Partitions move between the servers during the first seconds. Workflows in flight at that time are invoked twice and
+ * return an error.
+ */
 const SPREADING_MS = 15_000;
 const registration = (url: string): object => ({ uri: url });
 
@@ -82,7 +88,7 @@ function contender(name: ContenderName, tuning: typeof TUNING): Contender {
 export const restate = contender("restate", []);
 export const restateTuned = contender("restate-tuned", TUNING);
 
-/** As its guide for a cluster of three has it. Every server leads some partitions and takes requests for all. */
+/** Follows Restate's guide for a three-node cluster. Every server leads some partitions and accepts requests for all of them. */
 const clusterKind: ClusterKind = {
   name: "restate-cluster",
   handlers: HANDLERS,

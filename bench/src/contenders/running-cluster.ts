@@ -1,4 +1,4 @@
-/** A contender of several servers that take over from each other, and the system that keeps their log, if that is another one. */
+/** A contender with several servers that fail over to each other, plus their external log system if they have one. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 
@@ -25,7 +25,7 @@ import {
 
 const SERVERS = 3;
 
-/** The system that keeps the log of the servers. */
+/** The external system that stores the servers' log. */
 export interface LogSystem {
   readonly url: string;
   readonly pids: readonly number[];
@@ -33,12 +33,15 @@ export interface LogSystem {
 }
 
 export interface ClusterKind extends HandlersProgram {
-  /** Undefined if the servers keep the log themselves. */
+  /** Undefined if the servers store the log themselves. */
   readonly startLog: (() => Promise<LogSystem>) | undefined;
   readonly server: (own: Places, all: readonly Places[], logUrl: string) => ServerProgram;
-  /** What a server prints when it can take over. Undefined: it can when it answers. */
+  /** Matches the line that a server prints once it can take over. If undefined, a server is ready as soon as it responds. */
   readonly readyLine: RegExp | undefined;
-  /** Which server leads, as the server `asked` says it. Undefined while there is none. If all lead a part of the work, any of them. */
+  /**
+   * Returns the leader according to the server `asked`, or undefined while there is none. If every server leads part of the
+   * work, returns any of them.
+   */
   readonly leader: (all: readonly Places[], asked: Places) => Promise<Places | undefined>;
 }
 
@@ -82,7 +85,7 @@ export class RunningCluster implements RunningContender, Members {
     return this;
   }
 
-  /** Of the server that led when that was last looked at. */
+  /** The address of the last known leader. */
   get ingress(): Address {
     return { host: HOST, port: this.#leader?.places.ingressPort ?? 0 };
   }
@@ -144,11 +147,11 @@ export class RunningCluster implements RunningContender, Members {
     for (let number = 1; number <= SERVERS; number++) places.push(await this.#newPlaces(number));
     const times: Array<Promise<number>> = [];
     for (const own of places) {
-      // Each is told where the others are.
+      // Each server is given the addresses of the others.
       const server = { places: own, child: this.#spawn(own, places) };
       this.#servers.push(server);
       times.push(this.#untilReady(server));
-      // The first one makes the log. Servers that keep it themselves need each other for that.
+      // The first server creates an external log, so wait for it. Servers that store the log themselves must start together.
       if (this.#log !== undefined) await times.at(-1);
     }
     this.#readyMs = Math.max(...(await Promise.all(times)));
@@ -162,7 +165,7 @@ export class RunningCluster implements RunningContender, Members {
     return this.#servers.map(({ places }) => places);
   }
 
-  /** One that does not lead, and runs. */
+  /** A running server that is not the leader. */
   get #another(): Server {
     const found = this.#servers.findLast(
       (server) => server !== this.#leader && server.child.exit === undefined,
@@ -186,7 +189,7 @@ export class RunningCluster implements RunningContender, Members {
     return new Child({ ...this.#kind.server(own, all, this.#log?.url ?? ""), logFile });
   }
 
-  /** Right behind the spawning. */
+  /** Call immediately after spawning the server. */
   async #untilReady({ child, places }: Server): Promise<number> {
     const spawnedAt = performance.now();
     await untilHealthy(this.name, child, { host: HOST, port: places.ingressPort });

@@ -1,4 +1,4 @@
-/** The contenders of a run: each is started when it is first needed, runs through all rounds, and is stopped at the end. */
+/** Manages the contenders of a run. Each is started on first use, runs through all rounds, and is stopped at the end. */
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
@@ -22,7 +22,7 @@ export class Stable {
     return running;
   }
 
-  /** Runs `work` with one more instance on an empty directory, which is gone afterwards. */
+  /** Runs `work` with a function that starts additional instances on empty directories. They are deleted afterwards. */
   async withFresh<Result>(
     contender: Contender,
     work: (fresh: () => Promise<RunningContender>) => Promise<Result>,
@@ -39,11 +39,11 @@ export class Stable {
     }
   }
 
-  /** A contender that failed once is not asked again to run. */
+  /** Stops all contenders. Those that failed to start are skipped. */
   async stop(): Promise<void> {
     for (const starting of this.#running.values()) {
       const running = await starting.catch(() => {
-        // It was reported when it failed to start.
+        // The failure was already reported at startup.
       });
       if (running !== undefined) await stopAndDelete(running);
     }

@@ -1,4 +1,4 @@
-/** A contender of two processes: a server, and handlers that are registered with it. Holdfast and Restate are such. */
+/** A contender with two processes, such as Holdfast or Restate: a server, and handlers that are registered with it. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 
@@ -99,7 +99,7 @@ export class RunningTwoProcesses implements RunningContender {
     return new Child({ ...program, logFile: join(this.#directory, "server.log") });
   }
 
-  /** Right behind the spawning. */
+  /** Call immediately after spawning the server. */
   async #untilReady(): Promise<void> {
     this.#readyMs = await untilHealthy(this.name, this.#server, this.ingress);
   }

@@ -7,7 +7,7 @@ import { waitingReason } from "../text/waiting.ts";
 
 const AWAY = new StoreUnavailableError("The store is away.");
 
-it("a build waits for the store, also beyond a restart, and what is live stays live", async () => {
+it("a build waits for the store, even across a restart, and the live version stays live", async () => {
   await using world = await World.open();
   const first = await world.deploy();
   world.machine.builder.failure = AWAY;
@@ -22,7 +22,7 @@ it("a build waits for the store, also beyond a restart, and what is live stays l
   assert.equal((await world.production()).live, second);
 });
 
-it("a build gives the store up after half an hour, and other failures after three attempts", async () => {
+it("a build fails after 30 minutes without the store, and after three attempts for other errors", async () => {
   await using world = await World.open();
   const { builder } = world.machine;
   builder.failure = new Error("Something else.");
@@ -39,7 +39,7 @@ it("a build gives the store up after half an hour, and other failures after thre
   assert.equal((await world.views.deployment(second)).failure.code, "store_unavailable");
 });
 
-it("a deployment that is built waits for the store, and keeps nobody from a roll back", async () => {
+it("a built deployment waits for the store without blocking a rollback", async () => {
   await using world = await World.open();
   Object.assign(world.machine, { hasBucket: true });
   const [first, second] = [await world.deploy(), await world.deploy()];
@@ -55,7 +55,7 @@ it("a deployment that is built waits for the store, and keeps nobody from a roll
   assert.equal((await world.production()).live, first);
   region.prepare = prepare;
   await world.advance("2m");
-  // It is ready to be promoted, but does not override the later promotion.
+  // The deployment is ready to be promoted, but does not override the later promotion.
   assert.deepEqual([await world.statusOf(third), (await world.production()).live], ["stopped", first]);
 
   region.prepare = () => Promise.reject(AWAY);
@@ -64,7 +64,7 @@ it("a deployment that is built waits for the store, and keeps nobody from a roll
   assert.equal((await world.views.deployment(fourth)).failure.code, "store_unavailable");
 });
 
-it("a version that cannot be unpacked fails in the end", async () => {
+it("a version that cannot be unpacked eventually fails", async () => {
   await using world = await World.open();
   world.machine.regions[0].prepare = () => Promise.reject(new Error("The stored tree is damaged."));
   const id = await world.begin();

@@ -25,7 +25,7 @@ function advanceUntil(world, condition) {
   });
 }
 
-/** The next version of an application with files waits for the worker of the first, which takes its time. */
+/** Sets up an application with files whose next version is waiting for the first version's slow worker to stop. */
 async function handingOver(world) {
   const [fra] = world.machine.regions;
   const first = await world.deploy();
@@ -38,7 +38,7 @@ async function handingOver(world) {
 }
 
 describe("workers", () => {
-  it("that do not become ready are reported to the deployer", async () => {
+  it("that do not become ready are reported to the user", async () => {
     await using world = await withClock();
     const { builder, regions } = world.machine;
     const containers = [{ name: "app", readinessProbe: { exec: { command: ["false"] } } }];
@@ -68,7 +68,7 @@ describe("workers", () => {
     assert.deepEqual([isLive, workers[0].readiness], [true, undefined]);
   });
 
-  it("run in one region, count as instances, and are those of what is live", async () => {
+  it("run in one region, count as instances, and belong to the live version", async () => {
     await using world = await withClock();
     const { builder, regions, database } = world.machine;
     const [fra, iad] = regions;
@@ -102,7 +102,7 @@ describe("workers", () => {
     assert.deepEqual(fra.workers, []);
   });
 
-  it("finish before visitors have to wait for a version with files, also after a crash", async () => {
+  it("stop before traffic is held for a version with files, even after a crash", async () => {
     await using world = await withClock();
     const { fra, first, second, endWorker } = await handingOver(world);
     await world.restart();
@@ -126,7 +126,7 @@ describe("workers", () => {
       await world.engine.handle(id).act("kill");
     },
   })) {
-    it(`come back when the version that they have ended for ${how}`, async () => {
+    it(`restart when the version that they were stopped for ${how}`, async () => {
       await using world = await withClock();
       const { fra, first, second, endWorker } = await handingOver(world);
       await end(world, second);
@@ -140,7 +140,7 @@ describe("workers", () => {
   }
 });
 
-describe("a command beside what is live", () => {
+describe("a command that runs alongside the live version", () => {
   for (const isElsewhere of [false, true]) {
     it(`keeps its version running${isElsewhere ? " beside the next one, whose data is elsewhere" : ", and the next one from files that it may write"}`, async () => {
       await using world = await World.open();
@@ -175,7 +175,7 @@ describe("a command beside what is live", () => {
     assert.deepEqual(await idle(), []);
   });
 
-  it("is refused with the reason where it cannot run", async () => {
+  it("is rejected with the reason if it cannot run", async () => {
     await using world = await withClock();
     const run = async () => new Commands(world.core).begin((await world.production()).id, ["./seed"], "ada");
     world.machine.builder.failure = new TerminalError("no");
