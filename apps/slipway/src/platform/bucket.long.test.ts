@@ -1,4 +1,4 @@
-/** One data directory through all its days with a bucket: before it, with it, while it is away, and after it. */
+/** Follows one data directory before a bucket is configured, while it is in use, during an outage, and after it is removed. */
 
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -39,7 +39,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
   const idOf = (version) => data.deployments()[version - 1];
   const renewKeys = () => writeFileSync(root.file("credentials"), store.credentialsText);
 
-  it("starts on a directory that has trees while the store is away, and serves what was live", async () => {
+  it("starts on a directory with local trees while the store is unavailable, and serves the live version", async () => {
     running = await serve(data);
     writeShop(shop, 1);
     await command(data, "deploy", shop);
@@ -51,7 +51,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await running.slipway.says(/The store http:\S+ cannot be reached: .* What is live stays live/);
   });
 
-  it("takes a source at a presigned address once the store is there, and keeps nothing new on its disk", async () => {
+  it("accepts a source at a presigned URL once the store is back, and stores nothing new on disk", async () => {
     const before = localTrees();
     const sent = sendFromAfar(2);
     await until(() => idOf(2));
@@ -66,7 +66,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     assert.deepEqual([...new Set(kinds)], ["trees", "uploads"]);
   });
 
-  it("tells the client that the credentials are over, and takes its source when they are renewed", async () => {
+  it("reports expired credentials to the client, and accepts its source once they are renewed", async () => {
     said.push(...Object.values(store.keys).map((key) => ({ key })));
     await store.changeKeys();
     const { code, output } = await sendFromAfar(3);
@@ -78,7 +78,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await running.untilVersion(4);
   });
 
-  it("says why a roll back and a backup do not work while the store is away, and keeps what is live", async () => {
+  it("explains why rollback and backup fail while the store is unavailable, and keeps the live version", async () => {
     await store.kill();
     await restart();
     store.eventsUrl = undefined;
@@ -94,7 +94,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await running.untilVersion(2);
   });
 
-  it("makes backups that need no bucket, while it runs and while it is stopped", async () => {
+  it("creates backups that need no bucket, both while running and while stopped", async () => {
     await command(data, "backup", root.file("running.tar"));
     await stop();
     await command(data, "backup", root.file("stopped.tar"));
@@ -115,14 +115,14 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await slipway.terminate();
   });
 
-  it("names what a backup lacks if --store leads to another place", async () => {
+  it("lists what a backup lacks if --store points to another location", async () => {
     await store.start();
     const { code, output } = await tryTo("backup", root.file("astray.tar"), "--store", "s3://slipway/other");
     assert.equal(code, 1, output);
     assert.match(output, /It lacks trees\/\w+\.tar in the bucket of an earlier --store/);
   });
 
-  it("without --store serves what was live, and says which versions are in the bucket", async () => {
+  it("serves the live version without --store, and reports which versions are in the bucket", async () => {
     rmSync(config);
     running = await serve(data);
     await running.untilVersion(2);
@@ -140,7 +140,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await stop();
   });
 
-  it("has said no key", () => {
+  it("has never printed a key", () => {
     const keys = [...Object.values(store.keys), ...said.flatMap(({ key }) => key ?? [])];
     const texts = said.filter((each) => typeof each === "string").join("\n");
     for (const key of keys) assert.ok(!texts.includes(key));

@@ -17,7 +17,7 @@ function read(content, { flags = {}, environment = {} } = {}) {
 }
 
 describe("the configuration file", () => {
-  it("counts after flags and variables", () => {
+  it("has lower precedence than flags and variables", () => {
     const file = '{ "edgePort": 81, "controlPort": 82, "healthTimeout": "83", "linger": null }';
     const environment = { SLIPWAY_CONTROL_PORT: "2", SLIPWAY_HEALTH_TIMEOUT: "" };
     const config = read(file, { flags: { edgePort: "1" }, environment });
@@ -27,7 +27,7 @@ describe("the configuration file", () => {
     );
   });
 
-  it("has lists, comments, and paths from its own folder, however it was saved", () => {
+  it("supports lists, comments and paths relative to its own directory, in any encoding", () => {
     const file =
       '\uFEFF{\r\n// ours\r\n"regions": ["lhr", "syd"], "tlsPort": 443, "certificates": "tls",\r\n}';
     for (const encoding of ["utf8", "utf16le"]) {
@@ -37,7 +37,7 @@ describe("the configuration file", () => {
     }
   });
 
-  it("has regions in clusters, and says what is wrong with one", () => {
+  it("defines cluster regions, and reports an invalid one", () => {
     const of = (kubernetes) => read(JSON.stringify({ kubernetes }));
     const { kubernetes, dataDirectory } = of({ eu: { kubeconfig: "eu.yaml", namespace: "apps" } });
     assert.deepEqual(kubernetes, [
@@ -51,7 +51,7 @@ describe("the configuration file", () => {
     assert.throws(() => of({ fra: { namespace: "apps" } }), /is a region of this machine/);
   });
 
-  it("may be empty, and missing unless it is named", () => {
+  it("may be empty, and may be missing unless it is specified explicitly", () => {
     using folder = new TemporaryDirectory();
     assert.equal(read("\n").edgePort, 8_000);
     assert.deepEqual(withConfigFile({ data: folder.path }, {}, "/"), {});
@@ -60,7 +60,7 @@ describe("the configuration file", () => {
     assert.equal(withConfigFile({}, { SLIPWAY_CONFIG: "own.json" }, folder.path)["SLIPWAY_EDGE_PORT"], "81");
   });
 
-  it("is refused with the line of a fault, and no value", () => {
+  it("is rejected with the line number of the error, without quoting values", () => {
     for (const [file, reason] of [
       ['{\n"edge-port": "hunter2" }', /line 2: there is no setting "edge-port"\. Did you mean "edgePort"/],
       ['{\n\n"edgePort": "hunter2" }', /line 3: "edgePort" has to be a whole number/],

@@ -1,4 +1,7 @@
-/** The configuration file. It has the settings of the command line by their names in camel case, and counts after flags and variables. */
+/**
+ * The configuration file. It holds the command-line settings under camelCase names. Flags and environment variables take
+ * precedence.
+ */
 
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -27,9 +30,10 @@ const BY_NAME: ReadonlyMap<string, Setting<unknown>> = new Map(Object.entries(SE
 const TAKES_PATH = / (?:DIR|FILE)$/;
 
 /**
- * The environment, with the variable of each setting that only the file has. So whoever reads a setting need not know of the file.
+ * Returns the environment with a variable added for each setting that only the file defines. Code that reads settings
+ * therefore does not need to know about the file.
  *
- * @throws UsageError with the line of a fault. It quotes no value, because that may be a password.
+ * @throws UsageError with the line number of an error. The message never quotes a value, which may be a password.
  */
 export function withConfigFile(
   options: { readonly config?: string; readonly data?: string },
@@ -87,7 +91,7 @@ function jsonIn(path: string): string {
   return json;
 }
 
-/** A value as a flag would have it. Null is the default. */
+/** Converts a JSON value to its flag form. Null selects the default. */
 function textOf(node: Node | undefined): string | undefined {
   if (node === undefined || node.type === "object") return undefined;
   if (node.type !== "array") return String(node.value ?? "");

@@ -8,7 +8,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { commandFlags, readConfig, type GivenSettings } from "./config.ts";
 
 describe("the settings", () => {
-  it("come from flags before the environment, and from that before the defaults", () => {
+  it("come from flags first, then the environment, then the defaults", () => {
     const environment = { SLIPWAY_DATA: "/data", SLIPWAY_EDGE_PORT: "81" };
     const config = readConfig({ edgePort: "82" }, environment, "/repo");
     assert.equal(config.edgePort, 82);
@@ -17,7 +17,7 @@ describe("the settings", () => {
     assert.equal(readConfig({}, environment, "/repo").edgePort, 81);
   });
 
-  it("name folders as their user sees them", () => {
+  it("resolve directories relative to the user's working directory", () => {
     const config = readConfig({ data: "mine" }, { INIT_CWD: "/home/kim" }, "/repo");
     assert.equal(config.dataDirectory, "/home/kim/mine");
     assert.equal(commandFlags(config), ' --data "/home/kim/mine"');
@@ -25,7 +25,7 @@ describe("the settings", () => {
     assert.equal(commandFlags(readConfig({}, {}, "/repo")), "");
   });
 
-  it("add regions to those that are always there", () => {
+  it("add regions to the built-in ones", () => {
     const regions = (given?: string) =>
       readConfig(given === undefined ? {} : { regions: given }, { SLIPWAY_REGIONS: "lhr" }, "/repo").regions;
     assert.deepEqual(regions(), ["fra", "iad", "lhr"]);
@@ -33,7 +33,7 @@ describe("the settings", () => {
     assert.throws(() => regions("../x"), /--regions is "..\/x"/);
   });
 
-  it("open the edge to others only when asked, and check what they are told about them", () => {
+  it("expose the edge proxy only on request, and validate its options", () => {
     const edge = (given: GivenSettings = {}) =>
       readConfig(given, { INIT_CWD: import.meta.dirname }, "/repo").edge;
     assert.equal(edge().host, "127.0.0.1");
@@ -54,7 +54,7 @@ describe("the settings", () => {
     assert.throws(() => edge({ tlsPort: "443", certificates: "none" }), /There is no folder/);
   });
 
-  it("take the secret of an account binding from a file, and never quote it", () => {
+  it("read the secret of an account binding from a file, and never quote it", () => {
     using folder = new TemporaryDirectory();
     const hmacKey = "c2VjcmV0-_c2VjcmV0";
     const account = { tlsPort: "443", acmeServer: "https://ca.example/", acmeEmail: "ann@shop.example" };
@@ -79,7 +79,7 @@ describe("the settings", () => {
     }
   });
 
-  it("say what they have to be", () => {
+  it("report the expected value when invalid", () => {
     assert.throws(() => readConfig({ edgePort: "http" }, {}, "/"), /--edge-port is "http"/);
     assert.throws(() => readConfig({}, { SLIPWAY_CONTROL_PORT: "70000" }, "/"), /from 0 to 65535/);
   });

@@ -21,48 +21,48 @@ import { DEFAULT_DATA, SAMPLE_DIRECTORY } from "./installation.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** How Slipway runs on this machine. */
+/** Slipway's configuration on this machine. */
 export interface Config {
   readonly dataDirectory: string;
-  /** Undefined: the rows are in a file of the data directory. */
+  /** The MySQL address. If undefined, the rows are in a file in the data directory. */
   readonly database: MysqlAddress | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
   readonly edge: EdgeConfig;
   readonly controlPort: number;
-  /** Address on which dashboard and API listen. Undefined: loopback, without tokens. */
+  /** The address that the dashboard and API listen on. If undefined, they listen on loopback and require no tokens. */
   readonly apiHost: string | undefined;
-  /** What tokens that are limited to projects may deploy. */
+  /** What project-limited tokens may deploy. */
   readonly limitedTokens: "all" | "images";
   readonly healthTimeoutMs: number;
-  /** How long applications and the edge go on without a Slipway. May be infinite. */
+  /** How long applications and the edge proxy keep running without Slipway. May be infinite. */
   readonly lingerMs: number;
-  /** The first one is for applications that ask for none. */
+  /** The local regions. The first is the default for applications that specify none. */
   readonly regions: readonly string[];
-  /** What follows an application's name in its host name. */
+  /** The domain that follows an application's name in its host name. */
   readonly baseDomain: string;
-  /** Most instances of all applications that may run at a time. */
+  /** The maximum number of concurrent instances across all applications. */
   readonly instancesMax: number;
-  /** Host and path below which built images are kept. Undefined: in Slipway's own registry. */
+  /** The host and path under which built images are stored. If undefined, they are stored in Slipway's own registry. */
   readonly registry: string | undefined;
-  /** File with the logins for registries. Undefined: Docker's own. */
+  /** The file with registry credentials. If undefined, Docker's own file is used. */
   readonly registryAuth: string | undefined;
   /** Patterns of the tags that start previews. */
   readonly previewTags: readonly string[];
-  /** Undefined: sources, artifacts and images are in the data directory. */
+  /** The bucket. If undefined, sources, artifacts and images are stored in the data directory. */
   readonly store: BucketConfig | undefined;
-  /** Undefined: no deployment with an image can run. */
+  /** The container engine. If undefined, deployments with an image cannot run on this machine. */
   readonly containers: ContainerSettings | undefined;
-  /** Further regions, each a namespace of a cluster. */
+  /** Additional regions, each a namespace in a cluster. */
   readonly kubernetes: readonly ClusterSettings[];
-  /** npm as a command line. */
+  /** The command line that runs npm. */
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
   readonly environment: Environment;
 }
 
 export interface BucketConfig {
-  /** "s3://bucket/prefix". */
+  /** The bucket URL, such as "s3://bucket/prefix". */
   readonly address: string;
   readonly endpoint?: string;
   readonly region?: string;
@@ -73,20 +73,20 @@ export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** A setting of the command line or the environment. */
+/** A setting that can be given as a flag or an environment variable. */
 export interface Setting<Value> {
-  /** As in the help: "--edge-port N". */
+  /** The flag as shown in the help, such as "--edge-port N". */
   readonly flag: string;
   readonly variable: string;
   readonly help: string;
   /** Returns undefined if the text is not valid. */
   readonly read: (text: string) => Value | undefined;
-  /** Completes "it has to be …". */
+  /** Describes a valid value. Completes the sentence "it has to be …". */
   readonly expected: string;
   readonly standard: Value;
 }
 
-/** They are always there. */
+/** The built-in regions, which always exist. */
 const REGIONS: readonly string[] = ["fra", "iad"];
 const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
 const PORT_MAX = 65_535;
@@ -96,7 +96,7 @@ const INSTANCES_MAX_MAX = 100_000;
 const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
 const TLS_PORT = whole("--tls-port N", "", { standard: 0, max: PORT_MAX });
 
-/** By the name that the command line's parser gives to the flag. */
+/** All settings, keyed by the name that the command-line parser gives each flag. */
 export const SETTINGS = {
   edgePort: whole("--edge-port N", "for visitors; 0 for any", { standard: 8_000, max: PORT_MAX }),
   controlPort: whole("--control-port N", "for the dashboard, the API and commands; 0 for any", {
@@ -200,12 +200,15 @@ export const SETTINGS = {
   ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
-/** What the command line says, by the names of its flags. */
+/** The settings given on the command line, keyed by flag name. */
 export type GivenSettings = { readonly [Name in keyof typeof SETTINGS]?: string } & {
   readonly data?: string;
 };
 
-/** Flags come before the environment, and that before the defaults. Throws `UsageError` with the reason if they are invalid. */
+/**
+ * Reads the configuration. Flags override the environment, which overrides the defaults. Throws `UsageError` for invalid
+ * settings.
+ */
 export function readConfig(given: GivenSettings, environment: Environment, cwd: string): Config {
   const value = <Value>(name: keyof typeof SETTINGS, setting: Setting<Value>): Value =>
     readSetting(setting, given[name] ?? environment[setting.variable]);
@@ -245,12 +248,15 @@ export function dataDirectoryOf(
   return given === "" ? DEFAULT_DATA : resolve(userFolder(environment, cwd), given);
 }
 
-/** npm runs scripts in the repository's root, and names its user's folder. */
+/**
+ * Returns the user's working directory. npm runs scripts in the repository root, and passes the user's directory in
+ * `INIT_CWD`.
+ */
 export function userFolder(environment: Environment, cwd: string): string {
   return environment["INIT_CWD"] ?? cwd;
 }
 
-/** Flags with which another command finds the same data directory. */
+/** Returns the flags that make another command use the same data directory. */
 export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
   if (dataDirectory === DEFAULT_DATA) return "";
   // A shell expands these characters inside double quotes.
@@ -302,7 +308,7 @@ function whole(
   };
 }
 
-/** Where the rows are. It is all that a command needs which works on them without a Slipway. */
+/** The location of the rows. Commands that access the rows without a running Slipway need only this. */
 export type RowsConfig = Pick<Config, "dataDirectory" | "database">;
 
 export function readRowsConfig(given: GivenSettings, environment: Environment, cwd: string): RowsConfig {
@@ -321,7 +327,7 @@ function limitedTokensOf(given = "all"): Config["limitedTokens"] {
   throw new UsageError(`--limited-tokens is "${given}"; it has to be "all" or "images".`);
 }
 
-/** No message has what was given: it may be a key in the wrong place. */
+/** Reads the bucket settings. Error messages never quote the input, which may be a misplaced key. */
 function bucketConfig(
   given: (name: `store${"" | "Endpoint" | "Region" | "CredentialsFile"}`) => string | undefined,
   from: string,
@@ -356,7 +362,7 @@ function containersOf(
   if (address === undefined && network === undefined) return undefined;
   if (address === undefined) throw new UsageError("--container-network needs an engine: --containers docker");
   const socket = containerSocket(address, environment);
-  // The message leaves the address out: a URL may have a password.
+  // The message omits the address, because a URL may contain a password.
   if (socket === undefined)
     throw new UsageError(
       "--containers has to be docker, podman, or a socket of this machine: unix:///path/of/its.sock",
@@ -424,13 +430,13 @@ function authorityOf(
   return { server, email, binding: { kid, hmacKey: hmacKeyIn(resolve(from, file)) } };
 }
 
-/** No message has the path: somebody may have given the key in its place. */
+/** Reads the HMAC key. Error messages never include the path, because the user may have passed the key instead. */
 function hmacKeyIn(path: string): string {
   let key: string | undefined;
   try {
     key = readText(path)?.trim();
   } catch {
-    // It is told as a missing file is.
+    // Report this as a missing file.
   }
   if (key === undefined)
     throw new UsageError(
@@ -443,7 +449,7 @@ function hmacKeyIn(path: string): string {
   return key;
 }
 
-/** No message has what was given: it may have a password. */
+/** Reads the registry settings. Error messages never quote the input, which may contain a password. */
 function registryConfig(
   given: (name: "registry" | "registryAuth") => string | undefined,
   from: string,

@@ -14,7 +14,7 @@ describe("the lock on a data directory", () => {
   });
   const facts = { pid: 4_711, startedAt: "2030-01-01T00:00:00Z" };
 
-  it("is held by one, who is named to the others", () => {
+  it("has a single holder, which is reported to other processes", () => {
     const lock = lockData(directory, facts);
     try {
       assert.throws(
@@ -28,7 +28,7 @@ describe("the lock on a data directory", () => {
   });
 
   it(
-    "closes a directory that was made for its configuration file, once",
+    "restricts the permissions of a directory created for the configuration file, only once",
     { skip: process.platform === "win32" },
     () => {
       writeFileSync(join(directory, "config.json"), "{}");

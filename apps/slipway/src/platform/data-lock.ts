@@ -1,6 +1,6 @@
 /**
- * Allows one Slipway per data directory. It uses a lock of the operating system on a file, held by a transaction that is never
- * committed. So the lock ends with the process, even after a crash.
+ * Allows only one Slipway per data directory. Uses an OS file lock, held by a transaction that is never committed. The lock
+ * is therefore released when the process exits, even after a crash.
  */
 
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -21,15 +21,15 @@ export interface RunFacts {
   readonly startedAt: string;
   /** URL for commands. Undefined while it starts. */
   readonly control?: string;
-  /** Lets commands of the same user in. */
+  /** The token that authenticates commands run by the same OS user. */
   readonly token?: string;
-  /** While it starts: why it waits for its database. */
+  /** The reason why Slipway is waiting for its database during startup. */
   readonly waitsFor?: string;
 }
 
 export class DataLockedError extends Error {
   override readonly name = "DataLockedError";
-  /** Undefined if it has not written its facts yet. */
+  /** The process that holds the lock. Undefined if it has not written its `RunFacts` yet. */
   readonly holder: RunFacts | undefined;
 
   constructor(directory: string, holder: RunFacts | undefined) {
@@ -46,11 +46,11 @@ export interface DataLock {
   release(): void;
 }
 
-/** Makes the directory and takes its lock. Throws `DataLockedError` at once when another process has it. */
+/** Creates the directory and acquires its lock. Throws `DataLockedError` immediately if another process holds it. */
 export function lockData(directory: string, facts: RunFacts): DataLock {
-  // It has the applications' secrets.
+  // The directory contains the applications' secrets.
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  // Whoever has made it by hand, for its configuration file, has left it open to all.
+  // A directory that was created by hand for the configuration file is probably world-readable.
   const isPrepared = existsSync(join(directory, CONFIG_FILE)) && !existsSync(join(directory, LOCK_FILE));
   if (isPrepared && statSync(directory).uid === process.getuid?.()) chmodSync(directory, 0o700);
   // Keeps the directory out of git.
@@ -66,11 +66,11 @@ export function lockData(directory: string, facts: RunFacts): DataLock {
   const describe = (more: RunFacts): void => {
     const path = join(directory, RUN_FILE);
     writeFileSync(path, "", { mode: 0o600 });
-    chmodSync(path, 0o600); // It may be older than this rule.
+    chmodSync(path, 0o600); // The file may have been created by an earlier version with wider permissions.
     writeFileSync(path, `${JSON.stringify(more)}\n`);
   };
   describe(facts);
-  // The listener also keeps the connection reachable: collected as garbage, it would take the lock with it.
+  // The listener also keeps the connection reachable. If it were garbage-collected, the lock would be released.
   const release = (): void => {
     process.off("exit", release);
     if (database.isOpen) database.close();
@@ -79,7 +79,7 @@ export function lockData(directory: string, facts: RunFacts): DataLock {
   return { describe, release };
 }
 
-/** Facts of the latest run, even if it has ended. */
+/** Returns the facts of the latest run, even if that process has exited. */
 export function readRunFacts(directory: string): RunFacts | undefined {
   try {
     const facts = properties(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));
@@ -93,11 +93,11 @@ export function readRunFacts(directory: string): RunFacts | undefined {
       ...(typeof waitsFor === "string" ? { waitsFor } : {}),
     };
   } catch {
-    return undefined; // Never started here, or writing it at this moment.
+    return undefined; // Slipway never ran here, or is writing the file right now.
   }
 }
 
-/** Whether there is a process with this id: the one that wrote the facts, or one that has got its id since. */
+/** Returns whether a process with this PID exists. The PID may have been reused since the facts were written. */
 export function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0);

@@ -1,4 +1,7 @@
-/** Asks the bucket, the registry, the container engine and the clusters of the settings whether they answer and let Slipway in. Changes nothing. */
+/**
+ * Checks that the configured bucket, registry, container engine and clusters respond and accept Slipway's credentials.
+ * Changes nothing.
+ */
 
 import { RegistryLogins } from "../images/registry-logins.ts";
 import { RegistrySession } from "../images/registry-session.ts";
@@ -8,7 +11,7 @@ import type { Config } from "./config.ts";
 import { bucketOf } from "./open-store.ts";
 
 const SILENCE_MS = 10_000;
-/** What is asked for. It need not exist. */
+/** The name used in probe requests. It need not exist. */
 const NAME = "doctor";
 
 export interface Finding {
@@ -17,7 +20,7 @@ export interface Finding {
   readonly text: string;
 }
 
-/** One finding for each that is named. */
+/** Returns one finding per configured connector. */
 export function examineConnectors(config: Config): Promise<readonly Finding[]> {
   const { store, registry, containers, environment } = config;
   const findings = [

@@ -1,4 +1,4 @@
-/** The three ways of an image to its visitors, with the real Slipway, a real engine and real clients. */
+/** Tests the three ways to deploy an image, with a real Slipway, container engine and clients. */
 
 import assert from "node:assert/strict";
 import { execFile, execFileSync, spawnSync } from "node:child_process";
@@ -82,7 +82,7 @@ describe("images", { skip }, () => {
     return { slipway, serves, host: new URL(controlOf(data)).host };
   }
 
-  it("are pushed by podman, buildah and skopeo with a token, and come back from a backup", async () => {
+  it("are pushed by podman, buildah and skopeo with a token, and are restored from a backup", async () => {
     await using data = new TestData();
     const { slipway, serves, host } = await serve(data, "--api-host", "127.0.0.1");
     const [, token] = await slipway.says(/only this once: (\S+)/);
@@ -128,7 +128,7 @@ describe("images", { skip }, () => {
     await again.slipway.terminate();
   });
 
-  it("come from a private registry that was gone, and stay what their tag was", async () => {
+  it("are pulled from a private registry after an outage, and stay pinned when their tag moves", async () => {
     await using registry = await startRegistry("bearer");
     await using data = new TestData();
     const image = `${registry.host}/team/api:stable`;
@@ -155,7 +155,7 @@ describe("images", { skip }, () => {
     await slipway.terminate();
   });
 
-  it("are built from a git push, and not in the place of a version with files in its folder", async () => {
+  it("are built from a git push, and do not replace a version that keeps files in its directory", async () => {
     await using data = new TestData();
     const folder = folderOf("moved");
     writeFileSync(join(folder, "Procfile"), "web: VERSION=plain ./app append=rows serve\n");
@@ -178,9 +178,9 @@ describe("images", { skip }, () => {
     await slipway.terminate();
   });
 
-  it("are built from a Dockerfile, also when Slipway is killed in the build", async () => {
+  it("are built from a Dockerfile, even if Slipway is killed during the build", async () => {
     await using data = new TestData();
-    // The first build waits for an answer that never comes.
+    // The first build waits for a response that never arrives.
     let isOpen = false;
     const asked = Promise.withResolvers();
     await using server = createServer((_, response) => (isOpen ? response.end() : asked.resolve()));

@@ -1,4 +1,7 @@
-/** What depends on how Slipway is installed: as TypeScript in a clone, or as JavaScript from its tarball (`tools/package/slipway`). */
+/**
+ * Values that depend on how Slipway is installed: as TypeScript in a clone, or as JavaScript from its tarball
+ * (`tools/package/slipway`).
+ */
 
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
@@ -15,12 +18,18 @@ export const DASHBOARD_FILE: string = join(
   IS_CLONE ? "../../dist/slipway/page.json" : "dashboard.json",
 );
 
-/** Early versions kept their data in the clone. It stays there, but new data does not: applications would find the clone's packages. */
+/**
+ * Early versions stored their data in the clone. Existing data stays there, but new data goes elsewhere, because
+ * applications would resolve the clone's packages.
+ */
 const DATA_IN_CLONE = join(PACKAGE, "../../.slipway");
 export const DEFAULT_DATA: string =
   IS_CLONE && existsSync(DATA_IN_CLONE) ? DATA_IN_CLONE : join(homedir(), ".slipway");
 
-/** The words that start Slipway in the user's shell, such as "npx slipway". Every launcher except `npm start` sets the variable. */
+/**
+ * Returns the command that starts Slipway in the user's shell, such as "npx slipway". Every launcher except `npm start` sets
+ * the variable.
+ */
 export function programOf(environment: Readonly<Record<string, string | undefined>>): string {
   return environment["SLIPWAY_CALLED_AS"] ?? (IS_CLONE ? "npm start --" : "slipway");
 }

@@ -5,20 +5,21 @@ import { buildsBegun, killDeployments } from "../testing/kill-deployments.ts";
 import { TestData, untilNothingRuns } from "../testing/slipway-process.ts";
 
 describe("a deployment under kill -9", () => {
-  // Short advances, for many kills in one deployment. kill.process.test.ts has long ones, which also hit what takes long.
+  // Kill after short intervals, to get many kills per deployment. kill.process.test.ts uses long intervals, which also hit
+  // slow steps.
   for (const { name, ...scenario } of [
     { name: "after every few steps", eventsMax: 2, lateMsMax: 8, isSecond: false },
     { name: "in place of another one", eventsMax: 4, lateMsMax: 50, isSecond: true },
   ]) {
-    it(`${name} ends live, and no finished step runs twice`, (t) =>
+    it(`${name} goes live, and no finished step runs twice`, (t) =>
       killDeployments(t, { ...scenario, killsMin: 4, killsMax: 7 }));
   }
 });
 
-describe("a build that is killed again and again", () => {
-  it("is begun as often, however the engine would judge a program of its own", async () => {
+describe("a build that is killed repeatedly", () => {
+  it("is restarted every time, despite the engine's default crash limit", async () => {
     await using data = new TestData();
-    // One more than an engine takes before it pauses what ran each time.
+    // One more than the number of crashes after which the engine normally pauses an invocation.
     const kills = 21;
     for (let kill = 0; kill < kills; kill++) {
       const slipway = data.start();

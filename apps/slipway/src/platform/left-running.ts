@@ -1,4 +1,4 @@
-/** The edge and the instances of a data directory, which go on when no Slipway runs on it. */
+/** Manages a data directory's edge proxy and instances, which keep running while Slipway is not. */
 
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -13,12 +13,15 @@ import { readIfThere } from "../runtimes/local/version-folder.ts";
 import { SupervisedProcess, LINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
 import { resume } from "./backup/paused.ts";
 
-/** Whether the edge of the data directory runs. */
+/** Returns whether the data directory's edge proxy is running. */
 export function isServing(dataDirectory: string): Promise<boolean> {
   return isRunningAt(edgeLineIn(dataDirectory));
 }
 
-/** Ends them as an orderly stop does, and returns what there was. The caller holds the lock on the data directory. */
+/**
+ * Stops the edge proxy and instances gracefully, and returns what was running. The caller must hold the data directory's
+ * lock.
+ */
 export async function endLeftRunning(
   dataDirectory: string,
 ): Promise<{ readonly edge: boolean; readonly instances: number }> {
@@ -42,21 +45,27 @@ export async function endLeftRunning(
   return { edge: edge !== undefined, instances: instances.length };
 }
 
-/** Those whose supervisors were killed. */
+/** Removes the containers whose supervisors were killed. */
 async function removeContainers(dataDirectory: string): Promise<void> {
   const socket = readIfThere(join(dataDirectory, ENGINE_FILE));
   if (socket === undefined) return;
   const { ContainerEngine } = await import("../runtimes/containers/container-engine.ts");
-  // If the engine is gone, the next Slipway removes them.
+  // If the engine is unavailable, the next Slipway run removes them.
   await removeStrays(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
 }
 
-/** Lets go on what a backup had paused when it was killed with all its children. The caller holds the lock on the data directory. */
+/**
+ * Resumes processes left paused by a backup that was killed with all its children. The caller must hold the data directory's
+ * lock.
+ */
 export function resumePaused(dataDirectory: string): void {
   resume(findAllWithin(join(dataDirectory, "apps")));
 }
 
-/** Whoever holds them calls this before ending them. If that one is killed half-way, they then end by themselves. */
+/**
+ * Deletes the lifeline files. Call this before stopping the processes, so that they exit on their own if the caller is
+ * killed midway.
+ */
 export function disown(dataDirectory: string): void {
   for (const file of [edgeLineIn(dataDirectory), ...instanceLines(dataDirectory)])
     rmSync(file, { force: true });
@@ -64,7 +73,7 @@ export function disown(dataDirectory: string): void {
 
 function instanceLines(dataDirectory: string): readonly string[] {
   const apps = join(dataDirectory, "apps");
-  // The folder `app` is the application's own.
+  // The `app` directory belongs to the application.
   const files = globSync(`*/*/${LINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
   return files.map((file) => join(apps, file));
 }

@@ -25,20 +25,20 @@ import { systemClock } from "./system-clock.ts";
 
 /** Events of the platform, for display. */
 export interface PlatformEvents extends Waiting {
-  /** Somebody has begun a deployment, in whatever way. */
+  /** Called when a deployment starts, however it was triggered. */
   readonly onDeployment: (deployment: BegunDeployment) => void;
   readonly onBuildOutput: (deployment: string, line: string) => void;
 }
 
-/** The real machine, with what the workflows do not need to know. */
+/** The real `Machine`, including the parts that the workflows do not use. */
 export interface LocalMachine extends Machine, Pick<Stores, "blobs" | "ownUploads" | "closeStore"> {
   readonly edge: EdgeServer;
   readonly folders: AppFolders;
   readonly images: LocalImages;
   readonly uploads: LocalSources;
-  /** What was pushed with Git. */
+  /** The repositories that receive Git pushes. */
   readonly repositories: Repositories;
-  /** One folder in it for each deployment, with its logs. */
+  /** The directory with one log subdirectory per deployment. */
   readonly deploymentsDirectory: string;
   readonly dataDirectory: string;
 }
@@ -59,7 +59,7 @@ function openBuilder(
   });
 }
 
-/** Opens all parts of the machine, each with its own place in the data directory. */
+/** Opens all parts of the machine, each in its own location in the data directory. */
 export async function openMachine(config: Config, events: PlatformEvents): Promise<LocalMachine> {
   const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs } = config;
   const clock = systemClock;

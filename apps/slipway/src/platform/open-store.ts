@@ -15,25 +15,25 @@ import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { FolderObjects } from "../storage/folder-objects.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
 
-/** About four seconds. Longer waits are those of workflows, where people see them. */
+/** Retries for about four seconds. Longer waits happen in workflows, where users can see them. */
 const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
 
 type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
 
-/** Where sources, artifacts and images are. */
+/** The storage for sources, artifacts and images. */
 export interface Stores {
   readonly blobs: Blobs;
   readonly store: DirectoryStore;
   readonly objects: ObjectStore;
-  /** Takes the uploads that are sent to Slipway itself. */
+  /** Receives the uploads that are sent directly to Slipway. */
   readonly ownUploads: FolderObjects;
-  /** Some blobs may be in the bucket of an earlier start. */
+  /** True if some blobs may be in a bucket that an earlier run used. */
   readonly isPartial: boolean;
-  /** Gives up all requests to a bucket. */
+  /** Aborts all requests to the bucket. */
   readonly closeStore: () => void;
 }
 
-/** Waits for no bucket: what is live does not need one. */
+/** Opens the stores without waiting for the bucket, because live deployments do not need it. */
 export async function openStores(
   config: StoreConfig,
   secrets: Secrets,
@@ -53,7 +53,10 @@ export async function openStores(
   return { ...stores, objects: new BucketObjects(place, ownUploads, Date.now) };
 }
 
-/** The caller holds the lock on the data directory. Throws `UsageError` if the settings of a bucket are not complete. */
+/**
+ * Opens the blob store. The caller must hold the data directory's lock. Throws `UsageError` if the bucket settings are
+ * incomplete.
+ */
 export async function openBlobs(
   { dataDirectory, store, environment }: StoreConfig,
   { signal, onWarning }: { readonly signal?: AbortSignal; readonly onWarning?: (text: string) => void } = {},
@@ -74,7 +77,7 @@ export async function openBlobs(
   return { blobs: new BucketBlobs(place, folder), place };
 }
 
-/** Asks the store nothing yet. Throws `UsageError` if the settings are not complete. */
+/** Creates the bucket client without sending a request. Throws `UsageError` if the settings are incomplete. */
 export function bucketOf(
   { address, ...given }: BucketConfig,
   environment: Config["environment"],

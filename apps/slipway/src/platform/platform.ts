@@ -25,27 +25,27 @@ import { openMachine, type LocalMachine, type PlatformEvents } from "./local-mac
 import { upgradeData } from "./upgrade/upgrade.ts";
 
 /**
- * Never suspects an invocation of a crash: builds and instances run in other processes, and users end this one as often as they
- * like.
+ * Effectively disables the engine's crash limit. Invocations do not cause crashes here: builds and instances run in other
+ * processes, and users may kill this one as often as they like.
  */
 const CRASHES_MAX = 1_000_000;
 
 export interface FolderDeployment {
   readonly directory: string;
-  /** Names of project and environment, if the user gave them. */
+  /** The project and environment names, if the user specified them. */
   readonly project?: string;
   readonly environment?: string;
   readonly trigger: string;
   readonly actor: string;
 }
 
-/** A running Slipway: the durable part on Holdfast, and regions, edge and builder on this machine. */
+/** A running Slipway: the durable workflows on Holdfast, plus the regions, edge proxy and builder on this machine. */
 export class Platform extends Operations {
-  /** What was pushed with Git. */
+  /** The repositories that receive Git pushes. */
   readonly repositories: Repositories;
   readonly images: LocalImages;
   readonly backups: RunningBackups;
-  /** Number of processes of an earlier run that had to be ended. */
+  /** The number of processes from an earlier run that had to be killed. */
   readonly leftovers: number;
   readonly edgePort: number;
   readonly #closing = new AbortController();
@@ -91,9 +91,9 @@ export class Platform extends Operations {
     });
   }
 
-  /** Recovers, and continues interrupted work. The caller must hold the lock on the data directory. */
+  /** Recovers state and resumes interrupted work. The caller must hold the data directory's lock. */
   static async open(config: Config, events: PlatformEvents): Promise<Platform> {
-    // 1. End processes of an earlier run, which could change the files that are read next.
+    // 1. Kill processes from an earlier run, which could change the files that are read next.
     const leftovers = killLeftovers(config.dataDirectory);
     resumePaused(config.dataDirectory);
     const machine = await openMachine(config, events);
@@ -101,13 +101,13 @@ export class Platform extends Operations {
     if (upgrade !== undefined) events.onWarning(upgrade);
     await settleRestored(machine, events.onWarning);
 
-    // 2. The machine is ready, so interrupted workflows can continue.
+    // 2. The machine is ready, so interrupted workflows can resume.
     const services = defineServices(machine);
     const engine = await Holdfast.open({
       dir: join(config.dataDirectory, "engine"),
       services: servablesOf(services),
       limits: { crashesMax: CRASHES_MAX },
-      // Steps may be repeated, and the long ones are builds, which a stop does not wait for.
+      // Do not wait for steps on shutdown. They are safe to repeat, and the long ones are builds.
       drainTimeout: 0,
       log: ({ service, key, message }) => {
         // A wait for the store is shown as an attempt of its step.
@@ -120,14 +120,14 @@ export class Platform extends Operations {
     const projects = await machine.database.read.selectFrom("project").select("name").execute();
     await machine.repositories.keepOnly(projects.map(({ name }) => name));
 
-    // 3. Start what has to run, and serve what is live.
+    // 3. Start the desired instances and serve the live deployments.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
     const program = programOf(config.environment);
     return new Platform({ core, engine, machine, program, leftovers, edgePort, events });
   }
 
-  /** Aborts when `close` begins. */
+  /** Aborts when `close` is called. */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
@@ -150,16 +150,15 @@ export class Platform extends Operations {
     return join(this.#machine.deploymentsDirectory, deployment);
   }
 
-  /** Digest of a folder's present source. */
+  /** Returns the digest of a directory's current source. */
   digestOf(directory: string): Promise<string> {
     return this.#machine.uploads.digestOf(directory);
   }
 
   /**
-   * Records a deployment of the application in a folder of this machine. It is carried out from here on. `Deployments.resume`
-   * uploads the source.
+   * Records and starts a deployment of the application in a local directory. `Deployments.resume` uploads the source.
    *
-   * @throws TerminalError that says why, if there is nothing that can be deployed.
+   * @throws TerminalError with the reason if the directory has nothing to deploy.
    */
   async deploy({ directory, ...wanted }: FolderDeployment): Promise<BegunDeployment> {
     const { name, folder } = findSource(directory, this.#machine.dataDirectory);
@@ -168,24 +167,27 @@ export class Platform extends Operations {
     return this.deployments.create({ ...wanted, name, origin: directory, source });
   }
 
-  /** Takes a source that is sent from another machine. */
+  /** Accepts a source uploaded from another machine. */
   async acceptUpload(upload: string, pass: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     await this.#machine.ownUploads.accept(upload, pass, content);
   }
 
-  /** Resolves when the live deployment of an environment is healthy, and answers its visitors. */
+  /** Resolves when an environment's live deployment is healthy and serves requests. */
   whenServed(host: string, live: string, signal: AbortSignal): Promise<void> {
     return whenServed(this.#core, this.views, { host, live }, signal);
   }
 
-  /** Stops everything. Interrupted deployments continue at the next start. With `keep`, edge and applications stay for that one. */
+  /**
+   * Stops everything. Interrupted deployments resume at the next start. With `keep`, the edge proxy and applications keep
+   * running until then.
+   */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
     if (options.keep !== true) disown(this.#machine.dataDirectory);
     this.#machine.closeStore();
     await this.presence.ifThere(Promise.all([this.#watch.close(), this.#news.close()]));
     await this.#machine.edge.close(options);
-    // Close the engine first: its steps may wait for regions, which answer nothing once they are closed.
+    // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.
     await this.#engine.close();
     await Promise.all(this.#machine.regions.map((region) => region.close(options)));
     await this.#core.database.close();

@@ -1,8 +1,8 @@
 /**
- * Files that are set aside for a backup, so that they may be moved or deleted while it is sent. They are hard links, which take
- * neither time nor space. Only databases are copied.
+ * Snapshots files for a backup, so that the originals can be moved or deleted while the backup is sent. Snapshots are hard
+ * links, which cost neither time nor space. Only databases are copied.
  *
- * Names need not be UTF-8. In texts of the type `Bytes`, each character stands for one byte.
+ * File names need not be UTF-8. In a string of type `Bytes`, each character represents one byte.
  */
 
 import { constants, type Stats } from "node:fs";
@@ -29,13 +29,13 @@ import { copyDatabase, type Writers } from "./sqlite-copy.ts";
 
 const PERMISSIONS = 0o7777;
 const PRIVATE_FOLDER = 0o700;
-/** The byte of a database's header that is 2 in WAL mode. */
+/** The offset of the SQLite header byte that is 2 in WAL mode. */
 const WRITE_VERSION_AT = 18;
-/** Entries that are kept in memory. */
+/** The maximum number of entries kept in memory. */
 const LISTED_MAX = 1_000;
 const READS_MAX = 20;
 const READ_AGAIN_MS = 3;
-/** A file that is empty and younger than this is probably being written anew, ms. */
+/** An empty file that is younger than this is probably being rewritten. */
 const FRESH_MS = 1_000;
 
 export type Bytes = string;
@@ -53,22 +53,22 @@ interface Listed {
   readonly type: "0" | "2" | "5";
   readonly mode: number;
   readonly time: number;
-  /** Of a link, where it leads. Of a file, its name in the snapshot. */
+  /** For a link, its target. For a file, its name in the snapshot. */
   readonly target: Bytes;
 }
 
 export interface SnapshotOptions {
-  /** For files of applications, among which may be databases. */
+  /** Set for application files, which may include databases. */
   readonly writers?: Writers;
   readonly leaveOut?: (path: Bytes) => boolean;
 }
 
 export class Snapshot {
-  /** What they take in a tar, unless they change. */
+  /** The size of the entries in a tar archive, assuming that they do not change. */
   bytes = 0;
-  /** Paths that this process may not read. */
+  /** The paths that this process is not allowed to read. */
   readonly lacks: string[] = [];
-  /** Something was deleted between the look at its folder and its turn. */
+  /** True if an entry was deleted between listing its directory and adding it. */
   hasMissed = false;
   readonly #directory: string;
   readonly #options: SnapshotOptions;
@@ -83,12 +83,12 @@ export class Snapshot {
     this.#options = options;
   }
 
-  /** In a new folder of `parent`, which its caller deletes. */
+  /** Starts a snapshot in a new subdirectory of `parent`. The caller deletes it. */
   static async begin(parent: string, options: SnapshotOptions = {}): Promise<Snapshot> {
     return new Snapshot(await mkdtemp(join(parent, "part-")), options);
   }
 
-  /** Adds what is at `from`, if there is something, with all that is in it. `look` is `stat` for following a link there. */
+  /** Recursively adds `from`, if it exists. Pass `stat` as `look` to follow a link at `from`. */
   async add(from: Bytes, path: Bytes, look: (path: Buffer) => Promise<Stats> = lstat): Promise<void> {
     this.#options.writers?.goOn();
     const isJournal = BESIDE_DATABASE.some(
@@ -99,10 +99,10 @@ export class Snapshot {
       const facts = await look(raw(from));
       if (facts.isFile()) await this.#addFile(from, path, facts);
       if (facts.isSymbolicLink()) await this.#list(path, "2", facts, await readlink(raw(from), "latin1"));
-      if (!facts.isDirectory()) return; // Sockets, pipes and devices have no content to keep.
+      if (!facts.isDirectory()) return; // Sockets, pipes and devices have no content to back up.
       const names = await readdir(raw(from), "latin1");
       await this.#list(path, "5", facts);
-      // By their names, a database comes before its journals.
+      // Sorted by name, a database precedes its journals.
       for (const name of names.toSorted()) await this.add(`${from}/${name}`, `${path}/${name}`);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
@@ -124,7 +124,7 @@ export class Snapshot {
       for (const ending of endings) await this.#list(path + ending, "0", facts, name + ending);
       return;
     }
-    // There are no links to another disk, nor on every file system.
+    // Fall back to copying. Hard links do not work across disks or on every file system.
     await link(raw(from), kept).catch(async () => {
       await requireFreeSpace(this.#directory, facts.size);
       await copyFile(raw(from), kept, constants.COPYFILE_FICLONE);
@@ -150,7 +150,7 @@ export class Snapshot {
     await writeFile(join(this.#directory, `list-${this.#lists++}`), JSON.stringify(this.#listed.splice(0)));
   }
 
-  /** The caller reads the content of each before it asks for the next. */
+  /** Yields the entries. The caller must read each entry's content before requesting the next. */
   async *entries(): AsyncGenerator<Entry> {
     await this.#writeList();
     for (let list = 0; list < this.#lists; list++) {
@@ -165,12 +165,12 @@ export class Snapshot {
 }
 
 async function startOf(path: Buffer): Promise<Buffer> {
-  // A pipe may have taken the place of the file.
+  // Open without blocking, because the file may have been replaced by a pipe.
   await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   return (await file.read(Buffer.alloc(WRITE_VERSION_AT + 1), 0, WRITE_VERSION_AT + 1, 0)).buffer;
 }
 
-/** A program may still write the file. A small one is read again until it has held still. */
+/** Reads a file that a program may still be writing. Rereads a small file until it is stable. */
 async function contentOf(path: string): Promise<Pick<Entry, "size" | "content">> {
   await using file = await open(path, "r");
   for (let reads = 1; ; reads++) {
@@ -185,7 +185,7 @@ async function contentOf(path: string): Promise<Pick<Entry, "size" | "content">>
   }
 }
 
-/** Exactly `size` bytes, which its header has announced: with zeros if the file has been cut since. */
+/** Yields exactly `size` bytes, as declared in the tar header. Pads with zeros if the file has since been truncated. */
 async function* piecesOf(path: string, size: number): AsyncGenerator<Uint8Array> {
   await using file = await open(path, "r");
   for (let position = 0; position < size;) {

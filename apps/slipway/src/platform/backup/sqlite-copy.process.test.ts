@@ -7,7 +7,7 @@ import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { copyDatabase } from "./sqlite-copy.ts";
 
-/** Moves money between accounts on many pages, and ends at the first "database is locked". */
+/** A program that transfers money between accounts on many pages, and exits on the first "database is locked" error. */
 const WRITER = `
   const database = new (require("node:sqlite").DatabaseSync)(process.argv[1]);
   database.exec(process.argv[2] + "; PRAGMA synchronous = OFF; CREATE TABLE account (money, filler)");
@@ -24,7 +24,7 @@ function startWriter(file, pragma) {
 
 describe("the copy of a database that is being written", { skip: process.platform !== "linux" }, () => {
   for (const pragma of ["journal_mode = WAL", "journal_mode = DELETE", "locking_mode = EXCLUSIVE"]) {
-    it(`is of one commit, and fails no writer, with ${pragma}`, async () => {
+    it(`is consistent and causes no writer to fail, with ${pragma}`, async () => {
       const folder = new TemporaryDirectory();
       await using writer = startWriter(folder.file("bank"), `PRAGMA ${pragma}`);
       const writers = { pids: () => [writer.pid], goOn: () => {} };
@@ -43,7 +43,7 @@ describe("the copy of a database that is being written", { skip: process.platfor
     });
   }
 
-  it("can be given up in the middle", async () => {
+  it("can be aborted midway", async () => {
     const folder = new TemporaryDirectory();
     using database = new DatabaseSync(folder.file("large"));
     database.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (b); INSERT INTO t VALUES (zeroblob(20000000))");
@@ -55,7 +55,7 @@ describe("the copy of a database that is being written", { skip: process.platfor
     );
   });
 
-  it("lets its writers go on when Slipway is killed during the pause", async () => {
+  it("resumes its writers if Slipway is killed during the pause", async () => {
     await using writer = startWriter(new TemporaryDirectory().file("bank"), "");
     const program = `import { whilePaused } from ${JSON.stringify(import.meta.resolve("./paused.ts"))};
       await whilePaused([${writer.pid}], () => new Promise(() => console.log("paused")));`;

@@ -1,4 +1,4 @@
-/** Copies SQLite databases that other processes write, so that those get no "database is locked". */
+/** Copies SQLite databases that other processes are writing, without causing "database is locked" errors for them. */
 
 import { constants, existsSync, statSync } from "node:fs";
 import { copyFile, rm } from "node:fs/promises";
@@ -8,29 +8,32 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { properties } from "../../model/properties.ts";
 import { whilePaused } from "./paused.ts";
 
-/** What holds the changes of a database until they are in it. */
+/** The suffixes of a database's journal files. */
 const JOURNALS = ["-wal", "-journal"];
-/** Times of files are coarse: a write this soon after another may leave the time as it is, ms. */
+/**
+ * The minimum age of a file that counts as idle. File times are coarse, so a write within this time of another may not
+ * change the timestamp.
+ */
 const AT_REST_MS = 1_000;
 const TRIES_MAX = 20;
 const RETRY_MS = 10;
-/** Pages that are copied between two looks whether to go on. */
+/** The number of pages copied between abort checks. */
 const STEP_PAGES = 2_048;
 const SQLITE_BUSY = 5;
 const PRIMARY_CODE = 0xff;
 
 export interface Writers {
-  /** The processes that may write it. */
+  /** Returns the processes that may write to the database. */
   readonly pids: () => readonly number[];
-  /** Throws if the copy has to be given up. */
+  /** Throws if the copy must be aborted. */
   readonly goOn: () => void;
 }
 
 /**
- * Copies the database as of one commit. Returns the endings of the files that belong to the copy: "", and those of journals.
+ * Copies the database as of a single commit. Returns the suffixes of the copy's files: "" and those of any journals.
  *
- * A reader of a database in WAL mode is in nobody's way. Otherwise its lock keeps writers out, and many give up at once. So they
- * are paused while it is held.
+ * In WAL mode, a reader blocks no writers. In other modes its lock blocks writers, and many of them fail immediately, so
+ * they are paused while the lock is held.
  */
 export async function copyDatabase(
   file: Buffer,
@@ -53,7 +56,8 @@ export async function copyDatabase(
     }
     await sleep(RETRY_MS);
   }
-  // SQLite does not get at it: its program keeps it locked, or has crashed. It recovers from these files as it does from a crash.
+  // SQLite cannot read the database, because its program holds the lock or has crashed. Copy the raw files, from which
+  // SQLite recovers as after a crash.
   return whilePaused(pids(), async () => {
     const endings = ["", ...JOURNALS.filter((ending) => existsSync(beside(file, ending)))];
     for (const ending of endings)
@@ -62,7 +66,10 @@ export async function copyDatabase(
   });
 }
 
-/** True if nobody has written it meanwhile. It takes no lock, and makes no file beside it. */
+/**
+ * Copies an idle database without locking it or creating files next to it. Returns true if it was not written in the
+ * meantime.
+ */
 async function copyAtRest(file: Buffer, copy: string): Promise<boolean> {
   const hasJournal = (): boolean => JOURNALS.some((ending) => existsSync(beside(file, ending)));
   const { mtimeMs } = statSync(file);
@@ -78,7 +85,7 @@ async function copyLocked(path: string, copy: string, goOn: () => void): Promise
   else await copyFile(path, copy, constants.COPYFILE_FICLONE);
 }
 
-/** A connection that sees the database as it is now, until it is closed. */
+/** Opens a connection that sees a snapshot of the database until it is closed. */
 export function beginReading(path: string): DatabaseSync {
   const database = new DatabaseSync(path, { readOnly: true, timeout: 0 });
   try {

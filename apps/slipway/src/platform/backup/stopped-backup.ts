@@ -15,7 +15,7 @@ import { ENGINE, makeBackup } from "./make-backup.ts";
 import { refuseHalfRestored } from "./marks.ts";
 import { beginReading } from "./sqlite-copy.ts";
 
-/** A backup of a data directory that no Slipway runs on. None starts there until it is disposed of. */
+/** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */
 export async function backUpDirectory(config: Config): Promise<PackedBackup> {
   const { dataDirectory } = config;
   refuseHalfRestored(dataDirectory);

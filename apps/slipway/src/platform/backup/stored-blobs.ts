@@ -6,7 +6,7 @@ import { FolderBlobs } from "../../storage/folder-blobs.ts";
 import { BLOCK_BYTES, padded } from "../../storage/tar-header.ts";
 import type { Entry } from "./backup-file.ts";
 
-/** A part of a backup. */
+/** The part of a backup that comes from a bucket. */
 export interface FarBlobs {
   readonly bytes: number;
   readonly lacks: readonly string[];
@@ -14,8 +14,9 @@ export interface FarBlobs {
 }
 
 /**
- * Those of `keys` that the data directory does not have. They go from the bucket into the backup without touching the disk, to the
- * places that they would have in the directory. So what is restored needs no bucket. The same for `arriving`, which need not be there yet.
+ * Returns the blobs in `keys` that are not in the data directory. They stream from the bucket into the backup without
+ * touching the disk, under the paths that they would have in the directory, so a restore needs no bucket. Blobs in
+ * `arriving` are handled the same way, but may not exist yet.
  */
 export async function farBlobs(
   dataDirectory: string,

@@ -6,22 +6,22 @@ import { bytesOf, type Bytes } from "./snapshot.ts";
 
 const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;
-/** Without the bits that would let a program run as whoever restores it. */
+/** Excludes the setuid and setgid bits, which would let a program run as the restoring user. */
 const FILE_PERMISSIONS = 0o777;
-/** Files that are synced together. */
+/** The number of files that are synced in one batch. */
 const UNSYNCED_MAX = 64;
 
 type Unpacked = Required<Entry<Buffer>>;
 
-/** Writes the entries of a backup into a directory, and nothing outside of it. */
+/** Writes the entries of a backup into a directory, and never outside it. */
 export class Unpacker implements AsyncDisposable {
   readonly #directory: Bytes;
   readonly #earlier: Bytes;
-  /** Those that were made here, so none of them is a link. */
+  /** The directories that this unpacker created. None of them can be a link. */
   readonly #folders = new Map<Bytes, Pick<Unpacked, "mode" | "time">>();
   readonly #unsynced: FileHandle[] = [];
 
-  /** Links into the `earlier` directory lead into this one afterwards. */
+  /** Links that point into the `earlier` directory are rewritten to point into `directory`. */
   constructor(directory: string, earlier: string) {
     this.#directory = bytesOf(directory);
     this.#earlier = bytesOf(earlier);
@@ -52,7 +52,7 @@ export class Unpacker implements AsyncDisposable {
     }
   }
 
-  /** Afterwards everything is on the disk. Folders get their modes last, the inner ones first: some allow no writing. */
+  /** Syncs everything to disk. Sets directory modes last, innermost first, because some directories are read-only. */
   async finish(): Promise<void> {
     for (const [path, { mode, time }] of [...this.#folders].toReversed()) {
       if (process.platform !== "win32") this.#unsynced.push(await open(this.#place(path), "r"));

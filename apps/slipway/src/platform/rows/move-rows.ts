@@ -1,8 +1,8 @@
 /**
- * Moves the rows of a data directory from its file into MySQL, or back.
+ * Moves a data directory's rows from its SQLite file to MySQL, or back.
  *
- * Crash argument: the source is only read, and the target is filled anew at each attempt. One rename in the data directory says that the
- * target counts, after every value has been compared.
+ * Crash argument: the source is only read, and the target is refilled on each attempt. After every value has been compared,
+ * a single rename in the data directory makes the target authoritative.
  */
 
 import { rmSync } from "node:fs";
@@ -21,7 +21,10 @@ import { lockData } from "../data-lock.ts";
 import { openMysql, openRows } from "./open-rows.ts";
 import { claimantOf, findRows, noteMysql, noteSqlite, ROWS } from "./whereabouts.ts";
 
-/** Returns the number of rows, or undefined if they are there already. Throws `DatabaseError` or `DataLockedError`. */
+/**
+ * Returns the number of rows moved, or undefined if they are already at the target. Throws `DatabaseError` or
+ * `DataLockedError`.
+ */
 export async function moveRows(config: RowsConfig, to: "mysql" | "sqlite"): Promise<number | undefined> {
   const { dataDirectory: directory, database: address } = config;
   refuseHalfRestored(directory);
@@ -37,7 +40,8 @@ export async function moveRows(config: RowsConfig, to: "mysql" | "sqlite"): Prom
       throw refused('Name the database with --database, SLIPWAY_DATABASE, or "database" in config.json.');
     if (to === "sqlite") return await moveBack(config);
     const count = kind === "sqlite" ? await moveOut(directory, address) : undefined;
-    // As a start would: it is the right database, and the directory knows its count.
+    // Open the database as startup would. This verifies that it is the right one, and records its transaction count in the
+    // directory.
     await (await openRows(config)).close();
     return count;
   } catch (error) {
@@ -72,7 +76,7 @@ async function moveBack(config: RowsConfig): Promise<number> {
     await requireEqual(source, target);
   }
   noteSqlite(directory, path);
-  // If this fails, the rows are back all the same, and the database has to be emptied by hand before its next use.
+  // If this fails, the rows have still been moved back, but the database must be emptied by hand before its next use.
   await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_OWNER}`
     .execute(source.read)
     .catch(() => undefined);
@@ -84,7 +88,10 @@ async function requireEqual(source: Database, target: Database): Promise<void> {
   if (table !== undefined) throw refused(`The rows were not moved: the copy of the table ${table} differs.`);
 }
 
-/** SQLite leaves them if another program has the file open, and would apply them to the next file of the name. */
+/**
+ * Removes the WAL and shared-memory files. SQLite leaves them if another program has the file open, and would apply them to
+ * the next file with that name.
+ */
 function removeCompanions(path: string): void {
   for (const ending of ["-wal", "-shm"]) rmSync(`${path}${ending}`, { force: true });
 }

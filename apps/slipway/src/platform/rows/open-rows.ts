@@ -1,4 +1,4 @@
-/** Opens the rows of a data directory, wherever they are. Whoever calls this holds the lock on the directory. */
+/** Opens a data directory's rows, in SQLite or MySQL. The caller must hold the directory's lock. */
 
 import { join } from "node:path";
 
@@ -22,11 +22,11 @@ import {
 
 export interface Waiting {
   readonly onWarning: (message: string) => void;
-  /** Gets each new reason for which the database is away, and undefined when it is back. */
+  /** Called with each new reason for a database outage, and with undefined when the database is back. */
   readonly onDatabase?: (reason: string | undefined) => void;
 }
 
-/** With `waiting`, statements wait for a database that is away. Without, they throw `DatabaseError`. */
+/** Opens the database. With `waiting`, statements wait during an outage. Otherwise they throw `DatabaseError`. */
 export async function openRows(config: RowsConfig, waiting?: Waiting): Promise<Database> {
   const { dataDirectory: directory, database: address } = config;
   const found = requireRightKind(config);
@@ -34,7 +34,7 @@ export async function openRows(config: RowsConfig, waiting?: Waiting): Promise<D
   const presence = new Presence();
   const onWait = waiting === undefined ? {} : { onWait: teller(address, presence, waiting) };
   if (found.kind !== "mysql") {
-    // A database that was moved out of still has rows of that time.
+    // Empty the database, which still has stale rows if it was used before a move.
     await using taken = await openMysql({ address, owner: claimantOf(directory), ...onWait });
     await using none = await Database.open(sqliteDialect(":memory:"));
     await copyRows(none.read, taken.read);
@@ -49,14 +49,14 @@ export async function openRows(config: RowsConfig, waiting?: Waiting): Promise<D
     try {
       noteChanges(directory, changes);
     } catch (error) {
-      // The commit has happened, and its caller must hear so.
+      // The commit has succeeded, so do not report a failure to its caller.
       waiting?.onWarning(`The data directory could not note a change of the rows: ${String(error)}`);
     }
   };
   return openMysql({ address, owner: ownerOf(directory), onOpen, onCommit, ...onWait }, presence);
 }
 
-/** Throws unless the settings name the kind of database that has the rows. */
+/** Throws unless the settings select the kind of database that holds the rows. */
 export function requireRightKind(config: RowsConfig): Whereabouts {
   const { dataDirectory, database } = config;
   const found = findRows(dataDirectory);
@@ -87,7 +87,7 @@ export async function openMysql(options: LinkOptions, presence?: Presence): Prom
   }
 }
 
-/** Says each reason once. */
+/** Returns the outage callback. It reports each reason only once. */
 function teller(address: MysqlAddress, presence: Presence, { onWarning, onDatabase }: Waiting) {
   const shown = shownAddress(address);
   return (trouble?: DatabaseError): void => {

@@ -12,7 +12,7 @@ import { controlOf, fetchPage, startLive, TestData } from "../../testing/slipway
 
 const PASSWORD = "hush@:/?#";
 
-/** Runs a command to its end, and returns what it has printed. */
+/** Runs a command to completion and returns its output. */
 async function run(data, code, ...words) {
   const command = data.start(...words);
   assert.equal(await command.exited, code, command.output);
@@ -25,7 +25,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
   const app = folder.file("shop");
   let server;
 
-  /** With `gate`, its build waits for that file. */
+  /** Writes the application. With `gate`, its build waits for that file. */
   const writeApp = (version, gate) => {
     mkdirSync(app, { recursive: true });
     const scripts = {
@@ -52,7 +52,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
   before(async () => void (server = await MariadbServer.start(folder.file("server"))));
   after(() => server?.kill());
 
-  it("serves visitors without the database, says why nothing else happens, and goes on", async () => {
+  it("serves traffic during a database outage, explains why other work is waiting, and resumes", async () => {
     await using data = new TestData();
     const database = ["--database", await server.createDatabase(PASSWORD)];
     writeApp("one");
@@ -71,7 +71,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     assert.equal(await deploy.exited, 0, deploy.output);
     assert.equal(await page(port), "two");
 
-    // It stops without the database, and the next start waits for it.
+    // Slipway can stop without the database, and the next start waits for it.
     await server.kill();
     await run(data, 1, "rollback");
     assert.equal(await slipway.terminate(), 0, slipway.output);
@@ -95,7 +95,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     assert.match(await serve(restored), /^(one|two)$/);
   });
 
-  it("makes one deployment of a request whose commit is cut off by an outage", async () => {
+  it("creates a single deployment for a request whose commit is interrupted by an outage", async () => {
     await using data = new TestData();
     using line = await FaultyLine.open(server.port);
     const url = (await server.createDatabase()).replace(`:${server.port}/`, `:${line.port}/`);
@@ -121,7 +121,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     assert.equal(deployments.length, 1);
   });
 
-  it("moves its rows there and back, and never starts without them", async () => {
+  it("moves its rows to MySQL and back, and never starts without them", async () => {
     await using data = new TestData();
     const url = await server.createDatabase(PASSWORD);
     const database = ["--database", url];
@@ -153,14 +153,14 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     const owner = `${new URL(url).pathname.slice(1)}.slipway_owner`;
     await server.query(`update ${owner} set changes = changes - 1`);
     assert.match(await run(data, 1, "serve", ...database), /database is older than the data directory/);
-    rmSync(join(data.directory, "database-changes")); // As that refusal says.
+    rmSync(join(data.directory, "database-changes")); // As the error message suggests.
     assert.equal(await serve(data, ...database), "two");
 
     assert.match(await run(data, 0, "move-rows", "sqlite", ...database), /Moved \d\d+ rows/);
     assert.equal(data.deployments().length, 2);
     assert.equal(await serve(data), "two");
 
-    // The database is free again, and its old rows do not come back.
+    // The database can be claimed again, and its old rows do not reappear.
     await using fresh = new TestData();
     const slipway = fresh.start("serve", ...database);
     await slipway.says(/visitors on port/);

@@ -1,4 +1,4 @@
-/** Slipways in processes of their own, with an application that keeps files of every kind. */
+/** Runs Slipway in separate processes, with an application that keeps every kind of file. */
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -11,7 +11,10 @@ import { runCommandLine } from "../../../cli/program.ts";
 import { fetchPage, type TestData } from "../../../testing/slipway-process.ts";
 import { styleOf } from "../../../text/style.ts";
 
-/** `/add` notes a visit in a database in DATA_DIR, in one beside the program, and in a file there. */
+/**
+ * `/add` records a request in three places: a database in DATA_DIR, a database next to the program, and a file next to the
+ * program.
+ */
 const SERVER = `
   const fs = require("node:fs");
   const { DatabaseSync } = require("node:sqlite");
@@ -38,7 +41,7 @@ export function writeShop(folder: string, version: number, settings: object = {}
   );
 }
 
-/** A command in this process. */
+/** Runs a CLI command in this process. */
 export async function attempt(...words: readonly string[]) {
   let output = "";
   const write = (text: string): void => void (output += text);
@@ -53,7 +56,7 @@ export async function attempt(...words: readonly string[]) {
   return { code, output };
 }
 
-/** Fails unless the command ends well. Returns what it has printed. */
+/** Runs a command, asserts that it succeeds, and returns its output. */
 export async function command(data: TestData, ...words: readonly string[]): Promise<string> {
   const { code, output } = await attempt(...words, "--data", data.directory);
   assert.equal(code, 0, output);
