@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import { childEnvironment } from "./child-environment.ts";
 
-it("applications get what is meant for them, and nothing of Slipway's own", () => {
+it("applications inherit the shared variables and none of Slipway's own", () => {
   const ours = {
     HOME: "/home/ann",
     LANG: "de_DE.UTF-8",

@@ -3,8 +3,8 @@ import { delimiter, dirname, join, relative, sep } from "node:path";
 import { OWNER_VARIABLE } from "./leftovers.ts";
 
 /**
- * Variables of Slipway's own environment that its applications and their builds get as well: what describes the user, the machine and
- * the way to the network. Everything else may be a secret of the platform. Names come in any letter case, on Windows and for proxies.
+ * The variables of Slipway's environment that applications and builds inherit: user, machine and network settings. Any other
+ * variable may be a platform secret. Matching ignores case, for Windows and for proxy variables.
  */
 const SHARED = new RegExp(
   `^(${[
@@ -15,19 +15,19 @@ const SHARED = new RegExp(
   ].join("|")})$`,
   "i",
 );
-/** npm puts the tools of its own package first on the path. They are Slipway's, and not the application's. */
+/** npm prepends its own package's tool directories to `PATH`. Those tools belong to Slipway, not to the application. */
 const TOOLS_OF_OTHERS = /[\\/]node_modules[\\/](\.bin|.*node-gyp-bin)[\\/]?$/;
 
 export interface ChildPlace {
-  /** The folder in the data directory that the program belongs to. */
+  /** The directory, within the data directory, that the program belongs to. */
   readonly owner: string;
-  /** Where it runs. */
+  /** The program's working directory. */
   readonly directory: string;
-  /** Where its application begins, if that is a folder above. Default: the directory. */
+  /** The application's root, if it is a parent directory. Default: `directory`. */
   readonly root?: string;
 }
 
-/** Environment for a program: what is meant for it, with its own tools first on the path. */
+/** Returns a program's environment: the inherited variables and `additions`, with its own tools first on `PATH`. */
 export function childEnvironment(
   ours: Readonly<Record<string, string | undefined>>,
   { owner, directory, root = directory }: ChildPlace,
@@ -49,7 +49,7 @@ export function childEnvironment(
   return { ...shared, PATH: path.join(delimiter), [OWNER_VARIABLE]: owner, ...additions };
 }
 
-/** As npm has them: those of the folder first, then those of the folders above it. */
+/** Returns the `node_modules/.bin` directories in npm's order: the directory's own first, then those of its parents. */
 function toolFolders(root: string, directory: string): readonly string[] {
   const steps = relative(root, directory)
     .split(sep)

@@ -4,15 +4,15 @@ import { fileURLToPath } from "node:url";
 
 const WATCHDOG = fileURLToPath(new URL("watchdog.ts", import.meta.url));
 
-/** Time for a program to end by itself before it is killed, ms. */
+/** How long a program has to exit before it is killed. */
 const GRACE_MS = 3_000;
 
 export interface GuardedOptions {
-  /** Run by the shell. */
+  /** The command line, which a shell runs. */
   readonly commandLine: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** A file descriptor that both outputs go to, or "pipe". */
+  /** The file descriptor for both stdout and stderr, or "pipe". */
   readonly output: number | "pipe";
 }
 
@@ -20,9 +20,9 @@ export interface GuardedOptions {
 export class GuardedProcess {
   /** Process id of the watchdog, which leads the process group. */
   readonly pid: number | undefined;
-  /** Its outputs, when they are piped. */
+  /** The stdout and stderr streams, if they are piped. */
   readonly outputs: readonly Readable[];
-  /** Resolves with the exit code when the program has ended and nothing of its group is left. */
+  /** Resolves with the exit code when the program has exited and its process group has been killed. */
   readonly exited: Promise<number>;
   readonly #child: ChildProcess;
 
@@ -37,7 +37,7 @@ export class GuardedProcess {
         resolve(code ?? -1);
       });
     });
-    // The watchdog may already have ended.
+    // The watchdog may have exited already.
     child.stdin?.on("error", () => undefined);
   }
 
@@ -51,7 +51,7 @@ export class GuardedProcess {
     return new GuardedProcess(child);
   }
 
-  /** Asks it to end. Resolves when it has. */
+  /** Asks the program to exit. Resolves when it has exited. */
   async stop(): Promise<void> {
     this.#child.stdin?.destroy();
     const overdue = setTimeout(() => this.#killGroup(), 2 * GRACE_MS);
@@ -65,7 +65,7 @@ export class GuardedProcess {
     try {
       process.kill(-this.pid, "SIGKILL");
     } catch {
-      // ESRCH: nothing is left, as it should be.
+      // ESRCH: no processes remain, as expected.
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Messages between Slipway and the processes that it holds: one JSON value a line, both ways. */
+/** Messages between Slipway and its long-lived child processes: one JSON value per line, in both directions. */
 
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
@@ -7,10 +7,10 @@ export function sendJson(socket: Socket, value: unknown): void {
   if (socket.writable) socket.write(`${JSON.stringify(value)}\n`);
 }
 
-/** Calls back with every value that arrives. A line that was cut by the end of its sender is left out. */
+/** Calls `onValue` for each value received. Skips a line that was truncated because its sender exited. */
 export function onJson(socket: Socket, onValue: (value: unknown) => void): void {
   const lines = createInterface({ input: socket, crlfDelay: Number.POSITIVE_INFINITY });
-  lines.on("error", () => undefined); // The socket's "close" tells.
+  lines.on("error", () => undefined); // The socket's "close" event reports the failure.
   lines.on("line", (line) => {
     let value: unknown;
     try {

@@ -1,36 +1,39 @@
 /**
- * Finds processes that an earlier run of Slipway left behind. Normally there are none, because something outside of each program
- * ends it in time: its watchdog or its supervisor. This handles the case that these were killed, but not the program.
+ * Finds processes that an earlier Slipway run left behind. Normally there are none, because each program's watchdog or
+ * supervisor stops it. This module handles the case in which the watchdog or supervisor was killed but the program was not.
  *
- * Every program that Slipway starts has the folder that it belongs to in its environment, and its children inherit it. The holder
- * of the data directory's lock may therefore end every process with that variable. Linux only.
+ * Every program that Slipway starts has its owner directory in an environment variable, which its children inherit. The
+ * holder of the data directory's lock may therefore kill every process with that variable. Linux only.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
 
-/** Set in the environment of everything Slipway starts: the data directory, or the folder in it that the program belongs to. */
+/** Set in every process that Slipway starts. Holds the data directory, or the subdirectory that the program belongs to. */
 export const OWNER_VARIABLE = "SLIPWAY_OWNER";
 
-/** One second in all. A killed process that still exists by then waits for a disk, and delays nothing. */
+/**
+ * The kill rounds take one second in total. A killed process that still exists after that is blocked on disk I/O, and delays
+ * nothing.
+ */
 const ROUNDS_MAX = 200;
 const PAUSE_MS = 5;
 
-/** Process ids of what belongs to the folder or to any folder in it, without this process. */
+/** Returns the PIDs of the processes that belong to the directory or its subdirectories, excluding this process. */
 export function findAllWithin(directory: string): readonly number[] {
   const mark = `${OWNER_VARIABLE}=${directory}`;
   return findByVariable((variable) => variable === mark || variable.startsWith(mark + sep));
 }
 
 /**
- * Ends what belongs to exactly this folder, and what that may have started in the meantime, and waits until it is gone, but not for
- * ever. Returns how many processes there were. The caller holds the lock on the data directory.
+ * Kills the processes that belong to exactly this directory, including any that they start in the meantime. Waits a limited
+ * time for them to exit, and returns their number. The caller must hold the data directory's lock.
  */
 export function killLeftovers(owner: string): number {
   return killMarked(`${OWNER_VARIABLE}=${owner}`);
 }
 
-/** The same for everything that has a variable with this value, as "NAME=value", in its environment. */
+/** Like `killLeftovers`, for all processes whose environment contains `mark`, given as "NAME=value". */
 export function killMarked(mark: string): number {
   const killed = new Set<number>();
   for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -41,7 +44,7 @@ export function killMarked(mark: string): number {
       try {
         process.kill(pid, "SIGKILL");
       } catch {
-        // ESRCH: it has ended by itself meanwhile.
+        // ESRCH: the process has already exited.
       }
     }
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
@@ -61,6 +64,6 @@ function environmentOf(pid: string): readonly string[] {
   try {
     return readFileSync(`/proc/${pid}/environ`, "utf8").split("\0");
   } catch {
-    return []; // The process has ended, or belongs to another user.
+    return []; // The process has exited or belongs to another user.
   }
 }

@@ -34,7 +34,7 @@ function start(folder: string, lingerMs?: number): Promise<Socket> {
   });
 }
 
-it("a held process survives the change of its holder", async () => {
+it("a held process survives a change of holder", async () => {
   using folder = new TemporaryDirectory();
   const first = await start(folder.path);
   const pid = await pidFrom(first);
@@ -59,7 +59,7 @@ it("the successor of a killed process removes its socket", async () => {
   await until(() => !isRunning(pid));
 });
 
-it("a process that nobody holds ends by itself, and leaves no socket", async () => {
+it("a process without a holder exits on its own and removes its socket", async () => {
   using folder = new TemporaryDirectory();
   const holder = await start(folder.path, 50);
   const pid = await pidFrom(holder);
@@ -76,7 +76,7 @@ it("a process that nobody holds ends by itself, and leaves no socket", async () 
   assert.equal(existsSync(dirname(socketIn(folder.path))), false);
 });
 
-it("what cannot start is an error, and a damaged file is no process", async () => {
+it("a program that cannot start is an error, and a damaged file means no process", async () => {
   using folder = new TemporaryDirectory();
   const file = join(folder.path, "line");
   const program = { args: [], file, directory: folder.path, environment: {}, stdio: "ignore" } as const;
@@ -93,7 +93,7 @@ for (const [what, change] of Object.entries({
     cpSync(`${data}.copy`, data, { recursive: true });
   },
 })) {
-  it(`a process without a time limit ends when its folder is ${what}, and no copy leads to it`, async () => {
+  it(`a process with unlimited linger time exits when its directory is ${what}, and no copy can adopt it`, async () => {
     using folder = new TemporaryDirectory();
     const data = folder.make("data");
     const holder = await start(data);
@@ -109,7 +109,7 @@ for (const [what, change] of Object.entries({
   });
 }
 
-it("a process is found after the temporary folder was cleared, also by the file of an earlier Slipway", async () => {
+it("a process is found after the temporary directory was cleared, even with a file from an earlier version", async () => {
   using folder = new TemporaryDirectory();
   const first = await start(folder.path);
   const pid = await pidFrom(first);

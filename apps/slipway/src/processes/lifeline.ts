@@ -1,15 +1,16 @@
 /**
- * A process that outlives the one that started it.
+ * Lets a process outlive the process that started it.
  *
- * It listens at a local socket. Every connection to it is a holder. When the last holder has gone, by its own will or by kill -9, the
- * process goes on for as long as the next Slipway could find it and take it over. Then it is told to end.
+ * The process listens on a local socket, and every connection to it is a holder. When the last holder disconnects,
+ * voluntarily or through kill -9, the process keeps running for as long as the next Slipway could find and adopt it. After
+ * that, it is told to exit.
  *
- * Where the socket is stands in a file of the data directory. The starter writes it before the process exists. So if the starter
- * dies in between, the next one finds either a socket that responds, or one that never will: a process that nobody holds must not
- * begin anything, and nobody looks for the socket any more once the file names another one.
+ * A file in the data directory holds the socket's path. The starter writes this file before it creates the process. If the
+ * starter dies in between, the next Slipway finds either a socket that responds or one that never will. This is safe because
+ * a process without a holder must not start any work, and the socket is no longer looked up once the file names another one.
  *
- * The file also says which file it is, and where. So it names no socket once it has been copied or moved: a copy of a data directory
- * does not take over the processes of the original, and these end when the original is deleted or replaced.
+ * The file also records its own identity and location, so it becomes invalid when copied or moved. A copy of a data
+ * directory therefore does not adopt the original's processes, and those exit when the original is deleted or replaced.
  */
 
 import { spawn, type StdioOptions } from "node:child_process";
@@ -34,36 +35,36 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
-/** How long a process goes on without a holder, unless its starter sets a limit. */
+/** How long a process keeps running without a holder, unless its starter sets a limit. */
 export const LINGER_MS = Number.POSITIVE_INFINITY;
 
-/** How long a process may take until it can be held, ms. */
+/** The timeout for a new process to accept a holder. */
 const START_MS_MAX = 30_000;
-/** How often a process without a holder looks whether it can still be found, ms. */
+/** The interval at which a process without a holder checks whether it can still be found. */
 const LOOK_MS = 500;
-/** Between attempts to reach a process that is starting, ms. */
+/** The delay between attempts to connect to a starting process. */
 const CONNECT_PAUSE_MS = 10;
-/** Longest temporary folder in which a socket's path fits: systems allow about 100 bytes for the whole path. */
+/** The maximum length of the temporary directory's path. Systems allow about 100 bytes for a whole socket path. */
 const FOLDER_BYTES_MAX = 80;
 const PRIVATE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
-/** Errors of a socket whose process has ended. */
+/** The error codes that mean that a socket's process has exited. */
 const GONE = new Set(["ENOENT", "ECONNREFUSED"]);
-/** Errors of a file that is no longer there. */
+/** The error codes that mean that a file no longer exists. */
 const MISSING = new Set(["ENOENT", "ENOTDIR"]);
 
 export interface LifelineOptions {
-  /** The program's arguments, as `startHeld` gave them. */
+  /** The program's arguments, as passed by `startHeld`. */
   readonly words: readonly string[];
-  /** Called with every new holder. Both sides may write into the connection. */
+  /** Called for each new holder. Both sides may write to the connection. */
   readonly onHolder: (holder: Socket) => void;
-  /** Called once, when nobody holds the process, and nobody can find it any more or its time to linger is over. */
+  /** Called once, when the process has no holder and either can no longer be found or has exceeded its linger time. */
   readonly onAbandoned: () => void;
 }
 
-/** The end of the line in the process that is held. */
+/** The held process's end of the connection. */
 export class Lifeline {
-  /** How long the process goes on without a holder, ms. */
+  /** How long the process keeps running without a holder, in milliseconds. */
   readonly lingerMs: number;
   readonly #socket: string;
   readonly #file: string;
@@ -84,9 +85,9 @@ export class Lifeline {
 
   /** Resolves when holders can connect. */
   static async open(options: LifelineOptions): Promise<Lifeline> {
-    flushCompileCache(); // This process may be killed, and would not write it then.
+    flushCompileCache(); // Node would not write the cache if this process were killed.
     const line = new Lifeline(options);
-    // It stays open, so that the system gives its number to no copy.
+    // Keep the file open, so that the system cannot reuse its inode number for a copy.
     if (process.platform !== "win32" && existsSync(line.#file)) openSync(line.#file, "r");
     await new Promise<void>((resolve, reject) => {
       line.#server.on("error", reject).listen(line.#socket, resolve);
@@ -95,7 +96,7 @@ export class Lifeline {
     return line;
   }
 
-  /** Lets all holders go, and removes the socket. */
+  /** Disconnects all holders and removes the socket. */
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#alone);
@@ -107,7 +108,7 @@ export class Lifeline {
   #hold(holder: Socket): void {
     clearTimeout(this.#alone);
     this.#holders.add(holder);
-    holder.on("error", () => undefined); // "close" follows.
+    holder.on("error", () => undefined); // A "close" event follows.
     holder.once("close", () => {
       this.#holders.delete(holder);
       if (this.#holders.size === 0 && !this.#isClosed) this.#wait(performance.now() + this.lingerMs);
@@ -127,40 +128,41 @@ export class Lifeline {
     try {
       if (readSocketPath(this.#file) !== this.#socket) return false;
       if (process.platform === "win32" || existsSync(this.#socket)) return true;
-      // Systems clear their temporary folders of what is some days old.
+      // Recreate the socket. Systems delete temporary files after a few days.
       removeSocket(this.#socket);
       mkdirSync(dirname(this.#socket), { mode: FOLDER_MODE });
       this.#server.close().listen(this.#socket);
     } catch {
-      // A disk that fails for a moment ends no application.
+      // A transient disk error must not stop an application.
     }
     return true;
   }
 }
 
 export interface HeldProgram {
-  /** Path of the module. It gets the path of its socket, the time to linger in ms, `file`, and then `args`. */
+  /** The module's path. Its arguments are the socket path, the linger time in milliseconds, `file`, and then `args`. */
   readonly module: string;
   readonly args: readonly string[];
-  /** Where the path of its socket is kept for `holdAgain`. */
+  /** The file that stores the socket's path for `holdAgain`. */
   readonly file: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
   readonly stdio: StdioOptions;
   readonly lingerMs?: number;
-  /** Has another process start it, with these arguments for Node. Default: this one does. */
+  /** Makes another process start the program with these Node arguments. By default, this process starts it. */
   readonly launch?: (args: readonly string[]) => void;
 }
 
 /**
- * Starts a program that opens a `Lifeline`, and holds it. Resolves with the connection; closing that lets go of the program.
+ * Starts a program that opens a `Lifeline`, and holds it. Resolves with the connection. Closing the connection releases the
+ * program.
  *
- * @throws Error when the program ends before it can be held.
+ * @throws Error if the program exits before it can be held.
  */
 export async function startHeld(program: HeldProgram): Promise<Socket> {
   const { module, args, file, lingerMs = LINGER_MS } = program;
   const last = socketOf(file);
-  if (last !== undefined) removeSocket(last); // That process has ended. If it was killed, it could not do this.
+  if (last !== undefined) removeSocket(last); // The previous process has exited. If it was killed, it could not remove its socket.
   const socket = newSocketPath();
   writeFileSync(`${file}.new`, socket, { mode: PRIVATE_MODE });
   appendFileSync(`${file}.new`, `\n${identityOf(`${file}.new`)}`);
@@ -199,13 +201,19 @@ function launch(
   child.unref();
 }
 
-/** Where this process keeps compiled code, if it does. With that, another one starts in less than half the time. */
+/**
+ * Returns the variable that shares this process's compile cache, if it has one. The cache more than halves a child's startup
+ * time.
+ */
 function compileCache(): Readonly<Record<string, string>> {
-  const folder = getCompileCacheDir(); // That of this version of Node, in the folder to name.
+  const folder = getCompileCacheDir(); // This is the subdirectory for this Node version. The variable takes its parent.
   return folder === undefined ? {} : { NODE_COMPILE_CACHE: dirname(folder) };
 }
 
-/** Holds the program that `startHeld` started with this file, maybe in an earlier process. Undefined when it has ended. */
+/**
+ * Holds the program that `startHeld` started with this file, possibly in an earlier process. Returns undefined if the
+ * program has exited.
+ */
 export async function holdAgain(file: string): Promise<Socket | undefined> {
   const socket = socketOf(file);
   if (socket === undefined) return undefined;
@@ -214,11 +222,11 @@ export async function holdAgain(file: string): Promise<Socket | undefined> {
   if (holder === "ECONNRESET") holder = await connectTo(socket);
   if (typeof holder !== "string") return holder;
   if (!GONE.has(holder)) throw new Error(`The process at ${socket} could not be reached: ${holder}.`);
-  removeSocket(socket); // It was killed, and could not do it.
+  removeSocket(socket); // The process was killed and could not remove its socket.
   return undefined;
 }
 
-/** Whether that program runs. Changes no file, so it is also for those who do not have the data directory's lock. */
+/** Returns whether the program for this file is running. Changes no files, so it does not require the data directory's lock. */
 export async function isRunningAt(file: string): Promise<boolean> {
   const socket = socketOf(file);
   const holder = socket === undefined ? "" : await connectTo(socket);
@@ -226,7 +234,7 @@ export async function isRunningAt(file: string): Promise<boolean> {
   return typeof holder !== "string";
 }
 
-/** The same as `readSocketPath`, for a starter: what it cannot read it replaces. */
+/** Like `readSocketPath`, but ignores errors, because a starter replaces a file that it cannot read. */
 function socketOf(file: string): string | undefined {
   try {
     return readSocketPath(file);
@@ -235,10 +243,13 @@ function socketOf(file: string): string | undefined {
   }
 }
 
-/** Undefined if no program was started with this very file, or a power failure has cut the file and ended the program. */
+/**
+ * Returns the socket's path. Undefined if no program was started with this exact file, or if a power failure truncated the
+ * file and stopped the program.
+ */
 function readSocketPath(file: string): string | undefined {
   try {
-    // An earlier Slipway wrote the first line only.
+    // Earlier Slipway versions wrote only the first line.
     const [socket, ...identity] = readFileSync(file, "utf8").split("\n");
     const isOriginal = identity.length === 0 || identity.join("\n") === identityOf(file);
     return isOriginal && socket !== "" ? socket : undefined;
@@ -252,17 +263,17 @@ function identityOf(file: string): string {
   return `${statSync(file, { bigint: true }).ino} ${realpathSync(dirname(file))}`;
 }
 
-/** The connection, or the code of the error. */
+/** Resolves with the connection or an error code. */
 function connectTo(path: string): Promise<Socket | string> {
   return new Promise((resolve) => {
     const holder = connect({ path });
     holder.once("connect", () => resolve(holder));
-    // After the connection, "close" follows.
+    // An error after connecting is followed by a "close" event.
     holder.on("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
   });
 }
 
-/** A path that is short enough for a socket, in a new folder that is closed to other users. */
+/** Returns a path that is short enough for a socket, in a new directory that other users cannot access. */
 function newSocketPath(): string {
   if (process.platform === "win32") return `\\\\.\\pipe\\slipway-${randomUUID()}`;
   const folder = Buffer.byteLength(tmpdir()) > FOLDER_BYTES_MAX ? "/tmp" : tmpdir();
@@ -270,11 +281,11 @@ function newSocketPath(): string {
 }
 
 function removeSocket(socket: string): void {
-  if (process.platform === "win32") return; // Pipes go with their process.
+  if (process.platform === "win32") return; // Named pipes disappear with their process.
   rmSync(socket, { force: true });
   try {
     rmdirSync(dirname(socket));
   } catch {
-    // It is gone already.
+    // The directory has already been removed.
   }
 }

@@ -1,21 +1,21 @@
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 
-/** Size at which a log file is put aside. Together with the file that was put aside before, a log has at most twice as much. */
+/** The size at which a log file is rotated. Including the previous file, a log takes at most twice this size. */
 const LOG_BYTES_MAX = 10 * 1024 * 1024;
 
-/** Begins the lines in a log that are not the program's. */
+/** The prefix of the log lines that Slipway writes, as opposed to the program. */
 export const OWN_LINE = "[slipway] ";
 
 const LINE_END = 10;
 const PRIVATE_MODE = 0o600;
 
 /**
- * A log file that never grows beyond its limit. When it is full, it becomes `NAME.1` and replaces that file, and a new one begins,
- * with a whole line if lines have any reasonable length.
+ * A log file with a size limit. A full file is rotated to `NAME.1`, replacing that file. The new file starts at a line
+ * boundary, unless a line is unreasonably long.
  *
- * What cannot be written, because the disk is full for example, is left out, and the log says so as soon as it can: the program
- * whose output this is must not stop for its log.
+ * Output that cannot be written, for example because the disk is full, is dropped, and the log reports the loss as soon as
+ * it can. The program must never block on its log.
  */
 export class LimitedLog {
   readonly #path: string;
@@ -27,7 +27,7 @@ export class LimitedLog {
   constructor(path: string, bytesMax: number = LOG_BYTES_MAX) {
     this.#path = path;
     this.#bytesMax = bytesMax;
-    this.#append(new Uint8Array()); // So that it can be followed before anything is written.
+    this.#append(new Uint8Array()); // Create the file, so that it can be followed before anything is written.
   }
 
   write(data: Uint8Array): void {
@@ -39,11 +39,11 @@ export class LimitedLog {
     const cut = data.subarray(0, Math.max(room, 0)).lastIndexOf(LINE_END) + 1;
     if (cut > 0) this.#append(data.subarray(0, cut));
     this.#putAside();
-    // A chunk of a pipe is far smaller than a file may be. Its rest fits.
+    // A pipe chunk is much smaller than the file limit, so the remainder fits.
     this.#append(data.subarray(cut));
   }
 
-  /** Writes a line of Slipway's own. */
+  /** Writes a line from Slipway itself. */
   note(text: string): void {
     this.write(new TextEncoder().encode(`${OWN_LINE}${text}\n`));
   }
@@ -84,7 +84,7 @@ export class LimitedLog {
       renameSync(this.#path, `${this.#path}.1`);
       this.#size = 0;
     } catch {
-      // Its folder has been deleted. The next write makes it again, or counts what is lost.
+      // The directory has been deleted. The next write recreates it, or counts the lost bytes.
     }
   }
 }

@@ -1,41 +1,41 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 
-/** How long to wait for the last output of a program that has ended, ms. What it has started may keep its outputs open for ever. */
+/** How long to wait for remaining output after a program exits. Its child processes may keep the output streams open forever. */
 const LAST_WORDS_MS = 1_000;
-/** Shells report a program that a signal has ended with this number and that of the signal. */
+/** For a program killed by a signal, shells report this number plus the signal number as the exit code. */
 const SIGNALLED = 128;
 const isWindows = process.platform === "win32";
 
 export interface ProgramOptions {
-  /** Run by the shell. */
+  /** The command line, which a shell runs. */
   readonly commandLine: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** Gets both outputs, in the order in which they were written. */
+  /** Receives stdout and stderr, in the order in which they were written. */
   readonly onOutput: (data: Uint8Array) => void;
 }
 
 export interface ProgramEnd {
-  /** The exit code. Undefined when it could not be started. */
+  /** The exit code. Undefined if the program could not be started. */
   readonly code: number | undefined;
-  /** How it ended, as part of a sentence. */
+  /** How the program exited, as a sentence fragment. */
   readonly reason: string;
 }
 
-/** A command line with all that it starts, in a process group of its own. */
+/** Runs a command line and its child processes in their own process group. */
 export class Program {
-  /** Leader of the process group. */
+  /** The PID of the process group leader. */
   readonly pid: number | undefined;
-  /** Resolves when nothing of its group is left and its output has arrived. */
+  /** Resolves when the whole process group has exited and its output has been read. */
   readonly exited: Promise<ProgramEnd>;
-  /** Each kills it. */
+  /** The timers that kill the program after a grace period. */
   readonly #overdue: NodeJS.Timeout[] = [];
 
   private constructor(child: ChildProcess, onOutput: (data: Uint8Array) => void) {
     this.pid = child.pid;
     for (const output of [child.stdout, child.stderr]) {
-      output?.on("data", onOutput).on("error", () => undefined); // "close" follows.
+      output?.on("data", onOutput).on("error", () => undefined); // A "close" event follows.
     }
     const closed = new Promise<void>((resolve) => child.once("close", () => resolve()));
     this.exited = new Promise<ProgramEnd>((resolve) => {
@@ -45,7 +45,7 @@ export class Program {
       child.once("exit", (code, signal) => resolve(endOf(code, signal)));
     }).then(async (end) => {
       for (const timer of this.#overdue) clearTimeout(timer);
-      signalGroup(this.pid, "SIGKILL"); // What it has left running.
+      signalGroup(this.pid, "SIGKILL"); // Kill any processes that the program left running.
       if (this.pid !== undefined) await within(LAST_WORDS_MS, closed);
       child.stdout?.destroy();
       child.stderr?.destroy();
@@ -54,8 +54,8 @@ export class Program {
   }
 
   static start({ commandLine, directory, environment, onOutput }: ProgramOptions): Program {
-    // The shell is in the group too, and a signal to end is sent to the whole group. The shell has to wait for the program, which
-    // may have something to finish: with a trap it does, and the program, unlike with an ignored signal, does not inherit it.
+    // SIGTERM goes to the whole group, including the shell. The trap makes the shell wait for the program, which may need
+    // time to shut down. Unlike an ignored signal, a trap is not inherited by the program.
     const child = spawn(isWindows ? commandLine : `exec 2>&1; trap : TERM; ${commandLine}`, {
       shell: true,
       cwd: directory,
@@ -67,7 +67,7 @@ export class Program {
     return new Program(child, onOutput);
   }
 
-  /** Asks it to end, and kills it when it has not within `graceMs`. Doing it again can only shorten that time. */
+  /** Asks the program to exit, and kills it after `graceMs`. Calling this again can only shorten the grace period. */
   end(graceMs: number): void {
     if (isWindows) {
       spawn("taskkill", ["/pid", String(this.pid), "/T", "/F"], { stdio: "ignore" });
@@ -84,7 +84,7 @@ export function signalGroup(leader: number | undefined, signal: NodeJS.Signals):
   try {
     process.kill(-leader, signal);
   } catch {
-    // ESRCH: nothing is left.
+    // ESRCH: no processes remain.
   }
 }
 

@@ -16,8 +16,8 @@ if (graceMs === undefined || commandLine === undefined)
 const isWindows = process.platform === "win32";
 let isEnding = false;
 
-// The shell is in the group too. It has to wait for the program, which may have something to finish when it is asked to
-// end: with a trap it does, and the program, unlike with an ignored signal, does not inherit it.
+// SIGTERM goes to the whole group, including the shell. The trap makes the shell wait for the program, which may need time
+// to shut down. Unlike an ignored signal, a trap is not inherited by the program.
 const program = spawn(isWindows ? commandLine : `trap : TERM; ${commandLine}`, {
   shell: true,
   stdio: ["ignore", "inherit", "inherit"],
@@ -27,12 +27,12 @@ program.on("error", (error) => {
   process.exit(EXIT_SIGNALLED);
 });
 program.on("exit", (code) => {
-  // Kill what the program leaves behind, because Slipway may have ended.
+  // Kill any processes that the program leaves behind, because Slipway may have exited.
   if (isEnding && !isWindows) signalGroup("SIGKILL");
   process.exit(code ?? EXIT_SIGNALLED);
 });
 
-// Sent to the group below, and so to this process too.
+// `end` sends SIGTERM to the whole group, which includes this process.
 process.on("SIGTERM", () => undefined);
 
 for (const event of ["end", "close", "error"]) process.stdin.on(event, end);

@@ -1,13 +1,13 @@
-/** A certificate for TLS, with its private key. Both as PEM. */
+/** A TLS certificate and its private key, both in PEM format. */
 export interface Certificate {
-  /** The host name that it is for. May begin with "*.", which stands for one label. */
+  /** The certificate's host name. May start with "*.", which matches one label. */
   readonly host: string;
-  /** With those of the authorities in between. */
+  /** The certificate, followed by the intermediate certificates. */
   readonly certificate: string;
   readonly key: string;
 }
 
-/** What is kept for a host name, or else for all of its neighbours. */
+/** Returns the entry for a host name, or otherwise the entry for its wildcard. */
 export function findForHost<Value>(byHost: ReadonlyMap<string, Value>, host: string): Value | undefined {
   return byHost.get(host) ?? byHost.get(host.replace(/^[^.]+/, "*"));
 }

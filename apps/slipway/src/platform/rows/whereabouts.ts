@@ -1,9 +1,9 @@
 /**
- * What a data directory knows of where its rows are. Without them a start would end every application and delete its files, so it never
- * guesses.
+ * Records where a data directory's rows are. Starting without them would stop every application and delete its files, so
+ * Slipway never guesses.
  *
- * While they are in MySQL, a note stands in the place of the file of SQLite. One rename turns either into the other, and no version of
- * Slipway takes the note for an empty database.
+ * While the rows are in MySQL, a marker file takes the place of the SQLite file. A single rename switches between the two,
+ * and no Slipway version mistakes the marker for an empty database.
  */
 
 import { randomUUID } from "node:crypto";
@@ -16,34 +16,35 @@ import { refused } from "../../database/database-error.ts";
 import type { Owner } from "../../database/mysql/ownership.ts";
 
 export const ROWS = "slipway.db";
-/** The database has the same id. */
+/** The file with the owner ID. The database stores the same ID. */
 const ID = "database-id";
-/** How many changes the database has, or one less. */
+/** The file with the database's transaction count. It may lag by one. */
 const CHANGES = "database-changes";
 const NOTE = "The rows of this data directory are in ";
-/** A file of SQLite has at least one page, which is larger. */
+/** The maximum size of the marker file. A SQLite file has at least one page, which is larger. */
 const NOTE_BYTES_MAX = 2_048;
 const COUNT_DIGITS = 16;
 
 export type Whereabouts =
   | { readonly kind: "nowhere" | "sqlite" }
-  /** `address` is the one at which they were last reached, without a password. */
+  /** `address` is where the rows were last accessed, without the password. */
   | { readonly kind: "mysql"; readonly address: string };
 
 export function findRows(directory: string): Whereabouts {
   const path = join(directory, ROWS);
   const size = statSync(path, { throwIfNoEntry: false })?.size;
-  // A database is not opened here: to close it would release the locks that this process has on it.
+  // Do not open a SQLite file here. Closing it would release this process's locks on it.
   if (size !== undefined && size > NOTE_BYTES_MAX) return { kind: "sqlite" };
   const [line = ""] = size ? readFileSync(path, "utf8").split("\n") : [];
   if (line.startsWith(NOTE)) return { kind: "mysql", address: line.slice(NOTE.length) };
-  // Somebody has deleted the note, and perhaps the count. A directory that looks new would empty its database. The key is made after the note.
+  // The marker, and possibly the count, may have been deleted. Treating the directory as new would empty its database. The
+  // key file is created after the marker, so it shows that the marker existed.
   const has = (name: string): boolean => existsSync(join(directory, name));
   if (has(CHANGES) || (has(ID) && has("secrets.key"))) return { kind: "mysql", address: "MySQL" };
   return { kind: size === undefined ? "nowhere" : "sqlite" };
 }
 
-/** The directory as the owner of the database that has its rows. */
+/** Returns the directory's identity as the owner of the database that holds its rows. */
 export function ownerOf(directory: string): Owner {
   const path = join(directory, ID);
   if (!existsSync(path)) {
@@ -55,7 +56,7 @@ export function ownerOf(directory: string): Owner {
   return { id: readFileSync(path, "utf8").trim(), place: `${hostname()}:${directory}`, mayClaim: false };
 }
 
-/** As `claimantOf`, for whoever changes nothing. */
+/** Like `claimantOf`, but changes no files. */
 export function newcomerOf(directory: string): Owner {
   const { id, place } = existsSync(join(directory, ID))
     ? ownerOf(directory)
@@ -63,27 +64,33 @@ export function newcomerOf(directory: string): Owner {
   return { id, place, mayClaim: true };
 }
 
-/** The directory as the one that takes an empty database. The id stays, so that it can go on after a crash. */
+/**
+ * Returns the directory's identity for claiming an empty database. The ID is persisted, so that the claim can resume after a
+ * crash.
+ */
 export function claimantOf(directory: string): Owner {
   if (!existsSync(join(directory, ID))) writeWhole(join(directory, ID), `${randomUUID()}\n`);
   rmSync(join(directory, CHANGES), { force: true });
   return { ...ownerOf(directory), mayClaim: true };
 }
 
-/** From here on, the rows are those in MySQL. A file of SQLite has been closed. */
+/** Makes the rows in MySQL authoritative. Any SQLite file must have been closed. */
 export function noteMysql(directory: string, address: string): void {
   const text = `${NOTE}${address}\nKeep this file. To bring them back into it: slipway move-rows sqlite\n`;
   writeWhole(join(directory, ROWS), text);
 }
 
-/** From here on, the rows are those in `file`, which is on the disk. */
+/** Makes the rows in `file` authoritative. The file must have been synced to disk. */
 export function noteSqlite(directory: string, file: string): void {
   renameSync(file, join(directory, ROWS));
   syncDirectory(directory);
   for (const name of [CHANGES, ID]) rmSync(join(directory, name), { force: true });
 }
 
-/** The engine has recorded what came of changes, and files were made and deleted for them. So both sides have to be of the same moment. */
+/**
+ * Throws unless the database and the data directory are from the same point in time. The engine's journals and the files on
+ * disk depend on the database's transactions.
+ */
 export function requireSameMoment(directory: string, changes: number): void {
   const path = join(directory, CHANGES);
   const known = existsSync(path) ? Number.parseInt(readFileSync(path, "utf8"), 10) : Number.NaN;
@@ -100,7 +107,7 @@ export function requireSameMoment(directory: string, changes: number): void {
 export function noteChanges(directory: string, changes: number): void {
   const file = openSync(join(directory, CHANGES), constants.O_WRONLY | constants.O_CREAT, 0o600);
   try {
-    // Always the same bytes of one sector, so a crash leaves the old count or the new one.
+    // Always overwrite the same bytes within one sector, so that a crash leaves either the old or the new count.
     writeSync(file, `${String(changes).padStart(COUNT_DIGITS, "0")}\n`, 0);
     fdatasyncSync(file);
   } finally {

@@ -1,4 +1,4 @@
-/** What the Slipway of commit 8fc2ad8 kept in its engine, and the handlers that read it. */
+/** The state that Slipway stored in its engine at commit 8fc2ad8, and the handlers that read it. */
 
 import { object, shared, type SharedContext } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
@@ -7,16 +7,16 @@ export interface OldDeployment {
   readonly deployment: string;
   readonly app: string;
   readonly host: string;
-  /** Where the source was taken from. */
+  /** The source directory. */
   readonly directory: string;
-  /** Counts the deployments of an application from 1. */
+  /** The deployment's 1-based sequence number in its application. */
   readonly number: number;
   readonly createdAt: number;
-  /** "live": it has been live at some time. "open": it was under way. */
+  /** "live" means that the deployment was live at some time. "open" means that it was in flight. */
   readonly status: "open" | "live" | "failed" | "superseded";
-  /** Digest of the source, once the deployment had ended. */
+  /** The digest of the source. Set once the deployment had finished. */
   readonly source?: string;
-  /** Why it failed. */
+  /** The reason for the failure. */
   readonly reason?: string;
 }
 
@@ -28,19 +28,19 @@ export interface OldSwitch {
   readonly at: number;
 }
 
-/** A host name. */
+/** The state of a host name. */
 export interface OldDomain {
   readonly live?: string;
   readonly version: number;
-  /** The highest number that was ever live, of those that have not failed. */
+  /** The highest deployment number that was ever live, excluding failed deployments. */
   readonly newest: number;
-  /** What it may lead to. `removal`: the call that was to remove it. */
+  /** The deployments that the host name may route to. `removal` is the call that was scheduled to remove one. */
   readonly candidates: readonly { readonly deployment: string; readonly removal?: string }[];
   /** The latest switches, oldest first. */
   readonly history: readonly OldSwitch[];
 }
 
-/** What a region was to run. */
+/** An instance in a region's desired state. */
 export interface OldInstance {
   readonly deployment: string;
   readonly artifact: string;
@@ -48,7 +48,7 @@ export interface OldInstance {
 }
 
 export interface FirstSlice {
-  /** Oldest first. */
+  /** The deployments, oldest first. */
   readonly deployments: readonly OldDeployment[];
   /** Number of the latest deployment, by application. */
   readonly counters: Readonly<Record<string, number>>;
@@ -73,14 +73,14 @@ const region = object("region", {
 });
 
 /**
- * Reads everything, and ends all calls that nobody serves any more. These are not part of what is read, so this can be repeated. From
- * the first time on, the engine's directory has a format that the old program refuses.
+ * Reads the old state, and kills all invocations whose handlers no longer exist. Those invocations are not part of the
+ * state, so this is safe to repeat. After the first call, the engine's directory has a format that the old version rejects.
  */
 export async function takeOver(directory: string): Promise<FirstSlice> {
   const engine = await Holdfast.open({
     dir: directory,
     services: [catalogue, domain, region],
-    // Of the format, which is meant to change, and of calls without a handler, which end here.
+    // Suppress messages about the intended format change, and about the invocations without a handler that are killed here.
     log: () => undefined,
     onWarning: () => undefined,
   });

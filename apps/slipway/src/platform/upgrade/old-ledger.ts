@@ -1,18 +1,18 @@
 import { readFileSync } from "node:fs";
 
-/** A line of `ledger.jsonl`, in which the Slipway of commit 8fc2ad8 recorded the steps of a deployment. */
+/** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
 export interface LedgerLine {
   /** Milliseconds since the Unix epoch. */
   readonly at: number;
   readonly step: string;
-  /** The same in all executions of the step. */
+  /** A key that is the same for all executions of the step. */
   readonly key: string;
   readonly event: "begin" | "done" | "failed" | "recalled";
   readonly result?: unknown;
   readonly note?: string;
 }
 
-/** An execution of a step, as it is recorded today. */
+/** An execution of a step, in the current format. */
 export interface OldStep {
   readonly name: string;
   readonly attempt: number;
@@ -24,7 +24,7 @@ export interface OldStep {
   readonly result: unknown;
 }
 
-/** In the order in which they began. */
+/** Returns the steps in the order in which they started. */
 export function readSteps(path: string): readonly OldStep[] {
   const steps: OldStep[] = [];
   for (const { at, step: name, key, event, note = null, result } of readLines(path)) {
@@ -53,7 +53,7 @@ function readLines(path: string): readonly LedgerLine[] {
     try {
       return [JSON.parse(line) as LedgerLine];
     } catch {
-      return []; // A power failure may have left half a line.
+      return []; // A power failure may have left a partial line.
     }
   });
 }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { askOldRoute, fetchPage, TestData } from "../../testing/slipway-process.ts";
 import { unpackGolden } from "./testing/golden.ts";
 
-test("what an earlier Slipway served is served again, and what it had begun is finished", async () => {
+test("serves the applications of an earlier Slipway version and finishes its in-flight deployments", async () => {
   await using data = new TestData();
   unpackGolden(data.directory);
   const slipway = data.start();
@@ -15,8 +15,8 @@ test("what an earlier Slipway served is served again, and what it had begun is f
     return status === 200 ? (JSON.parse(body) as { version: unknown }).version : status;
   };
 
-  await slipway.says(/slow is live/); // It was being built.
-  await slipway.says(/late-\w+ failed: There is no directory/); // Its folder is gone.
+  await slipway.says(/slow is live/); // This deployment was being built.
+  await slipway.says(/late-\w+ failed: There is no directory/); // This deployment's directory no longer exists.
   assert.match(slipway.output, /Upgraded the data of an earlier Slipway/);
   assert.deepEqual(await Promise.all(["shop", "blog", "twin", "slow"].map(versionOf)), [
     "shop two",
@@ -25,7 +25,7 @@ test("what an earlier Slipway served is served again, and what it had begun is f
     "slow",
   ]);
 
-  // The application had written it into the folder that it runs in.
+  // The application had written this to its working directory.
   assert.match((await fetchPage(port, "shop.localhost")).body, /written%20by%20a%20visitor/);
 
   await askOldRoute(data, "/rollback", { app: "shop" });

@@ -47,7 +47,7 @@ class OldData implements AsyncDisposable {
     });
   }
 
-  /** "shop #1 stopped" and the like. */
+  /** Returns a summary of each deployment, such as "shop #1 stopped". */
   async deployments(): Promise<readonly string[]> {
     const rows = await this.database.read
       .selectFrom("deployment")
@@ -89,7 +89,7 @@ const EVERYTHING = [
   "twin #2 ready, live",
 ];
 
-test("every application becomes a project with its numbers, its history and what was live", async (t) => {
+test("every application becomes a project with its deployment numbers, history and live version", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
   assert.match((await data.upgrade()) ?? "", /earlier Slipway: 6 applications with 9 deployments/);
   assert.deepEqual(await data.deployments(), EVERYTHING);
@@ -126,14 +126,14 @@ test("every application becomes a project with its numbers, its history and what
   });
 });
 
-test("of two applications with one name, the project belongs to the folder that was live", async (t) => {
+test("if two applications share a name, the project belongs to the directory that was live", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
   await data.upgrade();
   const { origins } = await data.environment("twin");
   assert.match(origins, /^\["[^"]*\/b\/twin"\]$/);
 });
 
-test("planned removals happen at their time", async (t) => {
+test("scheduled removals happen on time", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
   await data.upgrade();
   const { removeAt } = await data.database.read
@@ -153,13 +153,13 @@ test("planned removals happen at their time", async (t) => {
   );
 });
 
-test("an upgrade that is interrupted begins again, and one that has ended does not", async (t) => {
+test("an interrupted upgrade starts over, and a completed one is not repeated", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
   const broken = Object.create(data.database, {
     change: { value: () => Promise.reject(new Error("The disk is full.")) },
   }) as Database;
   await assert.rejects(data.upgrade(broken), /disk is full/);
-  // The old program refuses a store of this format.
+  // The old version rejects a store with this format.
   const store = new DatabaseSync(join(data.directory, "engine/checkpoint.db"));
   assert.ok(Number(store.prepare("PRAGMA user_version").get()?.["user_version"]) > OLD_STORE_FORMAT);
   store.close();
@@ -170,7 +170,7 @@ test("an upgrade that is interrupted begins again, and one that has ended does n
   assert.deepEqual(await data.deployments(), EVERYTHING);
 });
 
-test("damaged and missing ledgers and logs keep nothing from being live", async (t) => {
+test("damaged or missing ledgers and logs do not affect which deployments are live", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t), (directory) => {
     const [shop, blog] = ["shop", "blog"].map((app) =>
       readFileSync(join(directory, "engine/log", "0000000000000001-00000001.segment"), "latin1")

@@ -1,11 +1,11 @@
 /**
- * Opens what the Slipway of commit 8fc2ad8 stored. That version had its whole model in the engine's objects. Today's has it in the
- * database.
+ * Upgrades data that Slipway stored at commit 8fc2ad8. That version kept its whole model in the engine's objects. The
+ * current version keeps it in the database.
  *
- * Crash argument: everything that is read stays as it is, and everything that is written is one transaction. Whoever is interrupted
- * before its commit begins again; after it, the database has events, and nothing is read any more. The remembered builds that are
- * written before it do no harm without it. The old program cannot open the engine's directory from the first attempt on, so it never
- * works on data that was taken over.
+ * Crash argument: the old data is never modified, and all rows are written in one transaction. An upgrade that is
+ * interrupted before the commit starts over. After the commit, the database has events, so the old data is not read again.
+ * The build cache entries are written separately, and are harmless on their own. After the first attempt, the old version
+ * cannot open the engine's directory, so it never runs on upgraded data.
  */
 
 import { existsSync } from "node:fs";
@@ -23,7 +23,7 @@ import { takeOver, type FirstSlice, type OldDeployment } from "./first-slice.ts"
 import { readSteps } from "./old-ledger.ts";
 import { writeRows, type Known } from "./write-rows.ts";
 
-/** Longer names were cut off. */
+/** The old version truncated longer names. */
 const OLD_NAME_CHARACTERS_MAX = 40;
 
 export interface UpgradeParts {
@@ -34,11 +34,14 @@ export interface UpgradeParts {
   readonly regions: readonly { readonly name: string }[];
 }
 
-/** Does nothing unless the data is old. Returns what to tell the user. Nothing else works on the data meanwhile. */
+/**
+ * Upgrades old data, and otherwise does nothing. Returns a message for the user. Nothing else may use the data in the
+ * meantime.
+ */
 export async function upgradeData(parts: UpgradeParts): Promise<string | undefined> {
   const { dataDirectory, database, clock } = parts;
   const engine = join(dataDirectory, "engine");
-  // Every event takes a number, so without a counter nothing has ever happened here.
+  // Every event increments the counter, so a database without a counter has never been used.
   const counter = await database.read.selectFrom("counter").select("name").limit(1).executeTakeFirst();
   if (counter !== undefined || !existsSync(engine)) return undefined;
 
@@ -75,14 +78,17 @@ function know(dataDirectory: string, old: FirstSlice, deployment: OldDeployment)
   };
 }
 
-/** A ledger may have lost its last lines in a power failure. What a region was to run was safe. */
+/**
+ * Recovers a build's result from the region's desired state. That state was durable, whereas a ledger may have lost its last
+ * lines in a power failure.
+ */
 function builtFor({ instances }: FirstSlice, id: string): Pick<Built, "artifact" | "start"> | undefined {
   const instance = instances.find(({ deployment }) => deployment === id);
   if (instance === undefined) return undefined;
   return { artifact: { digest: instance.artifact, files: 0, bytes: 0 }, start: instance.start };
 }
 
-/** A build that had ended is not repeated when its deployment goes on. */
+/** Caches a finished build, so that it is not repeated when its deployment resumes. */
 async function rememberBuild({ dataDirectory, database, store }: UpgradeParts, known: Known): Promise<void> {
   const { deployment, status, tree, built } = known;
   if (status !== "open" || tree === undefined || built === undefined) return;
@@ -97,13 +103,13 @@ async function rememberBuild({ dataDirectory, database, store }: UpgradeParts, k
   await cache.add({ deployment, project: row.projectId, source: tree.digest, key: "" }, built);
 }
 
-/** The next deployment from the same folder has to find its project. */
+/** Recovers an application's untruncated name, so that the next deployment from the same directory finds its project. */
 function nameOf({ app, directory }: OldDeployment, dataDirectory: string): string {
   if (app.length < OLD_NAME_CHARACTERS_MAX - 1) return app;
   try {
     const name = hostLabel(findSource(directory, dataDirectory).name);
     return name.startsWith(app) ? name : app;
   } catch {
-    return app; // The folder is gone, or has become something else.
+    return app; // The directory no longer exists or is no longer an application.
   }
 }

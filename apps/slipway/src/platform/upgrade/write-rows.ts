@@ -13,33 +13,36 @@ import { newId } from "../../operations/places.ts";
 import type { FirstSlice, OldDeployment, OldDomain, OldSwitch } from "./first-slice.ts";
 import type { OldStep } from "./old-ledger.ts";
 
-/** How long a replaced or failed deployment was kept. */
+/** How long the old version kept a replaced or failed deployment. */
 const REMOVAL_DELAY_MS = 3 * 24 * 3_600_000;
 /** An overdue deployment is kept this long after the upgrade, so that a rollback does not race with its removal. */
 const OVERDUE_DELAY_MS = 3_600_000;
 const ACTOR = "local";
 
-/** Old deployments with what is known about them beside the engine. */
+/** An old deployment, with the information found outside the engine. */
 export interface Known extends OldDeployment {
   readonly steps: readonly OldStep[];
-  /** What its build made, if that had ended. */
+  /** The result of the build, if it had finished. */
   readonly built?: Built;
-  /** What was packed, if that had ended. */
+  /** The packed source, if packing had finished. */
   readonly tree?: Tree;
-  /** Folder of the application in what is still to be packed. */
+  /** The application's directory within a source that has not been packed yet. */
   readonly folder?: string;
 }
 
 export interface Parts {
   readonly old: FirstSlice;
   readonly deployments: readonly Known[];
-  /** Name that an application has today. */
+  /** Returns an application's name under the current naming rules. */
   readonly nameOf: (deployment: OldDeployment) => string;
   readonly regions: readonly string[];
   readonly at: number;
 }
 
-/** Writes everything as if it had been deployed today. Each application becomes a project with a production. */
+/**
+ * Writes the rows as if the current version had deployed everything. Each application becomes a project with a production
+ * environment.
+ */
 export async function writeRows(change: Change, parts: Parts): Promise<void> {
   for (const host of new Set(parts.deployments.map((deployment) => deployment.host)))
     await writeProject(change, parts, host);
@@ -61,8 +64,8 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
     .values({
       id: projectId,
       name: parts.nameOf(latest),
-      // Of two applications with one name, the second took the host name of the first. It stays where it was last; whoever deploys the
-      // other one is asked for another name.
+      // If two applications had the same name, the second took over the first one's host name. The project keeps the latest
+      // directory. A deployment from the other directory is asked to choose another name.
       origins: JSON.stringify([latest.directory]),
       createdAt,
       deletionId: null,
@@ -97,7 +100,7 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
   for (const made of domain.history) await writeSwitch(change, environmentId, made);
 }
 
-/** After a roll back, what was the newest does not go live by itself. */
+/** Returns the hold after a rollback, which stops the newest deployment from going live automatically. */
 function holdOf({ newest, history }: OldDomain, live: Known | undefined) {
   const isHeld = live !== undefined && live.number < newest;
   return isHeld
@@ -106,7 +109,7 @@ function holdOf({ newest, history }: OldDomain, live: Known | undefined) {
 }
 
 function statusOf(domain: OldDomain, { deployment, status, tree }: Known): DeploymentStatus {
-  // It had visitors before its last check: it counts as live.
+  // A deployment that received traffic before its final check counts as live.
   if (domain.live === deployment) return "ready";
   if (status === "open") return tree === undefined ? "awaiting_upload" : "queued";
   return status === "live" ? "stopped" : status;
@@ -159,7 +162,7 @@ function deploymentRow(
   };
 }
 
-/** The old version only kept the message. What had failed last says more. */
+/** Derives a failure code from the last failed step, because the old version stored only the message. */
 function failureCode({ status, steps }: Known): FailureCode | null {
   if (status === "superseded") return "superseded_by_newer";
   if (status !== "failed") return null;
@@ -179,7 +182,7 @@ async function writeSteps(change: Change, { deployment: deploymentId, steps }: K
 
 async function writeSwitch(change: Change, environmentId: string, made: OldSwitch): Promise<void> {
   const { version: routeVersion, kind, from, to, at } = made;
-  if (to === undefined) return; // The only deployment had failed, and the host name led nowhere.
+  if (to === undefined) return; // The only deployment had failed, so the host name had no target.
   const reason = kind === "undo" ? `${from} had failed.` : null;
   await change
     .insertInto("activation")

@@ -1,4 +1,7 @@
-/** How the requests of `acme-client` are made. Left alone, it waits for an answer for ever, and sleeps for days in an order. */
+/**
+ * Controls the requests of `acme-client`. By default, it waits forever for a response and can sleep for days during an
+ * order.
+ */
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,11 +13,11 @@ import { DNS_HINT } from "./certificate-state.ts";
 import { OrderError } from "./order-failures.ts";
 
 const ANSWER_BYTES_MAX = 131_072;
-/** How often one step of an order is tried. */
+/** The maximum number of attempts per step of an order. */
 const TRIES = 4;
-/** For one try. The library asks without end for an account that comes without its address. */
+/** The maximum number of responses per attempt. The library loops forever if an account is returned without its URL. */
 const ANSWERS_MAX = 20;
-/** An order ends if an authority that refuses a step wants a longer pause. */
+/** An order fails if the authority rejects a step and requests a longer delay than this. */
 const PAUSE_MS_MAX = 10_000;
 
 const SERVER_HINT = "If that lasts, check --acme-server and the way from this machine to it.";
@@ -24,15 +27,15 @@ const BINDING_HINT = "If it gave you a key for your account, check --acme-eab-id
 const NAME_HINT = "Ask another authority with --acme-server, or bring one with --certificates DIR.";
 
 export interface Patience {
-  /** For the whole answer to one request. */
+  /** The timeout for the complete response to one request. */
   readonly answerMs: number;
-  /** For a whole order. */
+  /** The timeout for a whole order. */
   readonly orderMs: number;
-  /** The first pause before the authority is asked again, unless it names a longer one. */
+  /** The initial delay before the next request to the authority, unless it requests a longer one. */
   readonly pauseMs: number;
 }
 
-/** The library has one HTTP client for the whole process. By this, its requests find their order. */
+/** Associates each request with its order, because the library has one HTTP client for the whole process. */
 const current = new AsyncLocalStorage<AcmeRequests>();
 
 /** The requests of one order. */
@@ -41,9 +44,9 @@ export class AcmeRequests {
   readonly #patience: Patience;
   readonly #signal: AbortSignal;
   readonly #endsAt: number;
-  /** What Retry-After said in the last answer. */
+  /** The Retry-After delay of the last response. */
   #askedMs: number | undefined;
-  /** Since the try began. */
+  /** The number of responses in the current attempt. */
   #answers = 0;
 
   constructor(patience: Patience, signal: AbortSignal) {
@@ -52,7 +55,7 @@ export class AcmeRequests {
     this.#endsAt = performance.now() + patience.orderMs;
   }
 
-  /** Only who needs the library loads it. */
+  /** Loads the library on first use. */
   static library(): Promise<typeof Acme> {
     return (this.#library ??= import("acme-client").then(({ default: acme }) => {
       const { request, response } = acme.axios.interceptors;
@@ -76,7 +79,7 @@ export class AcmeRequests {
     }));
   }
 
-  /** Makes a call of the library's, and again after trouble that may pass in seconds. */
+  /** Runs a library call, retrying after errors that may clear within seconds. */
   async step<Result>(call: () => Promise<Result>): Promise<Result> {
     for (let tries = 1; ; tries++) {
       this.#answers = 0;
@@ -92,7 +95,7 @@ export class AcmeRequests {
     }
   }
 
-  /** Waits before the authority is asked for the `count`th time whether it has done `work`. */
+  /** Waits before polling the authority for the `count`th time. `work` describes the awaited task for the timeout message. */
   async pause(count: number, work: string): Promise<void> {
     const askedMs = this.#askedMs;
     const ms = Math.max(askedMs ?? 0, Math.min(count, 10) * this.#patience.pauseMs);
@@ -105,7 +108,7 @@ export class AcmeRequests {
     if (++this.#answers > ANSWERS_MAX) throw notAcme("it leads round in circles");
     const askedMs = (this.#askedMs = retryAfterMs(headers["retry-after"], headers["date"]));
     const { type, detail } = problemOf(data);
-    // The library sends such a request again itself.
+    // The library retries these requests itself.
     if (status < 300 || (status === 400 && type === "badNonce")) return;
     const said = detail ?? `HTTP status ${status}`;
     if (status === 429 || type === "rateLimited") {
@@ -128,7 +131,7 @@ interface Answer {
 
 const SILENT = "The authority does not answer.";
 
-/** For a problem document (RFC 8555, 6.7), or whatever the authority has sent in its place. */
+/** Creates the error for a problem document (RFC 8555, 6.7), or for whatever the authority sent instead. */
 export function refusal(problem: unknown, askedMs?: number): OrderError {
   const { type = "", detail = type || "it gives no reason" } = problemOf(problem);
   let hint = DNS_HINT;
@@ -137,7 +140,7 @@ export function refusal(problem: unknown, askedMs?: number): OrderError {
   return new OrderError(`The authority refuses: ${detail}`, { kind: "refused", hint, askedMs });
 }
 
-/** An error of the step that opens the account has nothing to do with a host name. */
+/** Replaces the DNS hint in an error from creating the account, which is unrelated to any host name. */
 export function ofAccount(error: unknown): unknown {
   if (!(error instanceof OrderError) || error.trouble.hint !== DNS_HINT) return error;
   return new OrderError(error.message, { ...error.trouble, hint: `Check --acme-email. ${BINDING_HINT}` });
@@ -149,7 +152,7 @@ export function notAcme(detail: string): OrderError {
 }
 
 function noAnswer(error: unknown): OrderError {
-  // The causes of the HTTP client's errors only repeat them.
+  // The causes of the HTTP client's errors only repeat their messages.
   const { code = "", message: said = "" } = error as Partial<NodeJS.ErrnoException>;
   if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
   if (code === "ERR_BAD_RESPONSE") return notAcme("it breaks off, or is too long");
@@ -173,11 +176,14 @@ function oneLine(text: string): string {
   return text.replaceAll(/[\s\p{C}]+/gu, " ").trim();
 }
 
-/** Retry-After has seconds, or a date by the clock of the authority, which may differ from ours. */
+/**
+ * Parses Retry-After, which is a number of seconds or a date. A date is relative to the authority's clock, which may differ
+ * from the local one.
+ */
 function retryAfterMs(header: unknown, date: unknown): number | undefined {
   if (typeof header !== "string") return undefined;
   if (/^\d+(\.\d+)?$/.test(header)) return 1_000 * Number(header);
-  // One of HTTP's three forms of a date does not name its zone.
+  // One of HTTP's three date formats has no time zone.
   const at = /:\d\d/.test(header) ? Date.parse(header.replace(/(:\d\d \d{4})$/, "$1 GMT")) : Number.NaN;
   return Number.isNaN(at) ? undefined : Math.max(0, at - (Date.parse(String(date)) || Date.now()));
 }

@@ -1,4 +1,4 @@
-/** Orders certificates from Pebble, a small authority by the makers of Let's Encrypt. It is built from its Go module. */
+/** Orders certificates from Pebble, the small test authority from Let's Encrypt. The test builds it from its Go module. */
 
 import assert from "node:assert/strict";
 import { randomBytes, X509Certificate } from "node:crypto";
@@ -17,14 +17,14 @@ import type { OrderError } from "./order-failures.ts";
 const PEBBLE = "github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3";
 const HOST = "shop.example";
 
-/** A name server, by TCP as Pebble asks, that leads every name to this machine. */
+/** Starts a DNS server that resolves every name to this machine. It uses TCP, as Pebble requires. */
 async function openNameServer(): Promise<Server> {
   const server = createServer((socket) => {
     socket
       .on("error", () => undefined)
       .on("data", (data) => {
-        const query = data.subarray(2); // After its length.
-        const end = query.indexOf(0, 12) + 5; // Behind the name come its type and class.
+        const query = data.subarray(2); // Skip the length prefix.
+        const end = query.indexOf(0, 12) + 5; // The name is followed by its type and class.
         const isAddress = query.readUInt16BE(end - 4) === 1;
         const head = [query[0] ?? 0, query[1] ?? 0, 0x81, 0x80, 0, 1, 0, isAddress ? 1 : 0, 0, 0, 0, 0];
         const address = isAddress ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1] : [];
@@ -36,7 +36,7 @@ async function openNameServer(): Promise<Server> {
   return server;
 }
 
-it("an authority binds the account, asks the edge, and signs", async (t) => {
+it("an authority binds the account, validates through the edge proxy, and issues a certificate", async (t) => {
   using folder = new TemporaryDirectory();
   const environment = { ...process.env, GOBIN: folder.path };
   const built = runBuild("go", ["install", PEBBLE], { env: environment });

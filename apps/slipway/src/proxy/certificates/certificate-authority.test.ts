@@ -1,4 +1,4 @@
-/** Orders from an authority that misbehaves. One that works is in the build test. */
+/** Tests orders from a misbehaving authority. The build test covers a working one. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -98,7 +98,7 @@ describe("an order", () => {
     folder[Symbol.dispose]();
   });
 
-  it("ends at any stage with the time that the authority names, in seconds or by its own clock", async () => {
+  it("fails at any stage with the authority's Retry-After delay, given in seconds or as a date", async () => {
     const date = "Mon, 01 Jan 2001 00:00:00 GMT";
     const forms = ["86400", "Tue, 02 Jan 2001 00:00:00 GMT", "Tue Jan  2 00:00:00 2001"];
     for (const stage of STAGES) {
@@ -113,7 +113,7 @@ describe("an order", () => {
     }
   });
 
-  it("goes on after short trouble at any stage", async () => {
+  it("continues after a transient error at any stage", async () => {
     for (const stage of STAGES) {
       faults[stage] = (response) => {
         faults[stage] = undefined;
@@ -124,7 +124,7 @@ describe("an order", () => {
     assert.match(await authority().order(HOST), /^SIGNED\n-----BEGIN PRIVATE KEY/);
   });
 
-  it("ends when the authority says nothing, or never finishes", async () => {
+  it("fails if the authority does not respond or never finishes", async () => {
     const patience = { ...PATIENCE, answerMs: 50 };
     for (const directory of [() => undefined, (response: ServerResponse) => void response.write("{")])
       assert.equal((await failure({ directory }, { patience })).message, "The authority does not answer.");
@@ -137,19 +137,19 @@ describe("an order", () => {
     );
   });
 
-  it("says once why the authority cannot be reached", async () => {
+  it("reports why the authority is unreachable, without repeating the cause", async () => {
     const { message } = await failure({ directory: (response) => void response.destroy() });
     assert.match(message, /^The authority cannot be reached: [^(]+$/);
   });
 
-  it("ends when Slipway does", async () => {
+  it("is aborted when Slipway shuts down", async () => {
     const closing = new AbortController();
     faults = { challenge: () => closing.abort() };
     await assert.rejects(authority().order(HOST, closing.signal));
     assert.equal(challenges.size, 0);
   });
 
-  it("blames the authority for rubbish, and comes again soon only if nothing can have been signed", async () => {
+  it("blames the authority for invalid responses, and retries soon only if nothing can have been issued", async () => {
     for (const stage of STAGES.filter((each) => !["nonce", "challenge", "certificate"].includes(each))) {
       for (const body of ["<html>", "null", "{}", "x".repeat(200_000)]) {
         const { message, trouble } = await failure({ [stage]: (to) => send(to, 200, body) });
@@ -159,7 +159,7 @@ describe("an order", () => {
     }
   });
 
-  it("passes on why a host name was refused", async () => {
+  it("reports why a host name was rejected", async () => {
     const error = problem("connection", "Nobody\nanswers");
     const { message, trouble } = await failure({
       challenge: (to) => send(to, 200, { status: "invalid", error }),
@@ -170,7 +170,7 @@ describe("an order", () => {
     assert.match(named.trouble.hint, /another authority/);
   });
 
-  it("does not repeat the secret of a binding", async () => {
+  it("does not reveal the secret of a binding", async () => {
     const binding = { kid: "ann", hmacKey: "c2VjcmV0" };
     const account = (to: ServerResponse) => send(to, 403, problem("unauthorized", "c2VjcmV0 is used up"));
     const { message, trouble } = await failure({ account }, { binding });
@@ -178,7 +178,7 @@ describe("an order", () => {
     assert.match(trouble.hint, /--acme-eab-id/);
   });
 
-  it("shares the account with those that begin with it", async () => {
+  it("shares the account creation with concurrent orders", async () => {
     faults = { order: (to) => send(to, 400, problem("rejectedIdentifier", "Not ours")) };
     const orders = authority();
     await Promise.allSettled([orders.order(HOST), orders.order(`www.${HOST}`)]);
@@ -188,7 +188,7 @@ describe("an order", () => {
     );
   });
 
-  it("of an internal name is not for the well-known public authorities", () => {
+  it("for an internal name is not sent to well-known public authorities", () => {
     assert.equal(
       authority({ server: "https://acme-staging-v02.api.letsencrypt.org/directory" }).isPrivate,
       false,

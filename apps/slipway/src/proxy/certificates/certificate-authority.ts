@@ -10,35 +10,38 @@ import { OrderError } from "./order-failures.ts";
 
 const ACCOUNT_FILE = "account.key";
 const PATIENCE: Patience = { answerMs: 30_000, orderMs: 600_000, pauseMs: 1_000 };
-/** Authorities that are known to sign only names of the public DNS. */
+/** The authorities that are known to sign only public DNS names. */
 const PUBLIC_AUTHORITIES = /(^|\.)(letsencrypt\.org|zerossl\.com|pki\.goog)$/;
 
-/** Where certificates are ordered, and for whom. */
+/** The ACME server and account used to order certificates. */
 export interface AuthoritySettings {
   /** URL of the directory of an ACME server (RFC 8555). */
   readonly server: string;
-  /** Gets the authority's warnings about certificates that are about to expire. */
+  /** The address that receives the authority's expiry warnings. */
   readonly email: string;
-  /** Binds the account to one that the user has with the authority. `hmacKey` is a secret, in Base64. */
+  /**
+   * The external account binding, which links the ACME account to the user's existing account with the authority. `hmacKey`
+   * is a Base64-encoded secret.
+   */
   readonly binding?: { readonly kid: string; readonly hmacKey: string };
 }
 
 export interface AuthorityOptions extends AuthoritySettings {
-  /** For the account's private key. */
+  /** The directory for the account's private key. */
   readonly folder: string;
-  /** Has `answer` served at /.well-known/acme-challenge/TOKEN of the host name, or with undefined not any more. */
+  /** Serves `answer` at /.well-known/acme-challenge/TOKEN on the host name. Undefined stops serving it. */
   readonly answerChallenge: (token: string, answer: string | undefined) => Promise<void>;
   readonly patience?: Patience;
 }
 
-/** Gets certificates from an authority that speaks ACME, such as Let's Encrypt. It asks the host name itself, by HTTP. */
+/** Orders certificates from an ACME authority, such as Let's Encrypt. The authority validates the host name over HTTP. */
 export class CertificateAuthority {
-  /** It may be a company's own, which signs internal names. */
+  /** True if this may be a private authority that signs internal names. */
   readonly isPrivate: boolean;
-  /** Differs when the settings do, and does not give the binding's secret away. */
+  /** A fingerprint of the settings. It does not reveal the binding's secret. */
   readonly account: string;
   readonly #options: AuthorityOptions;
-  /** Orders that begin together open the account once: a binding may be good for one use. */
+  /** Concurrent orders share one account creation, because a binding may be valid only once. */
   #opening: Promise<Client> | undefined;
 
   constructor(options: AuthorityOptions) {
@@ -51,13 +54,16 @@ export class CertificateAuthority {
       .slice(0, 12);
   }
 
-  /** Returns the certificate with its chain and its private key as PEM. Waits for seconds; an `OrderError` tells of longer waits. */
+  /**
+   * Returns the certificate, its chain and its private key as PEM. Waits only for short delays. Longer delays are reported
+   * as an `OrderError`.
+   */
   async order(host: string, signal = new AbortController().signal): Promise<string> {
     const { patience = PATIENCE, binding } = this.#options;
     try {
       return await this.#order(host, new AcmeRequests(patience, signal));
     } catch (error) {
-      // The authority knows the secret, and its words are shown.
+      // Redact the secret. The authority knows it, and its error messages are shown to users.
       if (binding === undefined || !(error instanceof OrderError)) throw error;
       throw new OrderError(error.message.replaceAll(binding.hmacKey, "(secret)"), error.trouble);
     }
@@ -88,7 +94,8 @@ export class CertificateAuthority {
       const certificate = await requests.step(async () => (await client.getCertificate(order)).trim());
       return `${certificate}\n${key.toString()}`;
     } catch (error) {
-      // The authority may have signed, and counts that: the next order must not come soon.
+      // The authority may have issued the certificate, which counts against its rate limit, so back off as after a
+      // rejection.
       if (!(error instanceof OrderError) || error.trouble.kind !== "outage") throw error;
       throw new OrderError(error.message, { ...error.trouble, kind: "refused" });
     }
@@ -110,7 +117,10 @@ export class CertificateAuthority {
     return client;
   }
 
-  /** Shows the authority that the host name leads here. This machine may not reach itself by that name, so it does not try first. */
+  /**
+   * Proves to the authority that the host name points here. Skips the self-check, because this machine may be unable to
+   * reach itself by that name.
+   */
   async #prove(
     client: Client,
     requests: AcmeRequests,
@@ -140,7 +150,7 @@ function challengeOf({ challenges }: Authorization): Authorization["challenges"]
   throw new OrderError("The authority does not check host names by HTTP.", { kind: "refused", hint });
 }
 
-/** Asks again until the authority has done its `work`, well or not. */
+/** Polls until the authority has finished `work`, successfully or not. */
 async function settled<State extends { readonly status: string }>(
   requests: AcmeRequests,
   first: State,

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 
 const GOLDEN = fileURLToPath(new URL("golden.tar.gz", import.meta.url));
 
-/** Fills a data directory with what the Slipway of commit 8fc2ad8 left behind: `make-golden.ts`. */
+/** Fills a data directory with data written by Slipway at commit 8fc2ad8. See `make-golden.ts`. */
 export function unpackGolden(directory: string): void {
   execFileSync("tar", ["-xzf", GOLDEN, "-C", directory]);
 }

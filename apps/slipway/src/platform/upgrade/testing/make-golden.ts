@@ -1,10 +1,10 @@
 /**
- * Makes `golden.tar.gz`: a data directory as the Slipway of commit 8fc2ad8 left it behind, killed in the middle of its work.
+ * Creates `golden.tar.gz`, the data directory of a Slipway at commit 8fc2ad8 that was killed with work in flight.
  *
  *     git worktree add ../old 8fc2ad8 && (cd ../old && npm ci)
  *     node apps/slipway/src/platform/upgrade/testing/make-golden.ts ../old
  *
- * With a folder as second argument, everything is left there instead, with the sources, for a try by hand.
+ * If a directory is given as the second argument, the data and sources are left there for manual testing instead.
  */
 
 import { execFileSync, spawn } from "node:child_process";
@@ -69,7 +69,7 @@ await ask("/deploy", { directory: broken }, 422);
 await note("shop", "written by a visitor");
 void ask("/deploy", { directory: slow }).catch(() => undefined);
 await until(() => ledgerOf("slow").includes('"build"'));
-// Packing this takes longer than the rest of Slipway's life.
+// Slipway is killed before it can finish packing this file.
 const large = join(late, "large.bin");
 writeFileSync(large, "");
 truncateSync(large, LARGE_BYTES);
@@ -110,7 +110,7 @@ function control(): string | undefined {
   return existsSync(path) ? JSON.parse(readFileSync(path, "utf8")).control : undefined;
 }
 
-/** Lines of the ledger of an application's latest deployment. */
+/** Returns the ledger of an application's latest deployment. */
 function ledgerOf(app: string): string {
   const id = readdirSync(join(data, "deployments")).find((name) => name.startsWith(`${app}-`));
   const path = join(data, "deployments", id ?? "", "ledger.jsonl");
@@ -122,7 +122,7 @@ async function ask(path: string, body: object, expected = 200): Promise<void> {
   if (response.status !== expected) throw new Error(`${path}: ${response.status} ${await response.text()}`);
 }
 
-/** Has the live version write a file, in its first region. */
+/** Makes the live version write a file in its first region. */
 async function note(app: string, text: string): Promise<void> {
   const { apps } = await (await fetch(`${control()}/status`)).json();
   const { live, regions } = apps.find((each: { app: string }) => each.app === app);
