@@ -15,20 +15,20 @@ const page: EdgePage = { status: 502, code: "instance_failed", title: SCRIPT, te
 
 const PAGE_HEADERS = pageHeaders(page, "text/html");
 
-test("a page shows what others wrote as text", () => {
+test("a page escapes untrusted text", () => {
   const html = renderPage({ ...page, hint: SCRIPT }, request).body;
   assert.doesNotMatch(html, /<script/);
   assert.match(html, /&lt;script>alert\(1\)&lt;\/script>&quot;/);
   assert.doesNotMatch(html, /href="[^"]*<|href="[^"]*"[^>]/);
 });
 
-test("a program that asks for JSON gets the same words", () => {
+test("a client that requests JSON gets the same message", () => {
   const { type, body } = renderPage(page, { method: "GET", headers: { accept: "application/json" } });
   assert.equal(type, "application/json");
   assert.deepEqual(JSON.parse(body), { error: { code: "instance_failed", message: SCRIPT } });
 });
 
-test("a page may run no script, load nothing, and not be framed", () => {
+test("a page cannot run scripts, load resources or be framed", () => {
   const policy = PAGE_HEADERS["Content-Security-Policy"] ?? "";
   assert.match(policy, /default-src 'none'/);
   assert.match(policy, /frame-ancestors 'none'/);
@@ -36,7 +36,7 @@ test("a page may run no script, load nothing, and not be framed", () => {
   assert.equal(PAGE_HEADERS["X-Content-Type-Options"], "nosniff");
 });
 
-test("an unknown host is answered with such a page", async (t) => {
+test("an unknown host gets a page with these headers", async (t) => {
   const edge = new EdgeServer([]);
   t.after(() => edge.close());
   const { headers, body } = await fetchPage(await edge.listen(0), `a"onload="b.localhost`);
@@ -45,7 +45,7 @@ test("an unknown host is answered with such a page", async (t) => {
   assert.doesNotMatch(body, /"onload="/);
 });
 
-test("pages that answer an upgrade have the same headers", async () => {
+test("pages sent in response to an upgrade have the same headers", async () => {
   let sent = "";
   const visitor = new Duplex({
     read: () => {},

@@ -1,9 +1,9 @@
 import type { IncomingMessage } from "node:http";
 
-/** Pages of the edge itself, for requests that no application can answer. */
+/** A page that the edge proxy serves itself when no application can respond to a request. */
 export type EdgePage = {
   readonly status: number;
-  /** Stable, in the header x-slipway-error. */
+  /** A stable error code, sent in the x-slipway-error header. */
   readonly code:
     | "unknown_host"
     | "offline"
@@ -18,17 +18,17 @@ export type EdgePage = {
     | "index";
   readonly title: string;
   readonly text: string;
-  /** What the visitor can do. */
+  /** The suggested action for the client. */
   readonly hint?: string;
   readonly links?: readonly string[];
-  /** After this time another request may succeed. Browsers load the page again by themselves. */
+  /** The number of seconds after which a retry may succeed. Browsers reload the page automatically. */
   readonly retryAfterS?: number;
   readonly location?: string;
 };
 
 /**
- * What a page is sent with. It shows host names and messages of others: even if one got past the escaping, nothing in it
- * would be run, fetched, or framed.
+ * Returns a page's response headers. Pages show untrusted host names and messages. Even if one got past the escaping, these
+ * headers prevent scripts, fetches and framing.
  */
 export function pageHeaders(page: EdgePage, type: string): Readonly<Record<string, string>> {
   return {
@@ -43,7 +43,7 @@ export function pageHeaders(page: EdgePage, type: string): Readonly<Record<strin
   };
 }
 
-/** As JSON for programs that ask for it, else as HTML. */
+/** Renders a page as JSON if the client requests it, and as HTML otherwise. */
 export function renderPage(
   page: EdgePage,
   { method, headers: { accept = "" } }: Pick<IncomingMessage, "method" | "headers">,

@@ -32,7 +32,7 @@ afterEach(async () => {
   folder[Symbol.dispose]();
 });
 
-/** The edge of one Slipway after another on the same data directory. */
+/** Opens the edge proxy as the next Slipway run on the same data directory would. */
 async function open(
   version = "1",
   wanted = 0,
@@ -48,7 +48,7 @@ async function open(
   return { edge, front, port: await edge.listen(wanted) };
 }
 
-it("the edge outlives its Slipway, and the next one takes it over", async () => {
+it("the edge proxy outlives Slipway, and the next Slipway adopts it", async () => {
   const first = await open();
   const { pid } = first.front;
   await first.edge.close({ keep: true });
@@ -57,7 +57,7 @@ it("the edge outlives its Slipway, and the next one takes it over", async () => 
   const second = await open();
   assert.equal(second.front.pid, pid);
   assert.equal(second.port, first.port);
-  await until(() => second.edge.lastVisit(HOST) !== undefined); // By the page above, which nobody else has counted.
+  await until(() => second.edge.lastVisit(HOST) !== undefined); // Set by the request above, which no Slipway had counted yet.
   assert.deepEqual(await second.edge.visit(HOST, AbortSignal.timeout(60_000)), {
     status: 200,
     deployment: "shop-1",
@@ -76,7 +76,7 @@ it("a port that cannot be used is reported", async () => {
   assert.match(warnings.join(), new RegExp(`Port ${taken} cannot be used: .* served on ${port}\\.`));
 });
 
-it("an edge that dies is started again on the same port, and knows everything", async () => {
+it("an edge proxy that dies is restarted on the same port with the same state", async () => {
   const { edge, front, port } = await open();
   const { pid } = front;
   process.kill(pid, "SIGKILL");
@@ -87,7 +87,7 @@ it("an edge that dies is started again on the same port, and knows everything", 
   await edge.whenDrained("shop-1", signal);
 });
 
-it("a drain that was given up keeps no visitor waiting", async () => {
+it("an aborted drain does not delay any request", async () => {
   const { edge, port } = await open();
   const reached = Promise.withResolvers();
   const slow = createServer((_, response) => reached.resolve(response)).listen(0, "127.0.0.1");
@@ -101,7 +101,7 @@ it("a drain that was given up keeps no visitor waiting", async () => {
   await edge.whenDrained("", AbortSignal.timeout(60_000));
   response.end();
   await first;
-  // A request that waited would be sent to where the host name leads by then.
+  // A held request would be sent to the host name's later target.
   slow.on("request", (_, next) => next.end("at once"));
   const second = fetchPage(port, HOST);
   await until(() => edge.traffic()[0]?.requests === 2);
@@ -110,7 +110,7 @@ it("a drain that was given up keeps no visitor waiting", async () => {
   slow.close();
 });
 
-it("another version of its program takes its place without a lost request", async () => {
+it("a new version of the edge proxy takes over without losing a request", async () => {
   const first = await open("1");
   const agent = new Agent({ keepAlive: true });
   const failed: string[] = [];

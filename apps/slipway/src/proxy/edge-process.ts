@@ -14,7 +14,7 @@ import { onMessage, sendMessage, type Order, type Report } from "./messages.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
-/** Wait before a process that ended at once is started again, ms. Each time doubles it. */
+/** The initial delay before restarting a process that exited immediately. It doubles with each attempt. */
 const BACKOFF_MS = 50;
 const BACKOFF_MS_MAX = 5_000;
 const LOG_MODE = 0o600;
@@ -23,18 +23,18 @@ const FOLDER_MODE = 0o700;
 export interface EdgeProcessOptions {
   readonly dataDirectory: string;
   readonly onWarning: (message: string) => void;
-  /** How long it goes on without a Slipway, ms. Default: no limit. */
+  /** How long the process keeps running without Slipway, in milliseconds. Default: no limit. */
   readonly lingerMs?: number;
-  /** Which version of the program to run. Default: what its source code says. */
+  /** The program version to run. By default, it is derived from the source code. */
   readonly version?: string;
 }
 
-/** The front in a process of its own. That of an earlier Slipway is taken over, and one that dies is started again. */
+/** Runs the `Front` in a separate process. Adopts the process of an earlier Slipway run, and restarts the process if it dies. */
 export class EdgeProcess implements Front {
   readonly #options: EdgeProcessOptions;
   readonly #directory: string;
   readonly #version: string;
-  /** By the id of their order. */
+  /** The pending drains, keyed by the ID of their `Order`. */
   readonly #draining = new Map<number, { readonly order: Order; readonly tell: () => void }>();
   readonly #lastVisits = new Map<string, number>();
   #onWanted: (host: string, deployment: string) => void = () => undefined;
@@ -108,10 +108,10 @@ export class EdgeProcess implements Front {
     await closed;
   }
 
-  /** Resolves when the process listens, and knows what this one knows. */
+  /** Connects to the process. Resolves when it is listening and has received the current state. */
   async #connect(settings: FrontSettings): Promise<Ports> {
     const known = await holdAgain(this.#file);
-    // One that cannot be reached, such as that of a data directory that was here before, may still have the ports.
+    // An unreachable process, such as one from an earlier data directory at this path, may still hold the ports.
     if (known === undefined) killLeftovers(this.#directory);
     const connection = known ?? (await this.#start());
     const held = Promise.withResolvers<string>();
@@ -129,13 +129,13 @@ export class EdgeProcess implements Front {
       for (const awaited of [held, listening]) awaited.reject(new Error("it has ended"));
       if (isServing) void this.#connectAgain(settings);
     });
-    for (const { promise } of [held, listening]) promise.catch(() => undefined); // They may fail before they are waited for.
+    for (const { promise } of [held, listening]) promise.catch(() => undefined); // They may reject before they are awaited.
     if (known !== undefined && (await held.promise) !== this.#version) {
       await this.#replace(connection);
       return this.#connect(settings);
     }
     this.#connection = connection;
-    // The snapshot first: whoever connects is answered from it.
+    // Send the snapshot before listening, because the first requests are routed with it.
     if (this.#certificates !== undefined) this.certificates(this.#certificates);
     if (this.#snapshot !== undefined) this.take(this.#snapshot);
     this.#send({ kind: "listen", settings, last: this.#ports });
@@ -148,7 +148,7 @@ export class EdgeProcess implements Front {
     return ports;
   }
 
-  /** Visitors look for the port that was asked for, or that they have used before. */
+  /** Warns if the port has changed. Clients expect the requested port or the one that they used before. */
   #warnOfOthers(wanted = 0, before = wanted, present = before): void {
     if (before === 0 || before === present) return;
     const reason = "another program has it, or it needs more rights";
@@ -189,7 +189,10 @@ export class EdgeProcess implements Front {
     }).finally(() => closeSync(log));
   }
 
-  /** The process that runs another version starts this one, and passes its ports on. If it cannot, it ends. */
+  /**
+   * Replaces a process that runs another version. The old process starts the new one and hands over its ports. If that
+   * fails, the old process is closed.
+   */
   async #replace(old: Socket): Promise<void> {
     try {
       const next = await this.#start((args) => sendMessage(old, { kind: "replace", args }));
@@ -224,12 +227,12 @@ export class EdgeProcess implements Front {
   }
 }
 
-/** The file by which the edge of a data directory is found. */
+/** Returns the path of the lifeline file for a data directory's edge proxy. */
 export function edgeLineIn(dataDirectory: string): string {
   return join(dataDirectory, "edge", "socket");
 }
 
-/** Changes with the source code of the edge, with Node, and with what the program is told only at its start. */
+/** Returns a digest of the edge proxy's source code, the Node version, and the settings that are fixed at startup. */
 function versionOfProgram(lingerMs: number): string {
   const digest = createHash("sha256").update(`${process.version} ${lingerMs}`);
   const folder = fileURLToPath(new URL(".", import.meta.url));

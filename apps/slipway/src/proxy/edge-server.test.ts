@@ -11,7 +11,7 @@ import { FRONT_DEFAULTS } from "./front.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 import { VisitorServer } from "./visitor-server.ts";
 
-describe("the edge", () => {
+describe("the edge proxy", () => {
   let harness: EdgeHarness;
   let fra: EdgeHarness["fra"];
   let iad: EdgeHarness["iad"];
@@ -26,7 +26,7 @@ describe("the edge", () => {
   });
   afterEach(() => harness[Symbol.asyncDispose]());
 
-  it("tells applications apart by their host name", async () => {
+  it("distinguishes applications by host name", async () => {
     fra.serve("shop-1", await serve((_, response) => response.end("shop")));
     fra.serve("blog-1", await serve((_, response) => response.end("blog")));
     route("shop-1", 1);
@@ -39,7 +39,7 @@ describe("the edge", () => {
     assert.equal(blog.headers["x-slipway-deployment"], "blog-1");
   });
 
-  it("follows switches, and ignores news that is older than what it knows", async () => {
+  it("follows switches and ignores outdated routes", async () => {
     fra.serve("shop-1", await serve((_, response) => response.end("one")));
     fra.serve("shop-2", await serve((_, response) => response.end("two")));
     route("shop-2", 2);
@@ -49,7 +49,7 @@ describe("the edge", () => {
     assert.equal((await fetchPage(port, HOST)).body, "one");
   });
 
-  it("names what is deployed, without the host names of single versions, and not to those behind a proxy", async () => {
+  it("lists the deployed applications without per-version host names, but not to clients behind a proxy", async () => {
     route("shop-1", 1);
     edge.route("shop-1.localhost", { deployment: "shop-1", version: 1 });
     const { body } = await fetchPage(port, "gone.localhost");
@@ -66,7 +66,7 @@ describe("the edge", () => {
     }
   });
 
-  it("says what is wrong when there is nothing to ask", async () => {
+  it("explains the problem when no instance is available", async () => {
     const unknown = await fetchPage(port, "gone.localhost");
     assert.equal(unknown.status, 404);
     assert.match(unknown.body, /Nothing is deployed at gone\.localhost/);
@@ -85,7 +85,7 @@ describe("the edge", () => {
     assert.equal(status, 503);
     assert.equal(headers["x-slipway-error"], "does_not_start");
     assert.match(body, /The application at shop\.localhost does not start\./);
-    // The other region may still get there.
+    // The other region may still become healthy.
     iad.become({ ...broken, status: "starting" });
     assert.equal((await fetchPage(port, HOST)).headers["x-slipway-error"], "starting");
 
@@ -106,14 +106,14 @@ describe("the edge", () => {
     assert.equal((await visit).body, "two");
   });
 
-  it("says why a host name is offline", async () => {
+  it("explains why a host name is offline", async () => {
     edge.route(HOST, { deployment: undefined, version: 1, state: "offline", reason: "Gone <b>fishing</b>." });
     const { status, body } = await fetchPage(port, HOST);
     assert.equal(status, 503);
     assert.match(body, /Gone &lt;b>fishing/);
   });
 
-  it("asks for a deployment that does not run, and waits for it", async () => {
+  it("wakes a stopped deployment and waits for it", async () => {
     const serving = await serve((_, response) => response.end("awake"));
     edge.onWanted((host, deployment) => {
       assert.equal(host, HOST);
@@ -126,7 +126,7 @@ describe("the edge", () => {
     assert.ok((edge.lastVisit(HOST) ?? 0) >= before);
   });
 
-  it("tells when the last request at a deployment has ended", async () => {
+  it("reports when a deployment's last request has finished", async () => {
     const reached = Promise.withResolvers<ServerResponse>();
     fra.serve("shop-1", await serve((_, response) => reached.resolve(response)));
     route("shop-1", 1);
@@ -144,14 +144,14 @@ describe("the edge", () => {
     assert.deepEqual(order, ["answered", "drained"]);
   });
 
-  it("asks the other region when one does not answer", async () => {
+  it("tries the other region when one does not respond", async () => {
     fra.serve("shop-1", await harness.deadPort());
     iad.serve("shop-1", await serve((_, response) => response.end("iad")));
     route("shop-1", 1);
     for (let visits = 0; visits < 4; visits++) assert.equal((await fetchPage(port, HOST)).body, "iad");
   });
 
-  it("does not repeat what might have had an effect", async () => {
+  it("does not retry a request that may have had side effects", async () => {
     let orders = 0;
     for (const region of [fra, iad]) {
       region.serve(
@@ -169,7 +169,7 @@ describe("the edge", () => {
     assert.equal(orders, 1);
   });
 
-  it("passes bodies on in both directions, as they come", async () => {
+  it("streams bodies in both directions", async () => {
     fra.serve(
       "shop-1",
       await serve((request, response) => {
@@ -184,7 +184,7 @@ describe("the edge", () => {
     assert.deepEqual(headers["set-cookie"], ["a=1", "b=2"]);
   });
 
-  it("does not wait for the end of an answer", async () => {
+  it("forwards a response before it is complete", async () => {
     let finish: () => void = () => undefined;
     const serving = await serve((_, response) => {
       response.write("first");
@@ -208,7 +208,7 @@ describe("the edge", () => {
     assert.deepEqual(chunks, ["first", "last"]);
   });
 
-  it("tells the application when the visitor has gone", async () => {
+  it("notifies the application when the client disconnects", async () => {
     const gone = Promise.withResolvers<void>();
     const reached = Promise.withResolvers<void>();
     const serving = await serve((_, response) => {
@@ -225,7 +225,7 @@ describe("the edge", () => {
     await gone.promise;
   });
 
-  it("lets visitors and applications change the protocol", async () => {
+  it("supports protocol upgrades", async () => {
     const { server, port: serving } = await harness.server(() => undefined);
     server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
       socket.write(
@@ -241,25 +241,25 @@ describe("the edge", () => {
     assert.match(answer, /\r\n\r\nhello you said land ho$/);
   });
 
-  it("refuses another protocol with a page when there is nothing to ask", async () => {
+  it("rejects an upgrade with an error page when no instance is available", async () => {
     assert.match(await talk("parrot", ""), /^HTTP\/1\.1 404 /);
     fra.serve("shop-1", await harness.deadPort());
     route("shop-1", 1);
     assert.match(await talk("parrot", ""), /^HTTP\/1\.1 503 /);
   });
 
-  it("closes the connection of a refused visitor who keeps it open", async () => {
+  it("closes the connection of a rejected client that keeps it open", async () => {
     const visitor = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
     visitor.write(
       "GET / HTTP/1.1\r\nHost: nobody.localhost\r\nConnection: Upgrade\r\nUpgrade: parrot\r\n\r\n",
     );
-    visitor.resume().on("error", () => {}); // "close" follows.
+    visitor.resume().on("error", () => {}); // A "close" event follows.
     const talking = setInterval(() => visitor.write("still here"), 20).unref();
     await new Promise((resolve) => visitor.once("close", resolve));
     clearInterval(talking);
   });
 
-  it("can be visited from inside, and says so when no instance answers", async () => {
+  it("supports internal requests, and reports when no instance responds", async () => {
     const { signal } = new AbortController();
     fra.serve("shop-1", await serve((_, response) => response.writeHead(418).end()));
     route("shop-1", 1);
@@ -269,7 +269,7 @@ describe("the edge", () => {
     await assert.rejects(edge.visit(HOST, signal), /no instance answered for shop\.localhost \(nothing runs/);
   });
 
-  it("can be visited at another path", async () => {
+  it("supports internal requests to another path", async () => {
     fra.serve(
       "shop-1",
       await serve(({ url }, response) => response.writeHead(url === "/up?a" ? 200 : 500).end()),
@@ -278,7 +278,7 @@ describe("the edge", () => {
     assert.equal((await edge.visit(HOST, new AbortController().signal, "shop-1", "/up?a")).status, 200);
   });
 
-  it("serves a given deployment to requests of its own process, and not to visitors", async () => {
+  it("serves a specific deployment to internal requests, but not to external clients", async () => {
     const { signal } = new AbortController();
     fra.serve("shop-1", await serve((_, response) => response.writeHead(418).end()));
     fra.serve("shop-2", await serve((_, response) => response.end("two")));
@@ -300,7 +300,7 @@ describe("the edge", () => {
     ],
     ["a change of protocol that names none", "101 Switching"],
   ] as const) {
-    it(`answers with a page of its own when an instance answers with ${what}`, async () => {
+    it(`serves its own error page when an instance responds with ${what}`, async () => {
       const instance = createTcpServer((socket) => {
         socket.once("data", () => socket.end(`HTTP/1.1 ${head}\r\n\r\n`)).on("error", () => undefined);
       });
@@ -317,7 +317,7 @@ describe("the edge", () => {
     });
   }
 
-  it("leaves out the words behind a status, which may be any", async () => {
+  it("drops the status line's reason phrase, which may be arbitrary", async () => {
     const instance = createTcpServer((socket) => {
       socket.once("data", () => socket.end("HTTP/1.1 200 \u0001\r\n\r\nfine"));
     });
@@ -328,7 +328,7 @@ describe("the edge", () => {
     instance.close();
   });
 
-  it("does not let a body pass for the next request", async () => {
+  it("does not let a request body be parsed as the next request", async () => {
     const requests: string[] = [];
     const serving = await serve((request, response) => {
       let body = "";
@@ -353,7 +353,7 @@ describe("the edge", () => {
     assert.deepEqual(requests, [`GET / ${hidden}`, `DELETE / ${hidden}`, `OPTIONS / ${hidden}`]);
   });
 
-  it("can listen with other settings, on the same port", async () => {
+  it("can listen on the same port with different settings", async () => {
     const server = new VisitorServer();
     const { port: first } = await server.listen({ ...FRONT_DEFAULTS, port: await freePort() });
     const settings = { ...FRONT_DEFAULTS, port: first, tlsPort: 0 };
@@ -363,7 +363,7 @@ describe("the edge", () => {
     await server.close();
   });
 
-  it("takes the next port when the one it wants is taken", async () => {
+  it("uses the next port when the requested one is in use", async () => {
     const second = new EdgeServer([]);
     const other = await second.listen(port);
     assert.notEqual(other, port);
@@ -395,7 +395,7 @@ describe("the edge", () => {
     });
   }
 
-  /** Asks for another protocol, says something in it once it is accepted, and returns all that came back. */
+  /** Requests a protocol upgrade, sends `text` once it is accepted, and returns everything received. */
   function talk(protocol: string, text: string): Promise<string> {
     return new Promise((resolve, reject) => {
       let answer = "";

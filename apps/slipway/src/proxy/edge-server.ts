@@ -10,16 +10,16 @@ import { FRONT_DEFAULTS, type Front, type FrontSettings } from "./front.ts";
 import { targetsOf, type RegionView, type Snapshot } from "./snapshot.ts";
 import { VisitorServer } from "./visitor-server.ts";
 
-/** How long the front may take to learn an answer, ms. */
+/** The timeout for the `Front` to receive an ACME challenge response. */
 const CHALLENGE_MS_MAX = 10_000;
-/** The edge adds some to those of the instance. */
+/** The edge proxy adds its own headers to those of the instance. */
 const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
-/** How gRPC servers refuse to show a page. */
+/** The statuses with which gRPC servers reject a page request. */
 const NO_PAGES = new Set([405, 415]);
 
-/** Tells the front where every host name leads: the routes of the durable objects, and the instances of the regions. */
+/** Publishes the routing state to the `Front`: the routes from the durable objects, and the instances from the regions. */
 export class EdgeServer implements Edge {
-  /** Undefined if it does not listen for TLS. */
+  /** The TLS port. Undefined if the edge proxy does not listen for TLS. */
   tlsPort: number | undefined;
   readonly #regions: readonly RegionView[];
   readonly #front: Front;
@@ -45,7 +45,7 @@ export class EdgeServer implements Edge {
     }
   }
 
-  /** Returns the port. */
+  /** Starts listening and returns the port. */
   async listen(port: number): Promise<number> {
     const all = { ...this.#settings, port };
     this.#publish();
@@ -57,7 +57,7 @@ export class EdgeServer implements Edge {
   }
 
   route(host: string, route: EdgeRoute): void {
-    // They may arrive in the wrong order.
+    // Routes may arrive out of order.
     if ((this.#routes.get(host)?.version ?? 0) > route.version) return;
     this.#routes.set(host, route);
     this.#changed();
@@ -91,7 +91,7 @@ export class EdgeServer implements Edge {
   ): Promise<EdgeAnswer> {
     const address = await this.#listening.promise;
     return new Promise((resolve, reject) => {
-      // Node's resolver does not know names below "localhost" everywhere, so the name is only in the header.
+      // Node does not resolve subdomains of "localhost" on every system, so send the name only in the Host header.
       const headers = {
         host: `${host}:${address.port}`,
         accept: "text/html, application/json",
@@ -107,7 +107,7 @@ export class EdgeServer implements Edge {
       });
       visit.once("error", reject);
       visit.once("response", (response) => {
-        response.on("error", () => undefined); // The status has arrived; the page does not matter.
+        response.on("error", () => undefined); // Only the status matters, not the body.
         response.resume();
         const answered = response.headers["x-slipway-deployment"];
         if (typeof answered === "string") resolve({ status: response.statusCode ?? 0, deployment: answered });
@@ -123,7 +123,7 @@ export class EdgeServer implements Edge {
   }
 
   whenDrained(deployment: string, signal: AbortSignal, options?: DrainOptions): Promise<void> {
-    this.#publish(); // What has changed before counts.
+    this.#publish(); // Apply pending changes before the drain.
     return this.#front.whenDrained(deployment, signal, options);
   }
 
@@ -135,26 +135,29 @@ export class EdgeServer implements Edge {
     return this.#front.lastVisit(host);
   }
 
-  /** Certificates for TLS, in place of those of the last call. Visitors of their host names are led to https. */
+  /** Replaces the TLS certificates. Requests for their host names are redirected to HTTPS. */
   certificates(all: readonly Certificate[]): void {
     this.#front.certificates(all);
   }
 
-  /** Has something closed when the edge is. */
+  /** Registers a resource to close along with the edge proxy. */
   closeWith(part: { close(): void }): void {
     this.#parts.push(part);
   }
 
-  /** Host names that lead somewhere. */
+  /** Returns the host names that route to a deployment. */
   hosts(): readonly string[] {
     return [...this.#routes].flatMap(([host, { deployment }]) => (deployment === undefined ? [] : [host]));
   }
 
-  /** Answers an authority that asks for a token. Resolves when it will get the answer. Undefined takes it back. */
+  /**
+   * Sets the response to an ACME challenge token, or removes it if `answer` is undefined. Resolves when the change is being
+   * served.
+   */
   async answerChallenge(token: string, answer: string | undefined): Promise<void> {
     if (answer === undefined) this.#challenges.delete(token);
     else this.#challenges.set(token, answer);
-    // The front does everything in order, so it has taken the answer when it says that nothing is under way at no deployment.
+    // The `Front` processes messages in order, so this no-op drain resolves only after it has received the response.
     await this.whenDrained("", AbortSignal.timeout(CHALLENGE_MS_MAX));
   }
 
@@ -162,13 +165,16 @@ export class EdgeServer implements Edge {
     return this.#front.traffic();
   }
 
-  /** Resolves when the requests that are under way have ended. They have 30 s. With `keep`, the next Slipway takes the edge over. */
+  /**
+   * Closes the edge proxy. Waits up to 30 s for in-flight requests. With `keep`, it keeps running for the next Slipway to
+   * adopt.
+   */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     for (const part of this.#parts) part.close();
     await this.#front.close(options);
   }
 
-  /** Publishes once for all changes of the same moment. */
+  /** Batches all changes of the current tick into one publish. */
   #changed(): void {
     if (this.#isPublishing) return;
     this.#isPublishing = true;

@@ -15,14 +15,14 @@ async function serve(handle) {
   return port;
 }
 
-describe("headers at the edge", () => {
+describe("headers at the edge proxy", () => {
   beforeEach(async () => {
     harness = await EdgeHarness.open();
     harness.route("shop-1", 1);
   });
   afterEach(() => harness[Symbol.asyncDispose]());
 
-  it("of 40 kB reach visitors, the first visit and the health check", async () => {
+  it("of 40 kB reach clients, the test request and the health check", async () => {
     const policy = "p".repeat(40_000);
     const port = await serve((_, response) => response.setHeader("Policy", policy).end());
     for (const request of [GET, UPGRADE]) assert.ok((await harness.talk(request)).includes(policy));
@@ -30,7 +30,7 @@ describe("headers at the edge", () => {
     assert.notEqual((await probe({ port, host: HOST, path: undefined })).reason?.includes("OVERFLOW"), true);
   });
 
-  it("that are too large are named as the reason, and the request is not sent again", async () => {
+  it("that are too large are reported as the cause, and the request is not retried", async () => {
     let requests = 0;
     await serve((_, response) => {
       requests += 1;
@@ -41,7 +41,7 @@ describe("headers at the edge", () => {
     assert.equal(requests, 2);
   });
 
-  it("that Connection names go no further, except for the length of the body", async () => {
+  it("listed in Connection are not forwarded, except for Content-Length", async () => {
     await serve((request, response) => {
       const { mine = "none", "content-length": length } = request.headers;
       response.writeHead(200, { Connection: "Ours", Ours: "secret" }).end(`${mine} ${length}`);
@@ -52,7 +52,7 @@ describe("headers at the edge", () => {
     assert.doesNotMatch(answer, /secret/);
   });
 
-  it("come early as hints, to visitors whose protocol has them", async () => {
+  it("are sent as early hints to clients whose protocol supports them", async () => {
     const link = ["</a.css>; rel=preload; as=style", "</b.js>; rel=preload; as=script"];
     await serve((_, response) => {
       response.writeEarlyHints({ link });

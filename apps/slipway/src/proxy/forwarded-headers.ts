@@ -17,24 +17,28 @@ const HOP_BY_HOP = new Set([
   "upgrade",
 ]);
 
-/** `Connection` cannot take these away: without them the next hop would not know where a message goes, or where it ends. */
+/** `Connection` cannot remove these headers. Without them, the next hop would not know where a message goes or where it ends. */
 const INDISPENSABLE = new Set(["host", "content-length"]);
 
-/** Header with which the edge requests one deployment from itself. */
+/** The header with which an internal request selects a specific deployment. */
 export const VISIT_HEADER = "x-slipway-visit";
 
-/** What says where a request comes from. Only the edge says that: an application cannot know whom to believe. */
+/**
+ * Headers that identify a request's origin. Only the edge proxy sets them, because an application cannot tell which values
+ * to trust.
+ */
 const OWN = /^(x-forwarded-.*|forwarded|x-real-ip|x-slipway-visit)$/;
 
-/** What is asked for, without the host name that clients of proxies put before it. */
+/** Returns the request's path, without the scheme and host that proxy clients put before it. */
 export function pathOf({ url = "/" }: IncomingMessage): string {
   const path = url.replace(/^https?:\/\/[^/?#]*/i, "");
   return path.startsWith("/") || path === "*" ? path : `/${path}`;
 }
 
 /**
- * Headers for the instance, as a flat list of names and values. A body without a length is sent in chunks, and has to be said to
- * be: for methods that have no body as a rule Node says nothing by itself, and the instance would take it for the next request.
+ * Returns the headers for the instance as a flat list of names and values. A body without a length must be declared as
+ * chunked. Node does not do that for methods that usually have no body, and the instance would then parse the body as the
+ * next request.
  */
 export function requestHeaders(request: IncomingMessage, origin: Origin): string[] {
   const isChunked = request.headers["transfer-encoding"] !== undefined;
@@ -52,13 +56,13 @@ export function requestHeaders(request: IncomingMessage, origin: Origin): string
   ];
 }
 
-/** The same for a request that asks for another protocol: the request for it has to arrive. */
+/** Like `requestHeaders`, for an upgrade request. The upgrade headers must reach the instance. */
 export function upgradeHeaders(request: IncomingMessage, origin: Origin): string[] {
   const protocol = request.headers.upgrade ?? "";
   return [...requestHeaders(request, origin), "Connection", "Upgrade", "Upgrade", protocol];
 }
 
-/** The same for an instance that speaks HTTP/2. The edge answers `Expect` itself. */
+/** Like `requestHeaders`, for an HTTP/2 instance. The edge proxy handles `Expect` itself. */
 export function http2Headers(request: IncomingMessage, origin: Origin): Fields {
   const fields = fieldsOf(requestHeaders(request, origin));
   for (const name of ["host", "transfer-encoding", "expect", "http2-settings"]) delete fields[name];
@@ -69,7 +73,10 @@ export function http2Headers(request: IncomingMessage, origin: Origin): Fields {
   return fields;
 }
 
-/** By their names in lower case, without HTTP/2's own. Values are not joined: gRPC's metadata would change by that. */
+/**
+ * Returns the headers keyed by lowercase name, without HTTP/2 pseudo-headers. Repeated values are not joined, because that
+ * would alter gRPC metadata.
+ */
 export function fieldsOf(raw: readonly string[]): Fields {
   const fields = Object.create(null) as Fields;
   for (let index = 0; index + 1 < raw.length; index += 2) {
@@ -80,12 +87,12 @@ export function fieldsOf(raw: readonly string[]): Fields {
   return fields;
 }
 
-/** Headers for the visitor. */
+/** Returns the response headers for the client. */
 export function responseHeaders(response: Head, additions: Readonly<Record<string, string>>): string[] {
   return [...forwarded(response, () => false), ...Object.entries(additions).flat()];
 }
 
-/** The headers of a message without those of its connection. */
+/** Returns a message's headers without the hop-by-hop headers. */
 function forwarded({ rawHeaders, headers }: Head, isLeftOut: (name: string) => boolean): string[] {
   const { connection = "close" } = headers;
   const isUsual = connection === "keep-alive" || connection === "close";

@@ -3,15 +3,15 @@ import type { Certificate } from "./certificate.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 export interface FrontSettings {
-  /** Address to listen on. With "127.0.0.1" and "0.0.0.0", the same of IPv6 as well. */
+  /** The address to listen on. "127.0.0.1" and "0.0.0.0" also include their IPv6 equivalents. */
   readonly host: string;
-  /** Port for visitors. If it is taken, one of the next. 0 for any. */
+  /** The HTTP port. If it is in use, one of the following ports is used. 0 selects any port. */
   readonly port: number;
-  /** Port for TLS, chosen in the same way. Undefined for none. */
+  /** The TLS port, chosen in the same way. Undefined disables TLS. */
   readonly tlsPort: number | undefined;
-  /** Proxies that are believed where a request comes from: addresses, and networks such as 10.0.0.0/8. */
+  /** The proxies whose forwarding headers are trusted, as addresses or networks such as 10.0.0.0/8. */
   readonly trustedProxies: readonly string[];
-  /** How long a visitor waits for a host name that is held, or for an instance, ms. */
+  /** How long a request waits for a held host name or for an instance, in milliseconds. */
   readonly heldMsMax: number;
 }
 
@@ -23,15 +23,15 @@ export const FRONT_DEFAULTS: FrontSettings = {
   heldMsMax: 30_000,
 };
 
-/** Where the edge listens. */
+/** The ports that the edge proxy listens on. */
 export interface Ports {
   readonly port: number;
   readonly tlsPort: number | undefined;
 }
 
-/** What visitors reach: in this process, or in one of its own that outlives it. */
+/** The client-facing part of the edge proxy. It runs in this process, or in a separate process that outlives this one. */
 export interface Front {
-  /** May be called again with other settings; connections that are open then stay. */
+  /** Starts listening. May be called again with different settings, which leaves open connections intact. */
   listen(settings: FrontSettings): Promise<Ports>;
   take(snapshot: Snapshot): void;
   certificates(all: readonly Certificate[]): void;
@@ -40,8 +40,8 @@ export interface Front {
   lastVisit(host: string): number | undefined;
   traffic(): readonly HostTraffic[];
   /**
-   * Stops listening, and resolves when the requests that are under way have ended. They have 30 s. With `keep`, visitors are still
-   * served if that can be done without this process.
+   * Stops listening, and waits up to 30 s for in-flight requests. With `keep`, continues to serve traffic if that is
+   * possible without this process.
    */
   close(options?: { readonly keep?: boolean }): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** A server and a client of grpc-go, with the real Slipway between them. */
+/** Tests a grpc-go server and client with a real Slipway between them. */
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -12,7 +12,7 @@ import { fetchPage, startLive, TestData } from "../testing/slipway-process.ts";
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../testing/grpc-app", import.meta.url));
 
-it("a service of grpc-go is deployed, called and replaced", async (t) => {
+it("a grpc-go service is deployed, called and replaced", async (t) => {
   using app = new TemporaryDirectory();
   const program = app.file("program");
   const built = runBuild("go", ["build", "-ldflags=-s", "-o", program, "."], {
@@ -38,7 +38,7 @@ it("a service of grpc-go is deployed, called and replaced", async (t) => {
     return stdout.trim();
   };
 
-  await t.test("all kinds of calls arrive, without a health service", async () => {
+  await t.test("all kinds of calls work without a health service", async () => {
     assert.deepEqual((await said(client("kinds").ended)).split("\n"), [
       "unary 3000000 [a b] [5h0m0s]",
       "error NotFound kein Boot für dich",
@@ -59,7 +59,7 @@ it("a service of grpc-go is deployed, called and replaced", async (t) => {
     });
   }
 
-  await t.test("another application calls it by its link", async () => {
+  await t.test("another application calls the service through its link", async () => {
     using other = new TemporaryDirectory();
     const release = `${program} once $SHOP_API_URL "" | grep "^OK "`;
     writeFileSync(other.file("slipway.json"), JSON.stringify({ name: "web", static: ".", release }));
@@ -67,7 +67,7 @@ it("a service of grpc-go is deployed, called and replaced", async (t) => {
     await said(slipway("deploy", other.path));
   });
 
-  await t.test("a version that says it is not serving does not go live", async () => {
+  await t.test("a version that reports NOT_SERVING does not go live", async () => {
     const before = await said(client("once").ended);
     configure({ keepsFiles: false, start: "HEALTH=NOT_SERVING ./program" });
     const { code, stdout, stderr } = await slipway("deploy", app.path);

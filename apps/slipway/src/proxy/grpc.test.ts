@@ -24,7 +24,7 @@ function message(text: string): Buffer {
   return framed;
 }
 
-/** An instance that speaks HTTP/2 only. */
+/** Starts an HTTP/2-only instance. */
 async function serve(deployment: string, onStream, settings = {}): Promise<void> {
   const server = createServer({ settings });
   server.on("session", (session) => sessions.push(session.on("error", () => undefined)));
@@ -47,7 +47,7 @@ function begin(stream, trailers = { "grpc-status": "0" }) {
 
 const echo = (stream) => stream.pipe(begin(stream));
 
-/** An instance whose requests the test answers. */
+/** Starts an instance whose requests the test responds to manually. */
 async function serveByHand(deployment: string, settings = {}) {
   const asked = [];
   await serve(deployment, (stream, headers) => asked.push({ stream, headers }), settings);
@@ -83,7 +83,7 @@ function open(url: string, options = {}) {
   return session;
 }
 
-describe("an application that speaks HTTP/2", () => {
+describe("an HTTP/2 application", () => {
   beforeEach(async () => {
     [sessions, servers] = [[], []];
     harness = await EdgeHarness.open({ tlsPort: 0, heldMsMax: 60_000 });
@@ -96,7 +96,7 @@ describe("an application that speaks HTTP/2", () => {
     await harness[Symbol.asyncDispose]();
   });
 
-  it("gets a call with its metadata, and its trailers come back one by one", async () => {
+  it("receives a call with its metadata, and returns repeated trailers separately", async () => {
     let seen;
     await serve("shop-1", (stream, _, __, raw) => {
       seen = raw.join(" ");
@@ -114,7 +114,7 @@ describe("an application that speaks HTTP/2", () => {
       assert.ok(seen.includes(part), `${part} in ${seen}`);
   });
 
-  it("is reached with TLS and by its link, and a client without TLS is told", async () => {
+  it("is reachable over TLS and through its link, and a client without TLS gets an error status", async () => {
     await serve("shop-1", echo);
     const port = await harness.deadPort();
     harness.edge.route(HOST, { deployment: "shop-1", version: 2, port });
@@ -128,13 +128,13 @@ describe("an application that speaks HTTP/2", () => {
     assert.equal((await unary()).fields["grpc-status"], "9");
   });
 
-  it("a status alone stays one frame, and ends a call whose client is still sending", async () => {
+  it("a status-only response stays one frame, and ends a call whose client is still sending", async () => {
     await serve("shop-1", (stream) => stream.respond({ ...GRPC, "grpc-status": "5" }, { endStream: true }));
     const { fields, isOneFrame } = await call().ended;
     assert.deepEqual([fields["grpc-status"], isOneFrame], ["5", true]);
   });
 
-  it("a client that does not read holds its instance back, and nobody else", async () => {
+  it("a client that does not read applies backpressure to its own call only", async () => {
     const next = await serveByHand("shop-1");
     const slow = call();
     slow.stream.pause().removeAllListeners("data").end();
@@ -156,7 +156,7 @@ describe("an application that speaks HTTP/2", () => {
     assert.deepEqual([(await slow.ended).fields["grpc-status"], bytes], ["0", 256 * chunk.length]);
   });
 
-  it("a slow client gets all of an answer whose instance has closed the connection after it", async () => {
+  it("a slow client gets the whole response even if the instance has since closed the connection", async () => {
     const next = await serveByHand("shop-1");
     const slow = call();
     slow.stream.pause().end();
@@ -171,7 +171,7 @@ describe("an application that speaks HTTP/2", () => {
   });
 
   for (const way of ["cancels", "loses its connection"]) {
-    it(`a client that ${way} cancels the call, whose body does not end`, async () => {
+    it(`a client that ${way} cancels the call without ending its body`, async () => {
       const next = await serveByHand("shop-1");
       const cancel = new AbortController();
       const socket = connectSocket(harness.port, "127.0.0.1");
@@ -190,7 +190,7 @@ describe("an application that speaks HTTP/2", () => {
     });
   }
 
-  it("a thousand cancels do not break another visitor's call", async () => {
+  it("a thousand cancellations do not break another client's call", async () => {
     await serve("shop-1", echo);
     const other = call({}, open(`http://127.0.0.1:${harness.port}`));
     await once(other.stream, "response");
@@ -203,7 +203,7 @@ describe("an application that speaks HTTP/2", () => {
     assert.equal((await other.ended).fields["grpc-status"], "0");
   });
 
-  it("time that a call has waited comes off its deadline; one that is late or cancelled is not sent", async () => {
+  it("waiting time is deducted from a call's deadline, and an expired or cancelled call is not sent", async () => {
     const timeouts = [];
     await serve("shop-1", (stream, headers) => timeouts.push(headers["grpc-timeout"]) && echo(stream));
     harness.edge.route(HOST, { deployment: "shop-1", version: 2, state: "held" });
@@ -212,13 +212,13 @@ describe("an application that speaks HTTP/2", () => {
     call({}, client, { signal: cancel.signal }).stream.end();
     await until(() => harness.edge.traffic()[0]?.requests === 3);
     cancel.abort();
-    await unary({ ":authority": "other.localhost" }); // The edge has heard of the cancel.
+    await unary({ ":authority": "other.localhost" }); // By now the edge proxy has seen the cancellation.
     harness.route("shop-1", 3);
     assert.deepEqual([(await patient).fields["grpc-status"], (await late).fields["grpc-status"]], ["0", "4"]);
     assert.match(timeouts.join(), /^35\d{5}m$/);
   });
 
-  it("the edge's own errors are statuses", async () => {
+  it("the edge proxy's own errors are gRPC statuses", async () => {
     const statusOf = async (headers) => {
       const { fields, isOneFrame } = await unary(headers);
       assert.deepEqual([fields[":status"], isOneFrame], [200, true]);
@@ -232,7 +232,7 @@ describe("an application that speaks HTTP/2", () => {
     assert.match(await statusOf(), /^14 offline Slipway: 100%25 zu sp%C3%A4t/);
   });
 
-  it("an instance that ends in an answer makes it UNAVAILABLE, or breaks a page off", async () => {
+  it("an instance that dies mid-response causes UNAVAILABLE for a call, and aborts a page", async () => {
     const next = await serveByHand("shop-1");
     const { stream, got, ended } = call();
     const served = begin((await next()).stream);
@@ -247,7 +247,7 @@ describe("an application that speaks HTTP/2", () => {
     assert.deepEqual([(await ended).fields["grpc-status"], stream.rstCode], ["14", 0]);
   });
 
-  it("a call that is refused unread is refused to its client, which may send it again", async () => {
+  it("REFUSED_STREAM is passed on to the client, which may retry", async () => {
     await serve("shop-1", (stream) => stream.close(constants.NGHTTP2_REFUSED_STREAM));
     const { stream, ended } = call();
     await ended;
@@ -266,7 +266,7 @@ describe("an application that speaks HTTP/2", () => {
     }
   });
 
-  it("calls go past an instance that is gone, and past the limit of a connection", async () => {
+  it("calls bypass an unreachable instance and a connection's stream limit", async () => {
     const address = { host: "127.0.0.1", port: await harness.deadPort(), protocol: "h2c" };
     harness.iad.become({ deployment: "shop-1", status: "healthy", address });
     const next = await serveByHand("shop-1", { maxConcurrentStreams: 2 });
@@ -290,7 +290,7 @@ describe("an application that speaks HTTP/2", () => {
     let isDrained = false;
     const drained = harness.edge.whenDrained("shop-1", FOREVER).then(() => (isDrained = true));
     assert.equal((await unary()).fields["x-slipway-deployment"], "shop-2");
-    // Every write ends inside of a message.
+    // Every write ends in the middle of a message.
     const more = setInterval(
       () => third.stream.write(Buffer.concat([two.subarray(6), two.subarray(0, 6)])),
       20,
@@ -308,7 +308,7 @@ describe("an application that speaks HTTP/2", () => {
     await drained;
   });
 
-  it("serves visitors with HTTP/1.1: uploads, trailers, cookies, HEAD and event streams", async () => {
+  it("serves HTTP/1.1 clients: uploads, trailers, cookies, HEAD and event streams", async () => {
     await serve("shop-1", (stream, { ":path": path }) => {
       if (path === "/events")
         return (stream.respond({ "content-type": "text/event-stream" }), stream.write("data: 1\n\n"));
@@ -336,7 +336,7 @@ describe("an application that speaks HTTP/2", () => {
     assert.equal(String(await events.toArray()), "data: 1\n\n");
   });
 
-  it("the visit before a switch asks a server without pages for its health", async () => {
+  it("the test request before a switch uses the health check for a server without pages", async () => {
     let [page, status] = [415, "12"];
     await serve("shop-2", (stream, headers) => {
       if (headers[":method"] === "POST") begin(stream.resume(), { "grpc-status": status }).end();
@@ -351,11 +351,11 @@ describe("an application that speaks HTTP/2", () => {
     assert.equal(await visit(), 503);
   });
 
-  it("the protocol is told from first bytes that come one by one", async () => {
+  it("the protocol is detected even if the first bytes arrive separately", async () => {
     const talk = async (first: string, rest: string) => {
       const socket = connectSocket({ port: harness.port, host: "127.0.0.1", noDelay: true });
       await new Promise((resolve) => socket.write(first, resolve));
-      await unary({ ":authority": "other.localhost" }); // The edge has read them.
+      await unary({ ":authority": "other.localhost" }); // By now the edge proxy has read the first bytes.
       socket.write(rest);
       const [data] = await once(socket, "data");
       socket.destroy();
@@ -366,7 +366,7 @@ describe("an application that speaks HTTP/2", () => {
   });
 });
 
-it("the ends of gRPC's messages are found wherever the data is cut", () => {
+it("gRPC message boundaries are found wherever the data is split", () => {
   const data = Buffer.concat([message(""), message("x".repeat(300)), message("y")]);
   for (let cut = 1; cut < data.length; cut++) {
     let count = 0;
@@ -379,7 +379,7 @@ it("the ends of gRPC's messages are found wherever the data is cut", () => {
   }
 });
 
-it("a time-out has at most eight digits", () => {
+it("a timeout has at most eight digits", () => {
   assert.deepEqual([0.2, 99_999_999, 1e8, 3.6e14 - 3.6e6].map(timeoutText), [
     "1m",
     "99999999m",

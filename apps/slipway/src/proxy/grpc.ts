@@ -1,4 +1,4 @@
-/** What the edge knows of gRPC: its deadlines, its statuses, and where its messages end. */
+/** The edge proxy's gRPC support: deadlines, statuses and message boundaries. */
 
 import type { IncomingMessage } from "node:http";
 
@@ -10,7 +10,7 @@ const FAILED_PRECONDITION = 9;
 const UNIMPLEMENTED = 12;
 export const UNAVAILABLE = 14;
 
-/** Clients try again after UNAVAILABLE, which all other pages become. */
+/** The gRPC status for each edge page. All other pages map to UNAVAILABLE, which clients retry. */
 const STATUSES: Partial<Record<EdgePage["code"], number>> = {
   unknown_host: UNIMPLEMENTED,
   index: UNIMPLEMENTED,
@@ -19,7 +19,7 @@ const STATUSES: Partial<Record<EdgePage["code"], number>> = {
   upload_stalled: DEADLINE_EXCEEDED,
 };
 
-/** Not gRPC-Web, which is ordinary HTTP. */
+/** Matches the gRPC content type, but not gRPC-Web, which is ordinary HTTP. */
 const TYPE = /^application\/grpc($|[+;])/i;
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -29,9 +29,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   u: 1e-3,
   n: 1e-6,
 };
-/** A time-out has eight digits at most. */
+/** A gRPC timeout has at most eight digits. */
 const TIMEOUT_MAX = 99_999_999;
-/** Before each message: one byte of flags, four of length. */
+/** The size of the prefix before each message: one flag byte and four length bytes. */
 const PREFIX_BYTES = 5;
 
 export function isGrpcType(type: string | undefined): boolean {
@@ -42,13 +42,13 @@ export function isGrpcCall({ httpVersionMajor, headers }: IncomingMessage): bool
   return httpVersionMajor === 2 && isGrpcType(headers["content-type"]);
 }
 
-/** How long the client waits, ms. Undefined if it does not say, or not in gRPC's way. */
+/** Returns the client's timeout in milliseconds. Undefined if the grpc-timeout header is missing or malformed. */
 export function timeoutOf({ headers }: IncomingMessage): number | undefined {
   const [, amount, unit = ""] = /^(\d{1,8})([HMSmun])$/.exec(String(headers["grpc-timeout"])) ?? [];
   return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
 }
 
-/** For the header grpc-timeout. It is rounded up: no instance gives up before the client. */
+/** Formats a value for the grpc-timeout header. Rounds up, so that the instance never times out before the client. */
 export function timeoutText(ms: number): string {
   const unit = ["m", "S", "M"].find((each) => ms / (UNIT_MS[each] ?? 1) <= TIMEOUT_MAX) ?? "H";
   return `${Math.ceil(ms / (UNIT_MS[unit] ?? 1))}${unit}`;
@@ -59,12 +59,12 @@ export function statusFields(status: number, message: string): Record<string, st
   return { "grpc-status": String(status), "grpc-message": escaped };
 }
 
-/** The headers of an answer that has nothing but a status. */
+/** Returns the headers of a response that has only a status. */
 export function statusHeaders(status: number, message: string): Record<string, string> {
   return { "content-type": "application/grpc", ...statusFields(status, message) };
 }
 
-/** A page of the edge, for a gRPC client. */
+/** Converts an edge page to a gRPC status. */
 export function pageAsStatus({ code, text, hint }: EdgePage): Record<string, string> {
   const own: Partial<Record<EdgePage["code"], string>> = {
     index: "The call names no application. Give its host name as the authority, such as shop.localhost.",
@@ -74,12 +74,12 @@ export function pageAsStatus({ code, text, hint }: EdgePage): Record<string, str
   return { ...statusHeaders(STATUSES[code] ?? UNAVAILABLE, `Slipway: ${message}`), "x-slipway-error": code };
 }
 
-/** The messages of one direction of a call. */
+/** Tracks the message boundaries in one direction of a call. */
 export class Messages implements Units {
   readonly #onEnd: () => void;
-  /** Bytes of the present prefix that have been read. */
+  /** The number of bytes read of the current prefix. */
   #prefix = 0;
-  /** Bytes that are left of the present message, once its prefix is whole. */
+  /** The number of bytes remaining in the current message, once its prefix is complete. */
   #left = 0;
 
   /** `onEnd` is called at the end of each message. */

@@ -9,12 +9,12 @@ import { readCertificates } from "./certificate-files.ts";
 
 const DAY_MS = 86_400_000;
 
-it("certificates find their keys, whatever the files are called", () => {
+it("certificates are matched with their keys regardless of file names", () => {
   using folder = new TemporaryDirectory();
   const authority = makeCertificate({ names: ["Test Authority"] });
   const shop = makeCertificate({ names: ["shop.example", "*.shop.example"], issuer: authority });
   const blog = makeCertificate({ names: ["Blog.example"], issuer: authority });
-  // As certbot does it.
+  // Use certbot's layout.
   const live = join(folder.path, "shop.example");
   mkdirSync(live);
   writeFileSync(join(live, "cert.pem"), shop.cert);
@@ -30,7 +30,7 @@ it("certificates find their keys, whatever the files are called", () => {
   assert.equal(found.get("shop.example")?.split("BEGIN").length, 3, "with its chain");
 });
 
-it("what cannot be used is left out, with the reason", () => {
+it("unusable files are skipped and reported with the reason", () => {
   using folder = new TemporaryDirectory();
   const shop = makeCertificate({ names: ["shop.example"] });
   const other = makeCertificate({ names: ["other.example"] });

@@ -4,9 +4,9 @@ import { join } from "node:path";
 
 import type { Certificate } from "../certificate.ts";
 
-/** Larger files are neither certificates nor keys. */
+/** Larger files cannot be certificates or keys. */
 const FILE_BYTES_MAX = 262_144;
-/** Readable for nobody else. */
+/** Readable only by the owner. */
 const PRIVATE_MODE = 0o600;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE KEY-----/g;
@@ -19,7 +19,7 @@ export interface FoundCertificates {
 
 interface FileProblem {
   readonly message: string;
-  /** Host names that the file would be for. */
+  /** The host names that the file would cover. */
   readonly hosts: readonly string[];
 }
 
@@ -31,8 +31,8 @@ interface Chain {
 }
 
 /**
- * Reads the certificates and private keys in a folder and in the folders in it. Names do not matter: a key belongs to the
- * certificate that has its public half. So the folders of certbot and others can be used as they are.
+ * Reads the certificates and private keys in a directory and its immediate subdirectories. File names do not matter: keys
+ * are matched to certificates by public key. Directories created by certbot and similar tools therefore work unchanged.
  */
 export function readCertificates(folder: string, now: number): FoundCertificates {
   const problems: FileProblem[] = [];
@@ -45,7 +45,7 @@ export function readCertificates(folder: string, now: number): FoundCertificates
       const [first] = certificates;
       if (first !== undefined) {
         const leaf = new X509Certificate(first);
-        // Those of authorities only belong to the chains of others.
+        // CA certificates are used only as part of other certificates' chains.
         if (!leaf.ca || leaf.subjectAltName !== undefined)
           chains.push({ path, pem: `${certificates.join("\n")}\n`, length: certificates.length, leaf });
       }
@@ -73,12 +73,15 @@ export function readCertificates(folder: string, now: number): FoundCertificates
   return { certificates, problems };
 }
 
-/** Changes when a file does. */
+/** Returns a string that changes whenever a file in the directory changes. */
 export function stateOf(folder: string): string {
   return JSON.stringify(filesOf(folder));
 }
 
-/** Throws unless a text has a certificate for the host name, with its key, that is still valid at a time. */
+/**
+ * Throws unless the text contains a certificate for the host name and its key, and the certificate is still valid at time
+ * `at`.
+ */
 export function checkCertificate(text: string, host: string, at: number): void {
   const [[certificate], [key]] = [text.match(CERTIFICATE) ?? [], text.match(KEY) ?? []];
   if (certificate === undefined || key === undefined) throw new Error("it is no certificate");
@@ -90,7 +93,7 @@ export function checkCertificate(text: string, host: string, at: number): void {
     throw new Error(`it is valid until ${leaf.validToDate.toISOString()}`);
 }
 
-/** A crash leaves the file as it was, or whole. */
+/** Writes a private file atomically. A crash leaves either the old or the complete new file. */
 export function writePrivate(path: string, text: string): void {
   writeFileSync(`${path}.new`, text, { mode: PRIVATE_MODE, flush: true });
   renameSync(`${path}.new`, path);
@@ -102,7 +105,7 @@ function problemOf(leaf: X509Certificate, key: KeyObject | undefined, now: numbe
   return hostsOf(leaf).length === 0 ? "it names no host" : undefined;
 }
 
-/** The one that is valid for longer, and of the same one the file with the longer chain. */
+/** Prefers the certificate that expires later, then the file with the longer chain. */
 function isBetter(chain: Chain, other: Chain): boolean {
   const longer = chain.leaf.validToDate.getTime() - other.leaf.validToDate.getTime();
   return longer > 0 || (longer === 0 && chain.length > other.length);
@@ -118,7 +121,7 @@ function filesOf(folder: string): readonly { readonly path: string; readonly cha
       .toSorted()
       .flatMap((name) => {
         const path = join(directory, name);
-        const facts = statSync(path, { throwIfNoEntry: false }); // Follows links, as certbot makes them.
+        const facts = statSync(path, { throwIfNoEntry: false }); // Follow links, because certbot creates them.
         if (facts?.isDirectory() === true) return depth === 0 ? [] : within(path, depth - 1);
         if (facts?.isFile() !== true || facts.size > FILE_BYTES_MAX) return [];
         return [{ path, changedMs: facts.mtimeMs }];

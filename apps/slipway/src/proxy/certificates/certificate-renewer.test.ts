@@ -14,7 +14,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-/** A renewer that looks as often as the test says, at the time that the test says. */
+/** A renewer whose checks and clock the test controls. */
 class Harness {
   readonly folder = new TemporaryDirectory();
   readonly orders: string[] = [];
@@ -24,7 +24,7 @@ class Harness {
   now = Date.now();
   days = 90;
   failure: string | undefined;
-  /** Answers in the place of a working authority, unless it returns undefined. */
+  /** Replaces the working authority's response, unless it returns undefined. */
   instead: (host: string) => Promise<string> | undefined = () => undefined;
   authority = { isPrivate: false, account: "first" };
   served: readonly Certificate[] = [];
@@ -36,7 +36,7 @@ class Harness {
     return join(this.folder.path, "users");
   }
 
-  /** Starts it, as after a restart of Slipway. Resolves when it has looked. */
+  /** Starts the renewer, as after a Slipway restart. Resolves after its first check. */
   async open(hosts: readonly string[]): Promise<void> {
     this.#renewer?.close();
     mkdirSync(this.users, { recursive: true });
@@ -99,7 +99,7 @@ describe("certificates", () => {
   afterEach(() => harness.close());
   const hosts = (): readonly string[] => harness.served.map(({ host }) => host).toSorted();
 
-  it("are ordered for what is public, and renewed 30 days before they expire", async () => {
+  it("are ordered for public names, and renewed 30 days before they expire", async () => {
     await harness.open(["shop.localhost", "shop.example", "10.0.0.1", "www.shop.example"]);
     await harness.after(0);
     assert.deepEqual(harness.orders, ["shop.example", "www.shop.example"]);
@@ -114,7 +114,7 @@ describe("certificates", () => {
     assert.deepEqual(harness.orders.slice(2), ["shop.example"]);
   });
 
-  it("are ordered again after a failure, later each time, whether Slipway is restarted or not", async () => {
+  it("are reordered after a failure with increasing backoff, even across restarts", async () => {
     harness.failure = "The host name does not lead here";
     await harness.open(["shop.example"]);
     await harness.open(["shop.example"]);
@@ -133,7 +133,7 @@ describe("certificates", () => {
     assert.deepEqual(hosts(), ["shop.example"]);
   });
 
-  it("say who has signed them and until when, or why there is none; what has failed can be tried again at once", async () => {
+  it("report their issuer and expiry or why they are missing, and a failed order can be retried immediately", async () => {
     harness.failure = "The host name does not lead here";
     await harness.open(["shop.example", "shop.internal"]);
     const { problem, retryAt, hint } = harness.renewer.stateOf("shop.example");
@@ -163,7 +163,7 @@ describe("certificates", () => {
   });
 
   for (const lifeMs of [5 * MINUTE_MS, DAY_MS, 6 * DAY_MS]) {
-    it(`of ${lifeMs / MINUTE_MS} minutes are renewed when a third is left, though they are dated back`, async () => {
+    it(`valid for ${lifeMs / MINUTE_MS} minutes are renewed when a third remains, despite backdating`, async () => {
       harness.days = lifeMs / DAY_MS;
       await harness.open(["shop.example"]);
       await harness.after(0.6 * lifeMs);
@@ -175,7 +175,7 @@ describe("certificates", () => {
     });
   }
 
-  it("of ten years are renewed in their last 30 days", async () => {
+  it("valid for ten years are renewed in their last 30 days", async () => {
     harness.days = 3_650;
     await harness.open(["shop.example"]);
     await harness.after(3_619 * DAY_MS);
@@ -184,7 +184,7 @@ describe("certificates", () => {
     assert.equal(harness.orders.length, 2);
   });
 
-  it("of an hour are tried again before they expire", async () => {
+  it("valid for an hour are retried before they expire", async () => {
     harness.days = 1 / 24;
     await harness.open(["shop.example"]);
     harness.failure = "Not now";
@@ -197,7 +197,7 @@ describe("certificates", () => {
     assert.equal(harness.orders.length, 3);
   });
 
-  it("that cannot be used replace nothing, and are not ordered again and again", async () => {
+  it("that are unusable replace nothing, and are not reordered in a loop", async () => {
     await harness.open(["shop.example"]);
     const before = harness.served;
     await harness.after(61 * DAY_MS - 1);
@@ -224,7 +224,7 @@ describe("certificates", () => {
     }
   });
 
-  it("are ordered and read while the orders of other host names hang, eight at a time", async () => {
+  it("are ordered and read while other orders hang, with at most eight concurrent orders", async () => {
     const names = Array.from({ length: 12 }, (_, index) => `shop${index}.example`);
     harness.instead = (host) => (host === names[0] ? new Promise(() => undefined) : undefined);
     await harness.open(names);
@@ -241,7 +241,7 @@ describe("certificates", () => {
     assert.equal(harness.orders.length, 12 + 8);
   });
 
-  it("are not ordered at every start of a Slipway that keeps ending", async () => {
+  it("are not ordered on every start of a Slipway that keeps crashing", async () => {
     harness.instead = () => new Promise(() => undefined);
     for (let starts = 0; starts < 5; starts++) await harness.open(["shop.example"]);
     assert.equal(harness.orders.length, 2);
@@ -257,7 +257,7 @@ describe("certificates", () => {
     ["later", Infinity, 7 * DAY_MS],
     ["outage", undefined, 5 * MINUTE_MS],
   ] as const) {
-    it(`wait ${waitMs} ms after "${kind}" with ${askedMs} ms, also across a restart`, async () => {
+    it(`wait ${waitMs} ms after "${kind}" with ${askedMs} ms, even across a restart`, async () => {
       harness.instead = () => Promise.reject(new OrderError("No", { kind, hint: "Wait.", askedMs }));
       await harness.open(["shop.example"]);
       await harness.open(["shop.example"]);
@@ -273,7 +273,7 @@ describe("certificates", () => {
     });
   }
 
-  it("wait as an earlier version has noted, but not for the failures of another account", async () => {
+  it("honor a backoff recorded by an earlier version, but not the failures of another account", async () => {
     await harness.open([]);
     const old = { "old.example": { count: 1, retryAt: harness.now + HOUR_MS, reason: "No." } };
     writeFileSync(join(harness.folder.path, "own", "failures.json"), JSON.stringify(old));
@@ -285,13 +285,13 @@ describe("certificates", () => {
     assert.deepEqual(hosts(), ["shop.example"]);
   });
 
-  it("for internal names are ordered from an authority of one's own", async () => {
+  it("for internal names are ordered from a private authority", async () => {
     harness.authority = { isPrivate: true, account: "first" };
     await harness.open(["wiki.corp.internal", "nas.local", "shop.localhost", "10.0.0.1"]);
     assert.deepEqual(hosts(), ["nas.local", "wiki.corp.internal"]);
   });
 
-  it("are renewed while the users' folder is gone, whose certificates stay", async () => {
+  it("are renewed while the user's directory is missing, and its certificates stay in use", async () => {
     await harness.open(["shop.example"]);
     const { cert, key } = makeCertificate({ names: ["bought.example"] });
     writeFileSync(join(harness.users, "bought.pem"), cert + key);
@@ -304,7 +304,7 @@ describe("certificates", () => {
     assert.equal(harness.warnings.length, 1);
   });
 
-  it("of users are replaced by ordered ones when they expire", async () => {
+  it("supplied by the user are replaced by ordered ones when they expire", async () => {
     const validUntil = new Date(harness.now + 10 * DAY_MS);
     const { cert, key } = makeCertificate({ names: ["*.shop.example"], validUntil });
     await harness.open([]);
@@ -318,7 +318,7 @@ describe("certificates", () => {
     assert.deepEqual(harness.orders, ["www.shop.example"]);
   });
 
-  it("of users come first, are read when they change, and are not ordered", async () => {
+  it("supplied by the user take precedence, are reread when they change, and are not ordered", async () => {
     const { cert, key } = makeCertificate({ names: ["*.shop.example"] });
     await harness.open([]);
     assert.deepEqual(hosts(), []);

@@ -17,56 +17,63 @@ import {
 import { certificateState, type ServedCertificate } from "./certificate-state.ts";
 import { failed, interrupted, OrderError, type OrderFailure } from "./order-failures.ts";
 
-/** How often the folders are looked at, ms. */
+/** The interval between checks of the directories. */
 const LOOK_MS = 10_000;
-/** A certificate is renewed when a third of its life is left, and never earlier than this before its end, ms. */
+/** A certificate is renewed when a third of its lifetime remains, but no earlier than this before it expires. */
 const RENEWAL_MS_MAX = 30 * 86_400_000;
-/** A certificate with a shorter life would have to be ordered at every look, ms. */
+/** The minimum lifetime. A shorter-lived certificate would have to be ordered on every check. */
 const LIFE_MS_MIN = 1.5 * LOOK_MS;
-/** Orders that are under way at a time. */
+/** The maximum number of concurrent orders. */
 const ORDERS_MAX = 8;
 const PRIVATE_FOLDER = 0o700;
 
 export interface RenewerOptions {
   readonly clock: Clock;
-  /** The users' certificates. They are never renewed here. */
+  /** The directory with user-supplied certificates, which Slipway never renews. */
   readonly userFolder: string | undefined;
-  /** Those that were ordered, and when orders failed. */
+  /** The directory with ordered certificates and the record of failed orders. */
   readonly ownFolder: string;
-  /** Orders a certificate for a host name: with its private key, as PEM. Undefined: none are ordered. */
+  /**
+   * Orders a certificate for a host name, and returns it with its private key as PEM. If undefined, no certificates are
+   * ordered.
+   */
   readonly order: ((host: string, signal: AbortSignal) => Promise<string>) | undefined;
-  /** Whom `order` asks: whether it may sign internal names, and for which account. Failures of another account hold nothing up. */
+  /**
+   * The authority behind `order`: whether it may sign internal names, and the account used. Failures of another account do
+   * not delay orders.
+   */
   readonly authority?: { readonly isPrivate: boolean; readonly account: string } | undefined;
-  /** Host names that visitors use. */
+  /** Returns the host names that receive traffic. */
   readonly hosts: () => readonly string[];
   readonly onCertificates: (all: readonly Certificate[]) => void;
   readonly onWarning: (message: string) => void;
 }
 
-/** By host name. */
+/** Order failures keyed by host name. */
 type Failures = Readonly<Record<string, OrderFailure>>;
 
 /**
- * Keeps a certificate for every host name: those in the users' folder, which is read again when it changes, and those that it orders.
- * Its files are all that it knows. It waits for no order, so that one host name holds up nothing else.
+ * Maintains a certificate for every host name. Certificates come from the user's directory, which is reread when it changes,
+ * or are ordered. All persistent state is in files. Orders run in the background, so one host name does not block the
+ * others.
  */
 export class CertificateRenewer implements Certificates {
   readonly #options: RenewerOptions;
   readonly #closing = new AbortController();
-  /** Host names whose order is under way. */
+  /** The host names with an order in flight. */
   readonly #ordering = new Set<string>();
   #state = "";
-  /** What the users' folder had when it could last be read. */
+  /** The contents of the user's directory at the last successful read. */
   #users: FoundCertificates = { certificates: [], problems: [] };
-  /** What has been said about it. */
+  /** The warnings already reported about the user's directory. */
   #warnings: readonly string[] = [];
-  /** What is served, by host name. */
+  /** The served certificates, keyed by host name. */
   #served: ReadonlyMap<string, ServedCertificate> = new Map();
-  /** When the first of them expires, ms since the epoch. */
+  /** The earliest expiry of a served certificate, in epoch milliseconds. */
   #firstEnd = 0;
-  /** Why files of the user's are not used, by host name. */
+  /** The reasons why user-supplied files are not used, keyed by host name. */
   #fileProblems: ReadonlyMap<string, string> = new Map();
-  /** What the listener knows of each host name. */
+  /** The state of each host name as last reported to the listener. */
   #told: ReadonlyMap<string, string> = new Map();
   #listener: (hosts: readonly string[]) => void = () => undefined;
 
@@ -75,7 +82,7 @@ export class CertificateRenewer implements Certificates {
     mkdirSync(options.ownFolder, { recursive: true, mode: PRIVATE_FOLDER });
   }
 
-  /** Looks until it is closed. */
+  /** Runs periodic checks until `close` is called. */
   async run(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
@@ -102,7 +109,7 @@ export class CertificateRenewer implements Certificates {
     this.#listener = listener;
   }
 
-  /** Reads the folders if they have changed, or if something in them has expired. */
+  /** Rereads the directories if they have changed or a certificate in them has expired. */
   read(): void {
     const { clock, userFolder, ownFolder, onCertificates } = this.#options;
     const state = `${stateOf(ownFolder)}\n${userFolder === undefined ? "" : stateOrReason(userFolder)}`;
@@ -143,7 +150,7 @@ export class CertificateRenewer implements Certificates {
     const [, issuer = "unknown"] = /^O=(.+)$/m.exec(leaf.issuer) ?? /^CN=(.+)$/m.exec(leaf.issuer) ?? [];
     const validUntil = endOf(leaf);
     if (isUsers) return { issuer, validUntil, renewAt: Infinity, isUsers };
-    // Authorities date certificates back, so a life begins when its file is written.
+    // Authorities backdate certificates, so measure the lifetime from when the file was written.
     const written = statSync(this.#fileOf(host), { throwIfNoEntry: false })?.mtimeMs ?? 0;
     const begun = Math.min(Math.max(leaf.validFromDate.getTime(), written), this.#options.clock.now());
     return {
@@ -176,14 +183,14 @@ export class CertificateRenewer implements Certificates {
       .filter((host) => (failures[host]?.retryAt ?? 0) <= now)
       .toSorted((one, other) => countOf(one) - countOf(other));
     for (const host of due.slice(0, ORDERS_MAX - this.#ordering.size)) {
-      // Noted first: a Slipway that keeps crashing, or cannot write, must not keep ordering.
+      // Record the attempt first, so that a Slipway that keeps crashing or cannot write does not keep ordering.
       this.#note(host, interrupted(countOf(host), now));
       this.#ordering.add(host);
       void this.#order(host, countOf(host), order);
     }
   }
 
-  /** Never rejects. */
+  /** Orders a certificate and records the outcome. Never rejects. */
   async #order(host: string, failures: number, order: NonNullable<RenewerOptions["order"]>): Promise<void> {
     const { clock, onWarning } = this.#options;
     const { signal } = this.#closing;
@@ -199,14 +206,14 @@ export class CertificateRenewer implements Certificates {
       try {
         this.#note(host, failure);
       } catch {
-        // What was noted before the order stands, and the next look reports why nothing can be written.
+        // The record written before the order remains, and the next check reports the write error.
       }
     }
     this.#ordering.delete(host);
     queueMicrotask(() => this.#look());
   }
 
-  /** What cannot be used does not replace the certificate before it. */
+  /** Validates and stores a new certificate. An unusable one does not replace the previous certificate. */
   #keep(host: string, pem: string): void {
     const now = this.#options.clock.now();
     try {
@@ -231,7 +238,7 @@ export class CertificateRenewer implements Certificates {
     return (findForHost(this.#served, host)?.renewAt ?? 0) <= this.#options.clock.now();
   }
 
-  /** Whether the authority could ask the host name. */
+  /** Returns whether the authority could validate the host name. */
   #isCheckable(host: string): boolean {
     if (!host.includes(".") || isIP(host) !== 0 || /\.(localhost|invalid)$/.test(host)) return false;
     return this.#options.authority?.isPrivate === true || !/\.(local|internal|test|home\.arpa)$/.test(host);
@@ -257,7 +264,7 @@ export class CertificateRenewer implements Certificates {
     );
     const before = this.#told;
     this.#told = states;
-    // Who has just added a host name has been told of it.
+    // Skip new host names. The caller that added one has already received its state.
     const changed = [...states].filter(([host, state]) => (before.get(host) ?? state) !== state);
     if (changed.length > 0) this.#listener(changed.map(([host]) => host));
   }
@@ -276,7 +283,7 @@ export class CertificateRenewer implements Certificates {
       const all = Object.entries(JSON.parse(readFileSync(this.#failureFile, "utf8")) as Failures);
       return Object.fromEntries(all.filter(([, { account = ours }]) => account === ours));
     } catch {
-      return {}; // None has failed yet.
+      return {}; // No order has failed yet.
     }
   }
 

@@ -2,38 +2,38 @@ import type { CertificateState } from "../../model/interfaces/certificates.ts";
 import type { OrderFailure } from "./order-failures.ts";
 
 const DAY_MS = 86_400_000;
-/** Programs that renew certificates do so earlier. */
+/** The warning period for expiring user-supplied certificates. Renewal tools normally renew earlier than this. */
 const SOON_MS = 14 * DAY_MS;
 const BRING = "bring one with --certificates DIR";
 export const DNS_HINT =
   "Its DNS entry has to lead to this machine, and the authority has to reach port 80 there.";
 
-/** A certificate that visitors get. */
+/** A certificate that the edge proxy serves. */
 export interface ServedCertificate {
   readonly issuer: string;
-  /** Ms since the epoch. */
+  /** The expiry time, in epoch milliseconds. */
   readonly validUntil: number;
-  /** From when on an ordered one is renewed, ms since the epoch. */
+  /** The time from which an ordered certificate is renewed, in epoch milliseconds. */
   readonly renewAt: number;
-  /** The user has brought it. It is never renewed here. */
+  /** True if the user supplied the certificate. Slipway never renews it. */
   readonly isUsers: boolean;
 }
 
 export interface CertificateFacts {
   readonly served: ServedCertificate | undefined;
   readonly failure: OrderFailure | undefined;
-  /** Why the user's own certificate for it is not used. */
+  /** The reason why the user's certificate for the host name is not used. */
   readonly fileProblem: string | undefined;
-  /** The authority could ask the host name. */
+  /** True if the authority could validate the host name. */
   readonly isCheckable: boolean;
-  /** There is an authority to ask. */
+  /** True if an authority is configured. */
   readonly isOrdering: boolean;
-  /** The host name leads to a deployment. */
+  /** True if the host name routes to a deployment. */
   readonly isInUse: boolean;
   readonly now: number;
 }
 
-/** What is to be said about the certificate of a host name. */
+/** Returns the user-facing state of a host name's certificate. */
 export function certificateState(facts: CertificateFacts): CertificateState {
   const { served, failure, now } = facts;
   if (served?.isUsers === true) {
@@ -56,7 +56,7 @@ export function certificateState(facts: CertificateFacts): CertificateState {
   };
 }
 
-/** Why none is ordered. */
+/** Returns the reason why no certificate is ordered, if any. */
 function obstacleOf({
   fileProblem,
   isCheckable,

@@ -1,30 +1,30 @@
-/** Why orders of certificates fail, and how long the next one waits. */
+/** Classifies failed certificate orders and computes the backoff before the next order. */
 
 import { reasonOf } from "../../model/error-reason.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
-/** The longest rate limit of Let's Encrypt. A later time is taken for a mistake. */
+/** The longest rate limit window of Let's Encrypt. A longer requested delay is assumed to be a mistake. */
 const ASKED_MS_MAX = 7 * DAY_MS;
 const WAIT_MS_MIN = 30_000;
 const REASON_CHARACTERS_MAX = 500;
 
-/** The first wait after each kind of failure, which each further one doubles, and the longest one. */
+/** The initial and maximum backoff for each kind of failure. Each further failure doubles the backoff. */
 const WAITS = {
-  /** Authorities allow about five failed checks of a host name in an hour. */
+  /** Authorities allow about five failed validations per host name per hour. */
   refused: { firstMs: HOUR_MS, lastMs: DAY_MS },
-  /** The authority does not work, so it has counted nothing. */
+  /** The authority is down, so the order did not count against any limit. */
   outage: { firstMs: 5 * MINUTE_MS, lastMs: HOUR_MS },
-  /** The authority has named a time. These waits count only if that time is earlier. */
+  /** The authority has requested a delay. This backoff applies only if it is longer than that delay. */
   later: { firstMs: MINUTE_MS, lastMs: HOUR_MS },
 } as const;
 
 interface OrderTrouble {
   readonly kind: keyof typeof WAITS;
-  /** What somebody can do about it. */
+  /** The suggested fix. */
   readonly hint: string;
-  /** How long the authority wants to be left alone. */
+  /** The delay that the authority requested. */
   readonly askedMs?: number | undefined;
 }
 
@@ -38,19 +38,22 @@ export class OrderError extends Error {
   }
 }
 
-/** Orders for one host name that failed, one after the other. */
+/** The consecutive failed orders for one host name. */
 export interface OrderFailure {
   readonly count: number;
-  /** Ms since the epoch. */
+  /** The time of the next attempt, in epoch milliseconds. */
   readonly retryAt: number;
-  /** Of the last one. */
+  /** The reason for the last failure. */
   readonly reason?: string;
   readonly hint?: string;
-  /** The account whose orders these were. */
+  /** The account that placed the orders. */
   readonly account?: string | undefined;
 }
 
-/** What stands for an order while it is under way, and stays if Slipway ends. A first one is made again at once. */
+/**
+ * Returns the record that is stored while an order is in flight, and that remains if Slipway exits. An interrupted first
+ * order is retried immediately.
+ */
 export function interrupted(failures: number, now: number): OrderFailure {
   return {
     count: failures + 1,
@@ -60,11 +63,15 @@ export function interrupted(failures: number, now: number): OrderFailure {
   };
 }
 
-/** What follows from an error after `failures` others. `validUntil` is of the certificate that was to be renewed. */
+/**
+ * Returns the record for an error that follows `failures` earlier ones. `validUntil` is the expiry of the certificate being
+ * renewed.
+ */
 export function failed(error: unknown, failures: number, now: number, validUntil = Infinity): OrderFailure {
   const trouble = error instanceof OrderError ? error.trouble : undefined;
   const usual = doubled(trouble?.kind ?? "refused", failures + 1);
-  // Several attempts fit into the rest of a short life. They do not make the waits after it longer.
+  // Shorten the wait, so that several attempts fit in a short remaining lifetime. Such attempts do not increase the later
+  // backoff.
   const wait = Math.min(usual, Math.max((validUntil - now) / 2, WAIT_MS_MIN));
   const text = reasonOf(error).slice(0, REASON_CHARACTERS_MAX);
   return {
