@@ -84,7 +84,7 @@ function running(open: Open, it: It): void {
     );
   });
 
-  it("distinguishes an occasional crash from a crash loop", async (t) => {
+  it("distinguishes an accidental crash from a crash loop", async (t) => {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     for (let end = 1; end <= 3; end++) {
@@ -97,7 +97,7 @@ function running(open: Open, it: It): void {
     assert.deepEqual(region.list()[0]?.trouble, { kind: "end", reason });
   });
 
-  it("lets an instance reach another project through its link", async (t) => {
+  it("lets an instance reach another project by its link", async (t) => {
     const { region, appOf } = await open(t);
     const link = createServer((_, response) => response.end("flour")).listen(0, "127.0.0.1");
     t.after(() => link.close());
@@ -170,7 +170,7 @@ function withoutSlipway(open: Open, it: It): void {
     await untilNothingRuns();
   });
 
-  it("restarts an instance that exits while Slipway is down, and reports that to the next Slipway process", async (t) => {
+  it("restarts an instance that exits while no Slipway is there, and reports that to the next Slipway process", async (t) => {
     const { region, openRegion, logOf, appOf } = await open(t);
     const instances = [await appOf("shop-1", "serve")];
     region.apply({ generation: 1, instances });
@@ -190,7 +190,7 @@ function withoutSlipway(open: Open, it: It): void {
     assert.deepEqual([restarts, lastExit.reason], [1, "its process ended with exit code 7"]);
   });
 
-  it("stops an instance automatically if Slipway does not return within the configured time", async (t) => {
+  it("stops an instance automatically when no Slipway comes back within the configured time", async (t) => {
     const { region, untilNothingRuns, appOf } = await open(t, { lingerMs: 100 });
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     await region.whenHealthy("shop-1", signal);
@@ -242,7 +242,7 @@ function commands(open: Open, it: It): void {
     await untilNothingRuns();
   });
 
-  it("forwards a command's input, output and exit code, and stops a command when its deployment stops", async (t) => {
+  it("forwards a command's input, outputs and exit code, and stops a command when its deployment stops", async (t) => {
     const { region, appOf, program, untilNothingRuns } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "serve")] });
     await region.whenHealthy("shop-1", signal);
