@@ -16,7 +16,7 @@ function reader(keys: () => readonly string[]): ReadKeys {
 }
 
 describe("the known keys", () => {
-  it("lack nothing before all keys were read, and what is not there afterwards", async () => {
+  it("report a key as absent only after all keys were read", async () => {
     const keys = Array.from({ length: 2_500 }, (_, index) => `key-${index}`);
     const known = new KnownKeys({ readKeys: reader(() => keys) });
     assert.ok(!known.lacks("objects", "other"));
@@ -25,10 +25,10 @@ describe("the known keys", () => {
     known.close();
   });
 
-  it("know what is written, before and after all keys were read", async () => {
+  it("include keys that are written before and after all keys were read", async () => {
     const keys = Array.from({ length: 2_500 }, (_, index) => `key-${index}`);
     const known = new KnownKeys({ readKeys: reader(() => keys) });
-    // It sorts before what has been read by now.
+    // This key sorts before the keys that have already been read.
     known.add("objects", "a");
     await until(() => known.lacks("objects", "other"));
     known.add("objects", "b");
@@ -36,12 +36,12 @@ describe("the known keys", () => {
     known.close();
   });
 
-  it("say nothing about tables that they do not keep", () => {
+  it("never report a key as absent for a table without a filter", () => {
     const known = new KnownKeys({ readKeys: reader(() => []) });
     assert.deepEqual([known.lacks("timers", "x"), known.lacks("objects", "x")], [false, true]);
   });
 
-  it("go on without a table whose keys cannot be read", () => {
+  it("disable the filter for a table whose keys cannot be read", () => {
     const failures: unknown[] = [];
     const known = new KnownKeys({
       readKeys: () => {
@@ -54,14 +54,14 @@ describe("the known keys", () => {
     assert.ok(!known.lacks("objects", "b"));
   });
 
-  it("forget keys of rows that are gone when they have been given many", (t) => {
+  it("drop the keys of deleted rows after many keys were added", (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
     let keys: string[] = [];
     const known = new KnownKeys({ readKeys: reader(() => keys), keysBeforeRefill: 1_000 });
     for (let index = 0; index < 999; index++) known.add("objects", `old-${index}`);
     assert.ok(!known.lacks("objects", "old-7"));
     keys = ["kept"];
-    // In the middle of a commit: these are not among the keys that can be read yet.
+    // Simulate a commit in progress. These keys cannot be read from the file yet.
     for (let index = 0; index < 60; index++) known.add("objects", `new-${index}`);
     t.mock.timers.runAll();
     assert.deepEqual([known.lacks("objects", "new-0"), known.lacks("objects", "old-7")], [false, false]);
@@ -73,7 +73,7 @@ describe("the known keys", () => {
     known.close();
   });
 
-  it("take a key for what the file makes of it", () => {
+  it("normalize a key in the same way as the file", () => {
     const known = new KnownKeys({ readKeys: reader(() => ["svc\ufffd"]) });
     assert.ok(!known.lacks("objects", "svc\ud800"));
   });

@@ -1,11 +1,11 @@
 /**
- * Most lookups in the store are for rows that do not exist: is there an invocation with this idempotency key, or an object with
- * this key? Each would cost a walk through a tree whose pages the last commit has just changed. For these tables this class keeps
- * a filter of all keys. A key that the filter does not know is not in the store.
+ * Most store lookups are for rows that do not exist, such as an invocation with a given idempotency key or an object with a
+ * given key. Each lookup would traverse a tree whose pages the last commit has just changed. For these tables, this module
+ * keeps a Bloom filter of all keys. A key that is not in the filter is not in the store.
  *
- * The filter is filled in slices after the store was opened. Until it is complete, every lookup goes to the file. Keys committed
- * meanwhile are added, and keys of deleted rows stay, so the filter always contains at least the existing keys. It is filled anew
- * when it has received far more keys than there were rows.
+ * The filter is loaded in slices after the store is opened. Until it is complete, every lookup goes to the file. Keys that
+ * are committed in the meantime are added, and keys of deleted rows are not removed, so the filter is always a superset of
+ * the existing keys. It is rebuilt when it has received far more keys than there were rows.
  */
 
 import { KeyFilter } from "./key-filter.ts";
@@ -15,17 +15,20 @@ export type FilteredTable = Extract<StoreTable, "invocations" | "objects">;
 
 export const FILTERED_TABLES: readonly FilteredTable[] = ["invocations", "objects"];
 
-/** Keys per slice: about a millisecond. */
+/** The number of keys per slice. Reading a slice takes about a millisecond. */
 const SLICE_KEYS = 1_000;
 /**
- * Pause between two slices, ms. With a million keys the filter is complete within half a minute, without a noticeable delay for
- * callers.
+ * The pause between slices, in milliseconds. With a million keys, the filter is complete within half a minute, without
+ * noticeably delaying callers.
  */
 const PAUSE_MS = 10;
-/** Keys added before the filter may be filled anew: 3 to 8 MB. Above this, the limit is twice the number of rows. */
+/**
+ * The minimum number of keys (3 to 8 MB) before the filter is rebuilt. For larger tables, the threshold is twice the number
+ * of rows.
+ */
 const KEYS_BEFORE_REFILL = 2_000_000;
 
-/** Reads the next keys of a table after `after`, in order, at most `limit`. */
+/** Reads up to `limit` keys of a table that sort after `after`, in order. */
 export type ReadKeys = (table: FilteredTable, after: string, limit: number) => readonly string[];
 
 export type KnownKeysOptions = {
@@ -44,19 +47,20 @@ export class KnownKeys {
     for (const table of FILTERED_TABLES) this.#tables.set(table, new TableKeys(table, this.#options));
   }
 
-  /** True if the store cannot have this key. */
+  /** Returns true if the key is definitely not in the store. */
   lacks(table: StoreTable, key: string): boolean {
     return this.#tables.get(table)?.lacks(key) === true;
   }
 
-  /** Call for each written row before readers can see it. */
+  /** Adds a key. Call this for each written row before readers can see it. */
   add(table: FilteredTable, key: string): void {
     this.#tables.get(table)?.add(key);
   }
 
   /**
-   * Call when no commit is under way and reads see the last one. Only then may a filter be filled anew. During a commit, the keys
-   * of its first rows have been added to the old filter and cannot be read from the file yet, so the new filter would miss them.
+   * Rebuilds the filters that are due. Call this only when no commit is in progress and reads see the last commit. During a
+   * commit, the keys of its first rows are already in the old filter but cannot yet be read from the file, so a new filter
+   * would miss them.
    */
   betweenCommits(): void {
     for (const keys of this.#tables.values()) keys.refillIfDue();
@@ -89,7 +93,10 @@ class TableKeys {
     this.#filter.add(stored(key));
   }
 
-  /** Starts a new filter if one is due. Keys of later commits are added to it, and those of earlier ones are read. */
+  /**
+   * Starts a new filter if one is due. Keys of later commits are added to it, and keys of earlier commits are read from the
+   * file.
+   */
   refillIfDue(): void {
     if (this.#filter.count < this.#refillAt) return;
     this.#filter = new KeyFilter();
@@ -103,7 +110,7 @@ class TableKeys {
     try {
       keys = this.#options.readKeys(this.#table, after, SLICE_KEYS);
     } catch (error) {
-      // The filter is only a shortcut. If a row is unreadable, the read of that row reports it.
+      // The filter is only an optimization. If a row is unreadable, reading that row reports the error.
       this.#options.onFailed?.(error);
       return;
     }
@@ -127,7 +134,7 @@ class TableKeys {
   }
 }
 
-/** The key as the file returns it: half of a surrogate pair is stored as U+FFFD. */
+/** Returns the key as the file would return it. A lone surrogate is stored as U+FFFD. */
 function stored(key: string): string {
   return key.toWellFormed();
 }

@@ -3,7 +3,7 @@ import { storeContract } from "./store.contract.ts";
 
 storeContract("the memory store", () => {
   const memory = new StoreMemory();
-  // Long enough to be seen in flight.
+  // Delay the commit long enough for tests to observe it in flight.
   const defer = (run: () => void): void => {
     setImmediate(() => setImmediate(run));
   };

@@ -24,7 +24,7 @@ import { TagTally } from "./tag-counts.ts";
 
 type Row = { readonly value: Uint8Array; readonly columns: InvocationColumns | undefined };
 
-/** The "disk" of a memory store. A store opened on it again sees the last commit, as after a crash. */
+/** The "disk" of a memory store. Reopening a store on it recovers the last commit, as after a crash. */
 export class StoreMemory {
   appliedPosition = 0;
   readonly tables = new Map<StoreTable, Map<string, Row>>();
@@ -32,15 +32,15 @@ export class StoreMemory {
 
 export type MemoryStoreOptions = {
   readonly memory?: StoreMemory;
-  /** Schedules the end of a commit. Default: a microtask. A test can pass its own scheduler. */
+  /** Schedules the completion of a commit. Defaults to a microtask. A test can pass its own scheduler. */
   readonly defer?: (run: () => void) => void;
 };
 
-/** The store for tests and the test engine: the whole contract, without a file. */
+/** An in-memory store for tests and the test engine. It implements the whole contract without a file. */
 export class MemoryStore implements CheckpointStore {
   readonly #memory: StoreMemory;
   readonly #defer: (run: () => void) => void;
-  /** Sorted keys of each table. Dropped when the table changes. */
+  /** A cache of each table's sorted keys, which is invalidated when the table changes. */
   readonly #sortedKeys = new Map<StoreTable, readonly string[]>();
   #committing: Promise<void> | undefined;
   #closed = false;

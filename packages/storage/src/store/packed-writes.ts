@@ -15,7 +15,7 @@ export const STORE_TABLES: readonly StoreTable[] = [
 
 const NAMES: ReadonlySet<string> = new Set(STORE_TABLES);
 
-/** The writes of a block. The values are views into it. */
+/** Yields the writes in a block. The values are views into the block. */
 export function* unpackWrites(block: WriteBlock): Generator<RowWrite, void, undefined> {
   for (const write of writesIn(block)) {
     if (!isStoreWrite(write)) throw new Error(`Cannot store ${write.key}: there is no table ${write.table}`);

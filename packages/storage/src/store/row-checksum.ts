@@ -1,9 +1,9 @@
 /**
- * The checksum of a row. SQLite does not notice a flipped bit in a value. So every row carries the CRC-32 of its table, key,
- * columns and value, and each read by key checks it with the requested key. A changed row is noticed, and so is a row returned
- * for the wrong key.
+ * Row checksums. SQLite does not detect a flipped bit in a value, so every row carries the CRC-32 of its table, key, columns
+ * and value. Each read by key verifies the checksum using the requested key. This detects both a changed row and a row that
+ * is returned for the wrong key.
  *
- * The number is signed, because SQLite stores numbers near zero in fewer bytes.
+ * The checksum is signed, because SQLite stores numbers near zero in fewer bytes.
  */
 
 import { crc32 } from "node:zlib";
@@ -26,7 +26,7 @@ export function chunkChecksum(id: string, first: number, value: Uint8Array): num
 
 export function invocationChecksum(id: string, columns: InvocationColumns, value: Uint8Array): number {
   const { service, handler, key, deployment, result, reason } = columns;
-  // A row of an older format has neither, and keeps the checksum that it had there.
+  // A row in an older format has neither a result nor a reason, so it keeps its original checksum.
   const status = [columns.status, result, reason].filter((text) => text !== "").join("/");
   const { createdAt, modifiedAt, completedAt = "", nextRemovalAt = "", size } = columns;
   const texts = [id, status, service, handler, key, deployment].join(SEPARATOR);
@@ -34,7 +34,7 @@ export function invocationChecksum(id: string, columns: InvocationColumns, value
   return checksum(`invocations${SEPARATOR}${texts}${SEPARATOR}${numbers}`, value);
 }
 
-/** Half of a surrogate pair counts as U+FFFD, which is what the file gives back. */
+/** A lone surrogate is hashed as U+FFFD, which is what the file returns. */
 function checksum(head: string, value: Uint8Array): number {
   return crc32(value, crc32(head + SEPARATOR)) | 0;
 }

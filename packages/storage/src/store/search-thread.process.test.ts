@@ -1,4 +1,4 @@
-/** A process that has nothing else to do. */
+/** A program that has nothing else to keep its process alive. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -12,7 +12,7 @@ const PROGRAM = `
   console.log("closed");
 `;
 
-test("a store that is closed during a search is closed to the end", { timeout: 300_000 }, async () => {
+test("closing a store during a search completes before the process exits", { timeout: 300_000 }, async () => {
   const args = ["--input-type=module", "--eval", PROGRAM];
   await using child = new Child({ command: process.execPath, args });
   const { code, stdout, stderr } = await child.ended;

@@ -5,7 +5,7 @@ import type { Worker } from "node:worker_threads";
 
 import { SearchThread } from "./search-thread.ts";
 
-test("the end of a thread that has failed does not concern the requests to the next one", async () => {
+test("the exit of a failed thread does not affect requests to its replacement", async () => {
   const thread = new SearchThread({ path: "no-such-folder/store.db" });
   const begun = once(process, "worker") as Promise<[Worker]>;
   const first = assert.rejects(thread.count({}), /its thread failed: Error: out of memory/);

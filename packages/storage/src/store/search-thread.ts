@@ -16,10 +16,13 @@ import {
 } from "./store.ts";
 
 type Waiting = { readonly resolve: (reply: SearchReply) => void; readonly reject: (reason: Error) => void };
-/** `waiting`: one for each unanswered request, in their order. */
+/** A running thread. `waiting` has one element per pending request, in order. */
 type Running = { readonly worker: Worker; readonly waiting: Waiting[] };
 
-/** Starts a thread for searches with the first request, and sends it requests. It keeps the process alive only while it has some. */
+/**
+ * Sends requests to a search thread, which is started by the first request. The thread keeps the process alive only while
+ * requests are pending.
+ */
 export class SearchThread {
   readonly #options: SearchWorkerOptions;
   #running: Running | undefined;
@@ -80,7 +83,7 @@ export class SearchThread {
     const running = { worker, waiting };
     worker.on("message", (reply: SearchReply) => {
       const first = waiting.shift();
-      // While it closes, nothing else may keep the process alive until the thread is gone.
+      // Keep the reference while closing, because nothing else might keep the process alive until the thread exits.
       if (waiting.length === 0 && !this.#isClosed) worker.unref();
       if (reply.kind !== "failed") first?.resolve(reply);
       else if (reply.damage === undefined) first?.reject(this.#failure(reply.message));
@@ -91,7 +94,10 @@ export class SearchThread {
     return running;
   }
 
-  /** The next request starts another thread, maybe before this one has told both that it failed and that it has ended. */
+  /**
+   * Handles a thread's failure or exit. The next request starts a new thread, possibly before this one has emitted both
+   * "error" and "exit".
+   */
   #onEnded(ended: Running, reason: string): void {
     if (this.#running === ended) this.#running = undefined;
     for (const { reject } of ended.waiting.splice(0)) reject(this.#failure(reason));

@@ -1,4 +1,4 @@
-/** The thread for searches and counts: each request sees the newest commit, over a connection of its own. */
+/** The thread for searches and counts. It has its own connection, and each request sees the newest commit. */
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { parentPort, workerData } from "node:worker_threads";
@@ -31,13 +31,13 @@ export type SearchRequest =
   | { readonly kind: "tag"; readonly query: TagQuery }
   | { readonly kind: "close" };
 
-/** One for each request but "close", in their order. */
+/** The thread sends one reply for each request except "close", in order. */
 export type SearchReply =
   | { readonly kind: "found"; readonly hits: readonly InvocationHit[] }
   | { readonly kind: "counted"; readonly counts: readonly MatchingCount[] }
   | { readonly kind: "failures"; readonly found: FoundFailures }
   | { readonly kind: "tag"; readonly counts: TagCounts }
-  /** Has a report if the store is damaged. */
+  /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport };
 
 export type SearchWorkerOptions = { readonly path: string };
@@ -65,7 +65,7 @@ class Searcher {
   }
 
   answer(request: Exclude<SearchRequest, { kind: "close" }>): SearchReply {
-    // From its first read on, a transaction sees one commit.
+    // From its first read on, a transaction sees a single commit.
     this.#database.exec("BEGIN");
     this.#state = undefined;
     try {
@@ -98,7 +98,8 @@ class Searcher {
 function main({ path }: SearchWorkerOptions): void {
   const port = parentPort;
   if (port === null) throw new Error("Cannot run the store's searches: this is not a worker");
-  // Not of low priority: it would be interrupted while it holds a lock of SQLite or of the memory, and the engine would wait for it.
+  // Do not lower this thread's priority. It could be preempted while holding a SQLite or allocator lock, and the engine
+  // would wait for it.
   let searcher: Searcher | undefined;
   port.on("message", (request: SearchRequest) => {
     if (request.kind === "close") {

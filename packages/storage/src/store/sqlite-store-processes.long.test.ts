@@ -13,7 +13,7 @@ const IMPORTS = ["./sqlite-store.ts", "./store.contract.ts"].map(
   (path) => new URL(path, import.meta.url).href,
 );
 
-/** Commits without end. All rows of a commit hold its position, which is printed once it is durable. */
+/** A program that commits forever. Every row of a commit contains the commit's position, which is printed once it is durable. */
 const COMMITTER = `
   const { SqliteStore } = await import(${JSON.stringify(IMPORTS[0])});
   const { put, row } = await import(${JSON.stringify(IMPORTS[1])});
@@ -26,7 +26,7 @@ const COMMITTER = `
   }
 `;
 
-/** Commits, and neither closes nor exits. */
+/** A program that commits, but neither closes the store nor calls exit. */
 const LEAVER = `
   const { SqliteStore } = await import(${JSON.stringify(IMPORTS[0])});
   const store = await SqliteStore.open({ dir: process.argv[1] });
@@ -35,7 +35,7 @@ const LEAVER = `
 `;
 
 describe("the SQLite store in a process", () => {
-  it("after kill -9 holds all of the last commit and nothing of the next", async () => {
+  it("holds all of the last commit and none of the next after kill -9", async () => {
     const dir = new TemporaryDirectory().path;
     let acknowledged = 0;
     for (let kill = 1; kill <= KILLS; kill++) {
@@ -56,7 +56,7 @@ describe("the SQLite store in a process", () => {
     }
   });
 
-  it("does not keep a process alive that has nothing else to do", async () => {
+  it("does not keep an otherwise idle process alive", async () => {
     const { code, stdout } = await start(LEAVER, new TemporaryDirectory().path).ended;
     assert.deepEqual([code, stdout], [0, "committed"]);
   });
@@ -65,7 +65,7 @@ describe("the SQLite store in a process", () => {
 async function commitUntilKilled(dir: string, lines: number): Promise<number> {
   const child = start(COMMITTER, dir);
   for (let seen = 0; seen < lines; seen++) await child.line("a commit", String);
-  // At some moment of the next commit.
+  // Kill the process at an arbitrary point in the next commit.
   await sleep(lines % 5);
   await child.kill();
   const { signal, stdout } = await child.ended;

@@ -32,7 +32,7 @@ describe("the SQLite store", () => {
     file = join(dir, "checkpoint.db");
   });
 
-  it("has every row from the moment it is opened, whether or not it has gone through their keys yet", async (t) => {
+  it("finds every row as soon as it is opened, whether or not its key filter is loaded", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] });
     {
       await using store = await SqliteStore.open({ dir });
@@ -50,7 +50,7 @@ describe("the SQLite store", () => {
     }
   });
 
-  it("on a full disk rejects the commit, stays as it was, and takes a later one", async () => {
+  it("rejects a commit on a full disk, stays unchanged, and accepts a later commit", async () => {
     await using store = await SqliteStore.open({ dir, fileBytesMax: 1_100_000 });
     await store.commit([...bulk("a", 100, 3000), row("inv_1", { completedAt: 1, size: 7 })], 1);
     const before = contentsOf(store);
@@ -66,7 +66,7 @@ describe("the SQLite store", () => {
     assert.equal(store.scan("objects", "c/", "c0", 1000).length, 200);
   });
 
-  it("goes on after a commit that failed in its thread", async () => {
+  it("continues after a commit that failed in its thread", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit([put("objects", "a", "1")], 1);
     const unknown = { table: "bogus", key: "a", value: bytes("x") } as unknown as RowWrite;
@@ -77,14 +77,14 @@ describe("the SQLite store", () => {
     assert.deepEqual(store.get("objects", "b"), bytes("3"));
   });
 
-  it("leaves nothing in its write-ahead log that is in the database: a damaged one would bring half of it back", async () => {
+  it("empties its write-ahead log after moving it, because replaying a damaged one would restore old pages", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 5_000, 4_000), 1);
     await store.commit([], 2);
     assert.ok(statSync(`${file}-wal`).size < 100_000, String(statSync(`${file}-wal`).size));
   });
 
-  it("serves the thread it runs in between the slices of a large commit", async () => {
+  it("yields to the event loop between the slices of a large commit", async () => {
     await using store = await SqliteStore.open({ dir });
     let turn = 0;
     const count = (): void => {
@@ -106,7 +106,7 @@ describe("the SQLite store", () => {
     assert.ok(seen.size >= 10, `${seen.size} turns`);
   });
 
-  it("syncs every commit, and never leaves it to SQLite when to empty the write-ahead log", async () => {
+  it("syncs every commit, and disables SQLite's automatic checkpoints of the write-ahead log", async () => {
     await (await SqliteStore.open({ dir })).close();
     const database = openForWriting(file);
     const setting = (name: string): unknown =>
@@ -117,13 +117,13 @@ describe("the SQLite store", () => {
     database.close();
   });
 
-  it("may be read by nobody else", { skip: process.platform === "win32" }, async () => {
+  it("is readable only by its owner", { skip: process.platform === "win32" }, async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit([put("objects", "a", "1")], 1);
     for (const name of [file, `${file}-wal`, `${file}-shm`]) assert.equal(statSync(name).mode & 0o777, 0o600);
   });
 
-  it("makes its directory, and takes an empty file for a new store", async () => {
+  it("creates its directory, and treats an empty file as a new store", async () => {
     const inner = join(dir, "a", "b");
     await using store = await SqliteStore.open({ dir: inner });
     assert.equal(store.appliedPosition(), 0);
@@ -132,14 +132,14 @@ describe("the SQLite store", () => {
     assert.equal(other.appliedPosition(), 0);
   });
 
-  it("refuses a chunk whose invocation is not there", async () => {
+  it("rejects a chunk whose invocation does not exist", async () => {
     await using store = await SqliteStore.open({ dir });
     await assert.rejects(store.commit([put("journal", "inv_1/000000000", "x")], 1), /no such invocation/);
     await assert.rejects(store.commit([put("journal", "inv_1", "x")], 1), /Not the key of a journal's chunk/);
     await store.commit([put("journal", "inv_1/000000000", "x"), row("inv_1", {})], 1);
   });
 
-  it("gives a journal's place to no other journal", async () => {
+  it("does not expose a deleted invocation's journal to a new invocation", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit([row("inv_1", {}), put("journal", "inv_1/000000000", "left behind")], 1);
     await store.commit([remove("invocations", "inv_1")], 2);
@@ -148,7 +148,7 @@ describe("the SQLite store", () => {
   });
 
   for (const format of [2, 12]) {
-    it(`stops by name at format ${format}, which it does not know, and changes nothing`, async () => {
+    it(`rejects the unknown format ${format} with StoreFormatError, and changes nothing`, async () => {
       await (await SqliteStore.open({ dir })).close();
       const database = new DatabaseSync(file);
       database.exec(`PRAGMA user_version = ${format}`);
@@ -162,7 +162,7 @@ describe("the SQLite store", () => {
     });
   }
 
-  it("stops by name at a file that is not a store", async () => {
+  it("rejects a file that is not a store with StoreFormatError", async () => {
     const refused = async (): Promise<void> => {
       await assert.rejects(
         SqliteStore.open({ dir }),
@@ -182,7 +182,7 @@ describe("the SQLite store", () => {
     await refused();
   });
 
-  it("finds texts in compressed values too, and searches on after the thread has failed", async () => {
+  it("includes compressed values in text searches, and keeps searching after a failure in the thread", async () => {
     await using store = await SqliteStore.open({ dir });
     const long = new Uint8Array(COMPRESSED_BYTES_MIN);
     const write = (id: string, value: Uint8Array): RowWrite => ({ ...row(id, {}), value });
@@ -197,7 +197,7 @@ describe("the SQLite store", () => {
     assert.equal((await store.searchInvocations(query)).length, 2);
   });
 
-  it("finds the same when few rows meet the limits as when many do", async () => {
+  it("returns the same results whether few or many rows match the filters", async () => {
     const ended = (index: number): RowWrite =>
       row(`inv_${String(index).padStart(4, "0")}`, {
         status: "completed",

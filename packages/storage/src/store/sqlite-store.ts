@@ -38,23 +38,23 @@ import { keyOf, selectKey } from "./stored-key.ts";
 
 const FILE_NAME = "checkpoint.db";
 const DIRECTORY_MODE = 0o700;
-/** How long a copy waits for queries that read an older view, and how often it looks, ms. */
+/** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
 const COPY_PATIENCE_MS = 60_000;
 const COPY_RETRY_MS = 50;
 
 export type SqliteStoreOptions = {
   readonly dir: string;
-  /** Largest size of the file. A commit that would exceed it fails. */
+  /** The maximum size of the file. A commit that would exceed it fails. */
   readonly fileBytesMax?: number;
-  /** Largest store that is checked completely when it is opened. Default: 8 MiB. */
+  /** The size of the largest store that is fully checked when it is opened. Default: 8 MiB. */
   readonly checkedBytesMax?: number;
-  /** Is told when a store of an older format is brought to the present one, which can take minutes. */
+  /** Called when a store in an older format is migrated to the current one, which can take minutes. */
   readonly onNotice?: (message: string) => void;
 };
 
 /**
- * The checkpoint in a SQLite file. Reads of rows run in this thread, on a read-only connection. Commits and searches have threads of
- * their own, which start when they are needed.
+ * A checkpoint store in a SQLite file. Row reads run in this thread on a read-only connection. Commits and searches have
+ * their own threads, which start on demand.
  */
 export class SqliteStore implements CheckpointStore {
   readonly #path: string;
@@ -66,17 +66,17 @@ export class SqliteStore implements CheckpointStore {
   readonly #searches: SearchThread;
   readonly #longSearches: SearchThread;
   readonly #known: KnownKeys;
-  /** State as of the last commit. Read again on the first use after each commit. */
+  /** The state as of the last commit. It is reloaded on the first use after each commit. */
   #state: StoreState | undefined;
   #appliedPosition: number;
   #damage: StoreCorruptError | undefined;
   #onDamaged: ((reason: StoreCorruptError) => void) | undefined;
   #thread: StoreThread | undefined;
   #committing: Promise<void> | undefined;
-  /** Resolves when the write-ahead log of the last commit was moved into the database, or this was not due. */
+  /** Resolves once the last commit's write-ahead log has been moved into the database, if a move was due. */
   #settled: Promise<void> | undefined;
   #closed = false;
-  /** Descriptor of the file, for copies. Closed last, because that releases SQLite's locks on the file. */
+  /** The file descriptor used for copies. It is closed last, because closing it releases SQLite's locks on the file. */
   #file: number | undefined;
   #isCopying = false;
 
@@ -162,7 +162,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   async searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]> {
-    // A search through all values takes seconds. Others do not wait for it.
+    // A search through all values takes seconds, so it uses a separate thread to avoid delaying other searches.
     const isLong = query.containing !== undefined || query.failureGroup !== undefined;
     const thread = isLong ? this.#longSearches : this.#searches;
     return this.#searched(thread.find(query));
@@ -211,10 +211,10 @@ export class SqliteStore implements CheckpointStore {
     if (this.#closed) return;
     this.#closed = true;
     this.#known.close();
-    // The caller of `commit` gets its error.
+    // Ignore the error here, because the caller of `commit` receives it.
     await this.#committing?.catch(() => undefined);
     await Promise.all([this.#searches.close(), this.#longSearches.close()]);
-    // The writing connection goes last: SQLite then empties the write-ahead log and removes it.
+    // Close the writing connection last, so that SQLite empties and removes the write-ahead log.
     this.#reader.close();
     await this.#thread?.close();
     if (this.#file !== undefined) closeSync(this.#file);
@@ -242,7 +242,7 @@ export class SqliteStore implements CheckpointStore {
       while (this.#committing !== undefined) await this.#committing.catch(() => undefined);
       if (this.#closed) throw this.#noCopy("it is closed");
       const thread = this.#openThread();
-      // No commit has begun since the last one ended, and the next one waits for this.
+      // No commit is in progress, and the next one waits until the copy has started.
       const beginning = thread.beginCopy(file);
       this.#settled = Promise.allSettled([this.#settled, beginning]).then(() => undefined);
       thread.hold();
@@ -307,15 +307,15 @@ export class SqliteStore implements CheckpointStore {
     const thread = this.#openThread();
     thread.hold();
 
-    // 1. Wait until the last commit's pages were moved. A read view taken before would keep the write-ahead log from starting
-    // over.
+    // 1. Wait until the last commit's pages have been moved. A snapshot taken earlier would keep the write-ahead log from
+    //    being reset.
     await this.#settled;
 
-    // 2. Reads keep the view of the last commit until this transaction ends.
+    // 2. Pin reads to the last commit's snapshot until this transaction ends.
     this.#reader.exec("BEGIN");
     this.#statement("SELECT applied_position FROM store").get();
     try {
-      // 3. Send the rows block by block, so that this thread serves callers in between.
+      // 3. Send the rows block by block, so that this thread can serve callers in between.
       for (const block of PackedWrites.of(writes).blocks()) {
         for (const table of FILTERED_TABLES)
           for (const key of keysIn(block, table)) this.#known.add(table, key);
@@ -323,7 +323,7 @@ export class SqliteStore implements CheckpointStore {
         await nextTurn();
       }
 
-      // 4. Commit them in one transaction. It is durable when the thread answers.
+      // 4. Commit them in one transaction. It is durable when the thread responds.
       await thread.commit(appliedPosition);
       this.#appliedPosition = appliedPosition;
     } catch (error) {
@@ -356,7 +356,7 @@ export class SqliteStore implements CheckpointStore {
     );
   }
 
-  /** All reads go through here, so that damage found by SQLite gives the same error as a wrong checksum. */
+  /** Wraps every read, so that damage found by SQLite produces the same error as a wrong checksum. */
   #reading<T>(place: DamagedPlace, read: () => T): T {
     try {
       return read();

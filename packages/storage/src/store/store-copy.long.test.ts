@@ -20,7 +20,7 @@ function open(t: TestContext): Promise<{ store: SqliteStore; dir: string }> {
   });
 }
 
-/** Rows that say in which commit they were written. */
+/** Returns rows whose values identify the commit that wrote them. */
 function rows(commit: number, keys: readonly number[]): RowWrite[] {
   const value = (key: number): Uint8Array => Buffer.from(`${commit}:${key}:`.padEnd(2_000, String(key % 7)));
   return keys.map((key) => ({ table: "objects", key: `k${key}`, value: value(key) }));
@@ -56,7 +56,7 @@ function commitsIn(t: TestContext, file: Buffer): ReadonlyMap<number, number> {
   return counts;
 }
 
-test("a copy has the rows of its commit, whatever is committed while it is made", async (t) => {
+test("a copy contains the rows of its commit, regardless of concurrent commits", async (t) => {
   const { store, dir } = await open(t);
   const random = seededRandom(Number(process.env["HOLDFAST_SEED"] ?? 1));
   const all = Array.from({ length: KEYS }, (_, key) => key);
@@ -66,7 +66,7 @@ test("a copy has the rows of its commit, whatever is committed while it is made"
   let position = 1;
   const file = await read(copy, async (blocks) => {
     if (blocks % 4 !== 0) return;
-    // Enough for SQLite to move its log into the file each time.
+    // Write enough that the write-ahead log is moved into the file each time.
     position += 1;
     await store.commit(
       rows(
@@ -91,7 +91,7 @@ test("a copy has the rows of its commit, whatever is committed while it is made"
   );
 });
 
-test("a query that reads an older view delays a copy, and no commit", async (t) => {
+test("a query on an older snapshot delays a copy but not commits", async (t) => {
   const { store } = await open(t);
   await store.commit(rows(1, [1, 2]), 1);
   const query = new DatabaseSync(store.filePath, { readOnly: true });
@@ -106,7 +106,7 @@ test("a query that reads an older view delays a copy, and no commit", async (t) 
   copy.close();
 });
 
-test("one copy is made at a time, and none of a closed store", async (t) => {
+test("only one copy runs at a time, and a closed store cannot be copied", async (t) => {
   const { store } = await open(t);
   await store.commit(rows(1, [1]), 1);
   const first = await store.copy();

@@ -1,29 +1,29 @@
 /**
- * Copies the store's file as it was after one commit, block by block, while later commits go on.
+ * Copies the store's file as of one commit, block by block, while later commits continue.
  *
- * SQLite writes a commit to its write-ahead log. The file itself changes only when the log's pages are moved into it, which this
- * thread does and nobody else. So the file stays as it was at the beginning, except for the pages of such a move. `preserve` is
- * called before each one, and saves those that the copy has not reached. Neither commits nor the log's size depend on how long the
- * copy takes, as they would if a read transaction were open for all of it.
+ * SQLite writes a commit to its write-ahead log. The file itself changes only when the log's pages are moved into it, and
+ * only this thread does that. The file therefore stays as it was when the copy started, except for the moved pages.
+ * `preserve` is called before each move, and saves the affected pages that the copy has not yet reached. Neither commits nor
+ * the log's size depend on how long the copy takes, as they would if a read transaction stayed open throughout.
  *
- * The file is read through a descriptor that the caller keeps open: closing one would release SQLite's locks on the file in this
- * process.
+ * The file is read through a descriptor that the caller keeps open, because closing any descriptor would release this
+ * process's SQLite locks on the file.
  */
 
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 
-/** A commit may have to wait for one block: well below a millisecond if the file is cached. */
+/** The size of a block. A commit may have to wait for one block, which takes well under a millisecond if the file is cached. */
 const BLOCK_BYTES = 256 * 1024;
 const FILE_MODE = 0o600;
 
-/** Of the write-ahead log: https://sqlite.org/fileformat2.html#the_write_ahead_log */
+/** The header sizes in SQLite's write-ahead log: https://sqlite.org/fileformat2.html#the_write_ahead_log */
 const LOG_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 
 export type StoreCopyOptions = {
   readonly path: string;
-  /** Descriptor of the store's file. */
+  /** The descriptor of the store's file. */
   readonly file: number;
   readonly pages: number;
   readonly pageBytes: number;
@@ -31,11 +31,11 @@ export type StoreCopyOptions = {
 
 export class StoreCopy {
   readonly #options: StoreCopyOptions;
-  /** Number of pages copied so far. */
+  /** The number of pages copied so far. */
   #copied = 0;
-  /** Holds the saved pages, one after the other. Has no name, so that a crash leaves nothing behind. */
+  /** The file that holds the saved pages, in sequence. It is unlinked, so that a crash leaves nothing behind. */
   #savedFile: number | undefined;
-  /** Where each saved page is, by its index in the store's file. */
+  /** Maps a page's index in the store's file to its index among the saved pages. */
   readonly #saved = new Map<number, number>();
   #savedCount = 0;
   #failure: Error | undefined;
@@ -45,7 +45,10 @@ export class StoreCopy {
     this.#options = options;
   }
 
-  /** Call before pages of the write-ahead log are moved into the file. A failure, on a full disk for example, ends only the copy. */
+  /**
+   * Saves the pages that are about to change. Call this before the write-ahead log is moved into the file. A failure, such
+   * as a full disk, aborts only the copy.
+   */
   preserve(): void {
     if (this.#failure !== undefined) return;
     try {
@@ -56,7 +59,7 @@ export class StoreCopy {
     }
   }
 
-  /** The next bytes of the file. Undefined at its end. */
+  /** Returns the next block of the file, or undefined at the end. */
   next(): Uint8Array<ArrayBuffer> | undefined {
     if (this.#failure !== undefined) throw this.#failure;
     const { file, pages, pageBytes } = this.#options;
@@ -77,7 +80,10 @@ export class StoreCopy {
     return block;
   }
 
-  /** Hash of the whole file in hex. Call it once, at the end: it is made here because it would keep the engine's thread busy. */
+  /**
+   * Returns the hex hash of the whole file. Call it once, at the end. The hash is computed here to keep that work off the
+   * engine's thread.
+   */
   sha256(): string {
     return this.#hash.digest("hex");
   }
@@ -87,7 +93,7 @@ export class StoreCopy {
     this.#savedFile = undefined;
   }
 
-  /** Indexes of all pages in the write-ahead log, also of frames that no longer count: to save more than needed is harmless. */
+  /** Yields the indexes of all pages in the write-ahead log, including those in stale frames. Saving extra pages is harmless. */
   *#pagesInLog(): Generator<number, void, undefined> {
     const { path, pageBytes } = this.#options;
     let log: number;

@@ -1,4 +1,4 @@
-/** Turns signs of damage in a store, found by a checksum or by SQLite, into one kind of error. */
+/** Converts signs of damage in a store, whether found by a checksum or by SQLite, into a single error type. */
 
 import { StoreCorruptError } from "./store.ts";
 
@@ -10,7 +10,7 @@ const SQLITE_NOT_A_DATABASE = 26;
 /** The store's own statements are correct, so an SQLITE_ERROR ("no such column") means that the schema was changed. */
 const DAMAGE: readonly number[] = [SQLITE_ERROR, SQLITE_CORRUPT, SQLITE_MISMATCH, SQLITE_NOT_A_DATABASE];
 
-/** Node's code for an integer that a JavaScript number cannot hold. The store writes none. */
+/** Node's error code for an integer that a JavaScript number cannot represent. The store never writes one. */
 const OUT_OF_RANGE = "ERR_OUT_OF_RANGE";
 
 /** A column holds a value that the store never writes. Code that knows the row turns this into a `StoreCorruptError`. */
@@ -35,7 +35,7 @@ export function storeDamage(
   );
 }
 
-/** Returns `error` unchanged if it is not about damage. */
+/** Converts an error that indicates damage to a `StoreCorruptError`. Returns other errors unchanged. */
 export function asDamage(error: unknown, file: string, place: DamagedPlace): unknown {
   return isDamage(error) ? storeDamage(file, place, messageOf(error), error) : error;
 }

@@ -1,12 +1,15 @@
-/** What several parts do with the store's file. */
+/** Shared helpers for the store's file. */
 
 import { closeSync, fsyncSync, openSync, statSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 
-/** Also syncs a directory: SQLite does that for the files it makes later, not for the database itself. */
+/**
+ * Syncs a file or a directory. SQLite syncs the directory for the files that it creates later, but not for the database file
+ * itself.
+ */
 export function syncFile(path: string): void {
   const isDirectory = statSync(path).isDirectory();
-  // Windows cannot sync a directory, and a file only if it is open for writing.
+  // Windows cannot sync a directory, and can sync a file only if it is open for writing.
   if (isDirectory && process.platform === "win32") return;
   const fd = openSync(path, isDirectory ? "r" : "r+");
   try {
@@ -16,13 +19,13 @@ export function syncFile(path: string): void {
   }
 }
 
-/** Makes SQLite report a full disk when the file would become larger. */
+/** Makes SQLite report a full disk when the file would grow beyond `bytesMax`. */
 export function limitSize(database: DatabaseSync, bytesMax: number): void {
   const pageBytes = Number(database.prepare("PRAGMA page_size").get()?.["page_size"]);
   database.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / pageBytes))}`);
 }
 
-/** Returns a function that prepares each statement of a connection once. */
+/** Returns a function that prepares and caches the statements of a connection. */
 export function statementsOf(database: DatabaseSync): (sql: string) => StatementSync {
   const statements = new Map<string, StatementSync>();
   return (sql) => {

@@ -1,4 +1,4 @@
-/** The formats of stores that this program reads. It writes the newest, and `store-upgrade.ts` turns others into that. */
+/** The store formats that this version can read. It writes only the newest, and `store-upgrade.ts` migrates the others to it. */
 
 import { crc32 } from "node:zlib";
 
@@ -10,7 +10,7 @@ import { selectKey } from "./stored-key.ts";
 
 type StateRow = Readonly<Record<string, unknown>>;
 
-/** How many invocations a service, handler and status have; format 3 counted by no more. */
+/** The number of invocations per service, handler and status. Format 3 did not count by any other column. */
 export type OldCount = Pick<InvocationGroup, "service" | "handler" | "status"> & { readonly count: number };
 
 type Summary = { readonly appliedPosition: number; readonly completedBytes: number };
@@ -18,10 +18,10 @@ type Summary = { readonly appliedPosition: number; readonly completedBytes: numb
 export type StoreFormat = {
   readonly version: number;
   readonly schema: string;
-  /** Like `SELECT_INVOCATIONS`. */
+  /** This format's equivalent of `SELECT_INVOCATIONS`. */
   readonly selectInvocations: string;
   readonly selectState: string;
-  /** Undefined if the rows are damaged. */
+  /** Returns the store's summary, or undefined if the rows are damaged. */
   readonly summaryOf: (rows: readonly StateRow[]) => Summary | undefined;
 };
 
@@ -46,10 +46,13 @@ export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6].map((version) =
   version,
 }));
 
-/** The texts of a group were columns of each invocation, the result was only in its value, and counts were a table of their own. */
+/**
+ * In format 3, the group's text columns were stored in each invocation row, the result was only in the row's value, and
+ * counts had their own table.
+ */
 export const FORMAT_3: OldFormat = {
   version: 3,
-  // With its white space: SQLite keeps the text of each definition.
+  // The whitespace matters, because SQLite stores the text of each definition.
   schema: `
   CREATE TABLE store (
     id INTEGER PRIMARY KEY CHECK (id = 0),
@@ -118,7 +121,7 @@ export const FORMAT_3: OldFormat = {
   },
 };
 
-/** Like format 5, without the reason in groups. */
+/** Like format 5, but groups have no `reason` column. */
 const FORMAT_4: OldFormat = {
   version: 4,
   schema: SCHEMA.replace(/ +reason TEXT NOT NULL,\n/, ""),

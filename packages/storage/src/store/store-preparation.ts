@@ -1,4 +1,7 @@
-/** Separate from `store-schema.ts`, so that the store's writer thread does not load the engine, which only upgrades need. */
+/**
+ * Prepares the store's file when it is opened. This is separate from `store-schema.ts` so that the store's writer thread
+ * does not load the engine, which only upgrades need.
+ */
 
 import { closeSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -12,21 +15,24 @@ import { SCHEMA, STORE_VERSION } from "./store-tables.ts";
 import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
 import { damageIn, schemaDamage } from "./store-verification.ts";
 
-/** Rows hold what callers sent: only the server's own user may read them. */
+/** The rows contain caller data, so only the server's own user may read them. */
 const FILE_MODE = 0o600;
 
-/** A store up to this size is checked as a whole when it is opened: a tenth of a second or two. */
+/** A store up to this size is fully checked when it is opened, which takes 100 to 200 ms. */
 const CHECKED_BYTES_MAX = 8 * 1024 * 1024;
 
 export type PrepareOptions = {
-  /** Largest store that is checked as a whole. */
+  /** The size of the largest store that is fully checked. */
   readonly checkedBytesMax?: number | undefined;
   readonly fileBytesMax?: number | undefined;
-  /** Is told when a store of an older format is brought to the present one. */
+  /** Called when a store in an older format is migrated to the current one. */
   readonly onNotice?: ((message: string) => void) | undefined;
 };
 
-/** Creates the file if needed, brings it to the present format, and checks its contents. In a large store, only its schema. */
+/**
+ * Creates the file if needed, migrates it to the current format, and checks its contents. For a large store, only the schema
+ * is checked.
+ */
 export async function prepareStoreFile(path: string, options: PrepareOptions): Promise<void> {
   closeSync(openSync(path, "a", FILE_MODE));
   let database = openForWriting(path);
@@ -38,12 +44,13 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
       await upgradeStore(database, old, { path, ...options });
       database = openForWriting(path);
     }
-    // What takes a moment is checked as a whole. In a larger store every row is checked when it is read.
+    // A small store is fully checked now. In a larger store, each row is checked when it is read.
     const isChecked = statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
     const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
     if (found !== undefined) throw storeDamage(path, found, found.what);
     if (RENUMBERED_FORMATS.includes(format)) {
-      // One synced commit. The log is opened after it, so an older program never finds new records under the old number.
+      // This is one synced commit. The log is opened afterwards, so an older program never finds new records under the old
+      // format number.
       database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
       options.onNotice?.(upgradedNotice(path));
     }

@@ -24,7 +24,7 @@ export class StoreRows implements RowSource {
   readonly #chunk: StatementSync;
   readonly #byKey = new Map<string, StatementSync>();
 
-  /** `selectInvocations` is that of the store's format. */
+  /** `selectInvocations` must match the store's format. */
   constructor(database: DatabaseSync, path: string, selectInvocations = SELECT_INVOCATIONS) {
     this.#statement = statementsOf(database);
     this.#path = path;

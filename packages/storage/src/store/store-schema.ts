@@ -9,19 +9,20 @@ import { StoreFormatError } from "./store.ts";
 const NOT_A_DATABASE = 26;
 
 /**
- * How long to wait for a lock, ms. A checkpoint of the write-ahead log can briefly lock out a connection that is being opened.
+ * The lock timeout, in milliseconds. A checkpoint of the write-ahead log can briefly lock out a connection that is being
+ * opened.
  */
 export const BUSY_TIMEOUT_MS = 5000;
 
 /**
- * A connection whose commits are durable when they return: in WAL mode with `synchronous` FULL every COMMIT ends with a
- * sync of the write-ahead log, and a checkpoint of it syncs the database before the log is used again. So the partition's
- * log may be trimmed as soon as a commit has returned.
+ * Opens a connection whose commits are durable when they return. In WAL mode with `synchronous` FULL, every COMMIT ends with
+ * a sync of the write-ahead log, and a WAL checkpoint syncs the database before the write-ahead log is reused. The
+ * partition's log may therefore be trimmed as soon as a commit has returned.
  */
 export function openForWriting(path: string): DatabaseSync {
   const database = open(path, false);
   try {
-    // It only has an effect on a new file, and would write to any other, also to one of a newer version.
+    // This pragma takes effect only on a new file. It would write to any other file, even one from a newer version.
     if (pragma(database, "page_count") === 0) database.exec("PRAGMA auto_vacuum = INCREMENTAL");
     database.exec(`
       PRAGMA journal_mode = WAL;
@@ -49,7 +50,7 @@ function open(path: string, readOnly: boolean): DatabaseSync {
   }
 }
 
-/** Throws `StoreFormatError` if the file is not a store, or of an unknown format. */
+/** Returns the store's format. Throws `StoreFormatError` if the file is not a store or has an unknown format. */
 export function requireFormat(database: DatabaseSync, path: string): StoreFormat {
   if (pragma(database, "application_id") !== APPLICATION_ID) throw notAStore(path, undefined);
   const version = Number(pragma(database, "user_version"));

@@ -1,4 +1,7 @@
-/** The space that the store's files take. These tests write hundreds of megabytes, and wait for the store's own pauses. */
+/**
+ * Tests the disk space that the store's files use. These tests write hundreds of megabytes and wait for the store's internal
+ * pauses.
+ */
 
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
@@ -28,7 +31,7 @@ describe("the SQLite store", () => {
     assert.ok(statSync(`${file}-wal`).size < 40_000_000, String(statSync(`${file}-wal`).size));
   });
 
-  it("gives the space of removed rows back to the file system, a part at a time, and takes commits meanwhile", async () => {
+  it("incrementally returns the space of removed rows to the file system, and accepts commits meanwhile", async () => {
     await using store = await SqliteStore.open({ dir });
     for (let part = 0; part < 4; part++) await store.commit(bulk(`a${part}`, 3_000, 4_000), part + 1);
     await store.commit(bulk("kept", 500, 4_000), 5);
@@ -45,13 +48,13 @@ describe("the SQLite store", () => {
         return statSync(file).size <= before / 5;
       },
       "a smaller file",
-      // The store only shrinks the file in a pause between commits.
+      // The store shrinks the file only during a pause between commits.
       { pauseMs: 50 },
     );
     assert.equal(store.scan("objects", "kept/", "kept0", 1_000).length, 500);
   });
 
-  it("needs little space to give some back, also if no commit comes meanwhile", async () => {
+  it("needs little extra space to shrink, even if no commit arrives meanwhile", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 12_000, 4_000), 1);
     await store.commit(bulk("kept", 10_000, 4_000), 2);
@@ -69,7 +72,7 @@ describe("the SQLite store", () => {
     assert.ok(logBytes < 30_000_000, String(logBytes));
   });
 
-  it("gives space back once a query is over that was reading when there was nothing more to move", async () => {
+  it("shrinks the file once a query that blocked the final step has finished", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 8_000, 4_000), 1);
     await store.commit(bulk("kept", 500, 4_000), 2);
@@ -84,7 +87,7 @@ describe("the SQLite store", () => {
       () => `${pages()} pages`,
     );
     other.close();
-    // Long enough for several tries while the query is reading.
+    // Wait long enough for several attempts while the query is reading.
     await setTimeout(200);
     assert.equal(statSync(file).size, before);
     query.close();
@@ -94,7 +97,7 @@ describe("the SQLite store", () => {
     );
   });
 
-  it("gives space back once a copy is over that was under way when its rows were removed", async () => {
+  it("shrinks the file once a copy that was running during the removal has finished", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 8_000, 4_000), 1);
     const copy = await store.copy();
@@ -124,7 +127,7 @@ describe("the SQLite store", () => {
     assert.deepEqual(timeouts, [0]);
   });
 
-  it("commits while a reader holds an older view, and empties the write-ahead log when it has gone", async () => {
+  it("commits while a reader holds an older snapshot, and empties the write-ahead log afterwards", async () => {
     await using store = await SqliteStore.open({ dir });
     await store.commit(bulk("a", 1, 10), 1);
     const reader = new DatabaseSync(file, { readOnly: true });

@@ -1,26 +1,26 @@
 /**
- * Reads a store's summary: the log position that its rows reflect, the bytes of completed invocations, and the groups of
- * invocations with their numbers. One checksum covers all of it. Recovery needs the counts to know how many running invocations
- * it has to find, so none of them may be missing.
+ * Reads a store's summary: the log position that its rows reflect, the total size of completed invocations, and the
+ * invocation groups with their counts. One checksum covers all of it. Recovery uses the counts to determine how many running
+ * invocations it must find, so no count may be missing.
  */
 
 import { crc32 } from "node:zlib";
 
 import type { InvocationCount } from "./store.ts";
 
-/** `id` stands for the group in the rows of invocations. */
+/** A stored group. Invocation rows refer to it by `id`. */
 export type StoredGroup = InvocationCount & { readonly id: number };
 
 export type StoreState = {
   readonly appliedPosition: number;
   readonly completedBytes: number;
-  /** Ascending by id. */
+  /** The groups, in ascending order of id. */
   readonly groups: readonly StoredGroup[];
 };
 
 type StateRow = Readonly<Record<string, unknown>>;
 
-/** One statement, so that no other process's commit can come between two reads. */
+/** This is a single statement, so that another process cannot commit between two reads. */
 export const SELECT_STATE = `
   SELECT applied_position, completed_bytes, checksum, g.id AS group_id, service, handler, status, deployment, result, reason, count
   FROM store LEFT JOIN invocation_groups AS g ON TRUE ORDER BY g.id`;
@@ -39,7 +39,7 @@ export function stateChecksum({ appliedPosition, completedBytes, groups }: Store
   return crc32(JSON.stringify([appliedPosition, completedBytes, rows])) | 0;
 }
 
-/** Returns undefined if the rows are damaged. */
+/** Parses the rows of `SELECT_STATE`. Returns undefined if they are damaged. */
 export function stateOf(rows: readonly StateRow[]): StoreState | undefined {
   const [first] = rows;
   if (first === undefined) return undefined;

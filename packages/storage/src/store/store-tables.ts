@@ -4,8 +4,9 @@ import { stateChecksum } from "./store-state.ts";
 import type { StoreTable } from "./store.ts";
 
 /**
- * Raised with every change of the tables, of the encoding of rows or records, and of the fold's edition: it is the first thing that an older
- * program looks at in a directory. `docs/decisions/store-sqlite.md` has what each format is.
+ * The store format version. Increment it for every change to the tables, to the encoding of rows or records, or to the state
+ * machine's edition, because it is the first thing that an older program checks in a directory.
+ * `docs/decisions/store-sqlite.md` describes each format.
  */
 export const STORE_VERSION = 7;
 
@@ -22,10 +23,10 @@ export const KEY_VALUE_TABLES: ReadonlyArray<Exclude<StoreTable, "invocations" |
 ];
 
 /**
- * A group is an existing combination of service, handler, status, deployment, result and reason, with the exact number of its
- * invocations. A row has the number of its group in place of these texts.
+ * A group is a combination of service, handler, status, deployment, result and reason that occurs in the store, with the
+ * exact count of its invocations. An invocation row stores its group's id instead of these columns.
  *
- * `duration` is the time from creation to completion, and NULL before that.
+ * `duration` is the time from creation to completion, and is NULL until the invocation completes.
  */
 export const INVOCATION_TABLES = `
   CREATE TABLE invocation_groups (
@@ -54,19 +55,19 @@ export const INVOCATION_TABLES = `
   CREATE TABLE journal (place INTEGER PRIMARY KEY, value BLOB NOT NULL, checksum INTEGER NOT NULL);`;
 
 /**
- * The indexes of `invocations`. Each costs one more entry per written row, so there are only these:
+ * The indexes of `invocations`. Each index costs one more entry per written row, so there are only these:
  *
- * - id: reading and replacing rows.
- * - (group, created_at, duration): lists by time, and counts within a time. A list is merged from one range for each group that
- *   the filter selects. The duration is there so that a filter by it reads no rows.
- * - (group, duration, created_at): the same by duration. Only rows of completed invocations are in it.
- * - (key, group, created_at): the history of one object or workflow. Only rows with a key are in it.
- * - expires_at: retention. Only rows of completed invocations are in it.
+ * - id: for reading and replacing rows.
+ * - (group, created_at, duration): for lists by time and counts within a time range. A list is merged from one range
+ *   per group that the filter selects. The duration is included so that filtering by it reads no rows.
+ * - (group, duration, created_at): the same, by duration. It contains only completed invocations.
+ * - (key, group, created_at): for the history of one object or workflow. It contains only rows with a key.
+ * - expires_at: for retention. It contains only completed invocations.
  *
- * Ids are not part of the other indexes: few rows are of the same millisecond, and those are sorted after reading. Rows are
- * numbered in the order of insertion, so new ones lie together at the end of the table, whatever their ids. So do the chunks of
- * journals, which are ordered by the number of their invocation. In a table ordered by random ids, each row would touch a page of
- * its own, and the larger the table, the more of these pages are not in memory.
+ * Ids are not part of the other indexes, because few rows share a millisecond, and those are sorted after reading. Rows are
+ * numbered in insertion order, so new rows are adjacent at the end of the table, regardless of their ids. The same holds for
+ * journal chunks, which are ordered by their invocation's number. In a table ordered by random ids, each row would touch a
+ * different page, and as the table grew, more of those pages would not be in memory.
  */
 export const INVOCATION_INDEXES = `
   CREATE UNIQUE INDEX invocations_by_id ON invocations (id);
@@ -89,7 +90,7 @@ function keyValueTable(name: string): string {
 
 const EMPTY = { appliedPosition: 0, completedBytes: 0, groups: [] };
 
-/** Without the indexes of `invocations`, which are made faster once the rows are there. */
+/** The schema without the indexes of `invocations`, which are faster to build after the rows have been inserted. */
 export const TABLES = `
   ${STATE_TABLE}
   INSERT INTO store VALUES (0, 0, 0, ${stateChecksum(EMPTY)});

@@ -10,7 +10,7 @@ import { StoreCorruptError } from "./store.ts";
 type Waiting = {
   readonly resolve: (reply: StoreReply) => void;
   readonly reject: (reason: Error) => void;
-  /** What the request was for, in the message of an error. */
+  /** The operation's name, for error messages. */
   readonly what: string;
 };
 type ReplyOf<Kind extends StoreReply["kind"]> = Extract<StoreReply, { readonly kind: Kind }>;
@@ -19,7 +19,7 @@ type ReplyOf<Kind extends StoreReply["kind"]> = Extract<StoreReply, { readonly k
 export class StoreThread {
   readonly #path: string;
   readonly #worker: Worker;
-  /** One for each unanswered request. */
+  /** One element per pending request. */
   readonly #waiting: Waiting[] = [];
   #hasEnded = false;
   #holds = 0;
@@ -50,7 +50,7 @@ export class StoreThread {
     if (this.#holds === 0) this.#worker.unref();
   }
 
-  /** Sends a copy, because the tables in memory still read the block. */
+  /** Sends a copy of the block, because the in-memory tables still read the original. */
   write({ bytes, names }: WriteBlock): void {
     const copy = bytes.slice();
     this.#post({ kind: "write", block: { bytes: copy, names } }, [copy.buffer]);
@@ -64,17 +64,17 @@ export class StoreThread {
     this.#post({ kind: "abandon" });
   }
 
-  /** Never rejects. */
+  /** Moves the write-ahead log into the database if that is due. Never rejects. */
   async settle(): Promise<void> {
     await this.#ask({ kind: "settle" }, "commit to").catch(() => undefined);
   }
 
-  /** Begins a copy. Resolves with undefined if a query prevents it at the moment. */
+  /** Starts a copy. Resolves with undefined if a query currently prevents it. */
   async beginCopy(file: number): Promise<ReplyOf<"copy">["begun"]> {
     return ((await this.#ask({ kind: "copy", file }, "copy")) as ReplyOf<"copy">).begun;
   }
 
-  /** The next bytes of the copy, or the hash of all at its end. */
+  /** Returns the next block of the copy, or the hash of the whole copy at the end. */
   async copyNext(): Promise<ReplyOf<"copied">["next"]> {
     return ((await this.#ask({ kind: "copy-next" }, "copy")) as ReplyOf<"copied">).next;
   }

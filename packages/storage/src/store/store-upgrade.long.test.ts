@@ -18,7 +18,7 @@ const OPENER = `
   await (await SqliteStore.open({ dir: process.argv[1] })).close();
 `;
 
-it("a process that is killed while it brings a store to the present format leaves the old one or the new one", async () => {
+it("killing a process during a store migration leaves either the old store or the new one", async () => {
   const dir = new TemporaryDirectory().path;
   makeFormat3Store(join(dir, "checkpoint.db"), COPIES);
   let killed = 0;

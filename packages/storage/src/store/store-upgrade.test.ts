@@ -30,12 +30,12 @@ describe("a store of format 3", () => {
     assert.deepEqual(contentsOf(file), contentsOf(before));
   }
 
-  /** All rows. SQLite counts the changes of a file in its head. */
+  /** Returns the file without its header, in which SQLite keeps a change counter. */
   function contentsOf(from: string | Buffer): unknown {
     return (typeof from === "string" ? readFileSync(from) : from).subarray(100);
   }
 
-  it("is brought to the present one when it is opened, with every row and the result of each", async () => {
+  it("is migrated when it is opened, with every row and its result", async () => {
     const notices: string[] = [];
     await using store = await SqliteStore.open({ dir, onNotice: (notice) => notices.push(notice) });
     const counts = store.countInvocations();
@@ -50,7 +50,7 @@ describe("a store of format 3", () => {
     assert.ok(readdirSync(dir).every((name) => !name.includes("upgrade")));
   });
 
-  it("needs no other folder for the files in which SQLite sorts", async () => {
+  it("keeps SQLite's temporary sort files in the data directory", async () => {
     const database = new DatabaseSync(":memory:");
     const folders: unknown[] = [];
     const onNotice = (): void => {
@@ -85,7 +85,7 @@ describe("a store of format 3", () => {
     },
   );
 
-  it("stays as it is on a full disk, and the message says how much is missing", async () => {
+  it("is left unchanged on a full disk, and the error states how much space is needed", async () => {
     await assertUnchanged(() =>
       assert.rejects(
         SqliteStore.open({ dir, fileBytesMax: 200_000 }),
@@ -97,7 +97,7 @@ describe("a store of format 3", () => {
     await (await SqliteStore.open({ dir })).close();
   });
 
-  it("stays as it is while somebody reads it", async () => {
+  it("is left unchanged while another connection reads it", async () => {
     const reader = new DatabaseSync(file, { readOnly: true });
     reader.exec("BEGIN; SELECT * FROM store");
     await assert.rejects(SqliteStore.open({ dir }), /another process reads it/);
@@ -113,7 +113,7 @@ describe("a store of format 3", () => {
     ["changed counts", "UPDATE invocation_counts SET count = count + 1"],
     ["another schema", "CREATE TABLE other (a)"],
   ] as const) {
-    it(`is not brought to the present one with ${what}`, async () => {
+    it(`is not migrated if it has ${what}`, async () => {
       const database = new DatabaseSync(file);
       database.exec(`${sql}; PRAGMA journal_mode = DELETE`);
       database.close();
@@ -138,7 +138,7 @@ for (const format of [5, 6])
       return database.prepare("PRAGMA user_version").get()?.["user_version"];
     }
 
-    it("gets the present number in its own file, and says so once", async () => {
+    it("gets the current format number in place, with a single notice", async () => {
       const before = { ino: statSync(file).ino, pages: readFileSync(file).subarray(100) };
       const notices: string[] = [];
       const options = { dir, onNotice: (notice: string) => notices.push(notice) };
@@ -149,7 +149,7 @@ for (const format of [5, 6])
       assert.deepEqual(notices, [`${file} is of format 7 now. Older versions of Holdfast cannot open it`]);
     });
 
-    it("has the number in its files as soon as it is open, even while another connection reads it", async () => {
+    it("has the new number on disk as soon as it is open, even while another connection reads it", async () => {
       using reader = new DatabaseSync(file, { readOnly: true });
       reader.exec("BEGIN; SELECT * FROM store");
       await using _store = await SqliteStore.open({ dir });
@@ -159,7 +159,7 @@ for (const format of [5, 6])
       assert.equal(formatOf(crashed.file("checkpoint.db")), 7);
     });
 
-    it("keeps its number if it is damaged", async () => {
+    it("keeps its format number if it is damaged", async () => {
       const database = new DatabaseSync(file);
       database.exec("UPDATE invocations SET size = size + 1");
       database.close();

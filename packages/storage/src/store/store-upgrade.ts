@@ -1,11 +1,13 @@
 /**
- * Brings a store of an older format to the present one: all rows are copied into a new file beside the old one, which it then replaces.
+ * Migrates a store from an older format to the current one. All rows are copied into a new file next to the old one, which
+ * the new file then replaces.
  *
- * A crash at any moment leaves one or the other. Until the rename, the old store is complete and only read, and the next start begins
- * anew. The new file is synced before it gets the name. SQLite would apply a write-ahead log of the old store to the new one, so
- * there must be none at that moment: it is emptied and removed first, and a lock keeps others from making another.
+ * A crash at any point leaves either the old store or the new one. Until the rename, the old store is complete and is only
+ * read, and the next start begins the migration again. The new file is synced before the rename. SQLite would apply the old
+ * store's write-ahead log to the new file, so none may exist at that moment. It is emptied and removed first, and a lock
+ * keeps other processes from creating another.
  *
- * Every row is checked while it is copied, and the rows must add up to the counts of the old store.
+ * Every row is verified while it is copied, and the rows must add up to the old store's counts.
  */
 
 import { closeSync, openSync, renameSync, rmSync, statSync } from "node:fs";
@@ -37,10 +39,10 @@ import { keyOf, selectKey } from "./stored-key.ts";
 
 const FILE_MODE = 0o600;
 const PROGRESS_MS = 5_000;
-/** Rows copied in one turn: some milliseconds, so that a signal still stops the process. */
+/** The number of rows copied per event loop tick. This takes a few milliseconds, so a signal can still stop the process. */
 const ROWS_PER_TURN = 1_000;
 
-/** SQLITE_FULL, and SQLITE_IOERR_WRITE and its like. */
+/** SQLITE_IOERR (which includes SQLITE_IOERR_WRITE) and SQLITE_FULL. */
 const SQLITE_IO_ERROR = 10;
 const SQLITE_FULL = 13;
 
@@ -48,12 +50,12 @@ type Row = Readonly<Record<string, unknown>>;
 
 export type UpgradeOptions = {
   readonly path: string;
-  /** Largest size of the new file. */
+  /** The maximum size of the new file. */
   readonly fileBytesMax?: number | undefined;
   readonly onNotice?: ((message: string) => void) | undefined;
 };
 
-/** `old` is the only connection to the store. It is closed. */
+/** Migrates the store. `old` must be the only connection to it, and is closed by this function. */
 export async function upgradeStore(
   old: DatabaseSync,
   format: OldFormat,
@@ -80,7 +82,7 @@ export async function upgradeStore(
       made.close();
     }
     syncFile(next);
-    // Windows does not replace an open file.
+    // Windows cannot replace an open file.
     if (process.platform === "win32") old.close();
     renameSync(next, path);
     syncFile(dirname(path));
@@ -103,14 +105,15 @@ export function upgradedNotice(path: string): string {
 }
 
 /**
- * SQLite sorts the entries of a large index in files. By default they lie in /var/tmp or /tmp, which may be read-only or small. The
- * folder of the data has the space. Holds for all connections of the process; "" is the default.
+ * Sets the directory for the temporary files in which SQLite sorts a large index. The default is /var/tmp or /tmp, which may
+ * be read-only or small, whereas the data directory has the space. The setting applies to all connections in the process. ""
+ * restores the default.
  */
 function sortIn(database: DatabaseSync, directory: string): void {
   database.exec(`PRAGMA temp_store_directory = '${directory.replaceAll("'", "''")}'`);
 }
 
-/** Ends the write-ahead log, and locks the file until the connection is closed. */
+/** Removes the write-ahead log and locks the file until the connection is closed. */
 function requireAlone(old: DatabaseSync, failure: string): void {
   try {
     old.exec("PRAGMA wal_checkpoint(TRUNCATE)");
@@ -155,7 +158,7 @@ class Copy {
     const summary = format.summaryOf(this.#old.prepare(format.selectState).all());
     if (summary === undefined) throw this.#damage({ table: "store", what: CHANGED });
 
-    // An unfinished file is worth nothing, so it needs no journal. It is synced as a whole.
+    // An unfinished file is discarded anyway, so it needs no journal. It is synced once at the end.
     this.#made.exec(`
       PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -32000;
       BEGIN; ${TABLES}`);
@@ -192,7 +195,7 @@ class Copy {
     });
   }
 
-  /** Returns the number of the row's group. */
+  /** Counts a row and returns the id of its group. */
   #count(columns: Omit<StoredGroup, "id" | "count">): number {
     const { service, handler, status, deployment, result, reason } = columns;
     const name = JSON.stringify([service, handler, status, deployment, result, reason]);
@@ -202,7 +205,7 @@ class Copy {
     return id;
   }
 
-  /** A damaged page can hide rows. */
+  /** Checks that the copied rows match the old store's counts, because a damaged page can hide rows. */
   #requireCounts({ counts, completedBytes }: NonNullable<ReturnType<OldFormat["summaryOf"]>>): void {
     const left = new Map<string, number>();
     const add = (of: OldCount, sign: 1 | -1): void => {
