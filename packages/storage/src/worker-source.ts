@@ -1,10 +1,11 @@
 import { Worker, type WorkerOptions } from "node:worker_threads";
 
 /**
- * Starts a thread with the program at `code`. Write it as `new URL("./some-worker.ts", import.meta.url)`. A bundler replaces that
- * expression by the program's text, so that the thread also starts from the bundle of an application (docs/packaging.md).
+ * Starts a thread that runs the program at `code`. Write the argument as `new URL("./some-worker.ts", import.meta.url)`. A
+ * bundler replaces that expression with the program's text, so that the thread also starts from an application's bundle
+ * (docs/packaging.md).
  */
 export function startWorker(code: URL | string, options: WorkerOptions): Worker {
-  // Flags of the main program ("--input-type", "--test") are not meant for the thread.
+  // The main program's flags, such as "--input-type" and "--test", must not apply to the thread.
   return new Worker(code, { ...options, execArgv: [], eval: typeof code === "string" });
 }

@@ -3,8 +3,8 @@ const SIGNALS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 const pending = new Set<() => void>();
 
 /**
- * Calls `cleanUp` when this process ends, also by a signal (SIGKILL excepted). It has to be synchronous; what came last goes first. Returns how to call it
- * off.
+ * Calls `cleanUp` when this process exits, including on SIGHUP, SIGINT and SIGTERM. Callbacks must be synchronous, and run
+ * in reverse order of registration. Returns a function that unregisters the callback.
  */
 export function atExit(cleanUp: () => void): () => void {
   if (pending.size === 0) listen();
@@ -20,6 +20,6 @@ function listen(): void {
   process.once("exit", () => {
     for (const cleanUp of [...pending].reverse()) cleanUp();
   });
-  // A signal without a listener ends the process without "exit".
+  // Without a listener, a signal terminates the process without emitting "exit".
   for (const [signal, code] of Object.entries(SIGNALS)) process.once(signal, () => process.exit(code));
 }

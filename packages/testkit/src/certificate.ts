@@ -1,27 +1,27 @@
 /**
- * Makes X.509 certificates, which Node only reads. They hold what TLS clients check: names, the time they are valid, and whose
- * signature they have.
+ * Creates X.509 certificates, which Node can only read. They contain what TLS clients check: the names, the validity period
+ * and the issuer's signature.
  */
 import { generateKeyPairSync, randomBytes, sign, type KeyObject } from "node:crypto";
 import { isIP } from "node:net";
 
 export type CertificateOptions = {
-  /** Host names and IPv4 addresses that it is for. */
+  /** The host names and IPv4 addresses that the certificate is valid for. */
   readonly names: readonly string[];
-  /** Default: an hour ago. */
+  /** Defaults to one hour ago. */
   readonly validFrom?: Date;
-  /** Default: in a year. */
+  /** Defaults to one year from now. */
   readonly validUntil?: Date;
-  /** Default: itself. It is then an authority that others can be told to trust. */
+  /** The issuer. By default, the certificate is self-signed and can be trusted as a certificate authority. */
   readonly issuer?: TestCertificate;
-  /** True if it may issue others, although it has an issuer. */
+  /** True if the certificate may issue other certificates even though it has an issuer. */
   readonly isAuthority?: boolean;
 };
 
 export type TestCertificate = {
-  /** PEM */
+  /** The certificate in PEM format. */
   readonly cert: string;
-  /** PEM */
+  /** The private key in PEM format. */
   readonly key: string;
   readonly subject: Uint8Array;
   readonly privateKey: KeyObject;
@@ -56,7 +56,7 @@ export function makeCertificate(options: CertificateOptions): TestCertificate {
   };
 }
 
-/** One value in DER: its tag, its length, its content. */
+/** Encodes one DER value: its tag, length and content. */
 function der(tag: number, ...content: readonly Uint8Array[]): Buffer {
   const bytes = Buffer.concat(content);
   const { length } = bytes;
@@ -85,7 +85,7 @@ function nameOf(text: string): Buffer {
   return sequence(der(0x31, sequence(objectId("550403"), der(0x0c, Buffer.from(text)))));
 }
 
-/** Two digits for the year, so until 2049. */
+/** Encodes a UTCTime, whose two-digit year is valid until 2049. */
 function time(at: Date): Buffer {
   const digits = at.toISOString().replace(/\D/g, "").slice(2, 14);
   return der(0x17, Buffer.from(`${digits}Z`));

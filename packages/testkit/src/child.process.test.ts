@@ -10,7 +10,7 @@ import { until } from "./until.ts";
 const PARENT = fileURLToPath(new URL("testing/parent-program.ts", import.meta.url));
 
 for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
-  test(`a program that ${signal} cuts off leaves no process and no directory behind`, async (t) => {
+  test(`a program terminated by ${signal} leaves no process or directory behind`, async (t) => {
     if (process.platform !== "linux") return t.skip("descendants are found in /proc");
     await using parent = new Child({ command: process.execPath, args: [PARENT] });
     const { pids, directory } = await parent.line("what it started", (line) => JSON.parse(line));
@@ -22,7 +22,7 @@ for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
   });
 }
 
-test("what a process says is waited for, and its end is told with what it said", async () => {
+test("a process's output can be awaited, and its exit is reported with its output", async () => {
   const program = 'console.log("one\\ntwo"); console.error("three"); process.exitCode = 3';
   await using child = new Child({ command: process.execPath, args: ["-e", program] });
   assert.equal(await child.line("a long line", (line) => (line === "two" ? line : undefined)), "two");
@@ -31,7 +31,7 @@ test("what a process says is waited for, and its end is told with what it said",
   assert.deepEqual(await child.ended, { code: 3, signal: null, stdout: "one\ntwo\n", stderr: "three\n" });
 });
 
-test("a program that is not there ends at once", async () => {
+test("a missing program fails immediately", async () => {
   await using child = new Child({ command: "/no/such/program", args: [] });
   await assert.rejects(child.says(/anything/), /ENOENT/);
 });

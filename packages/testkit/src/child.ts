@@ -6,41 +6,41 @@ import { atExit } from "./at-exit.ts";
 export type ChildOptions = {
   readonly command: string;
   readonly args: readonly string[];
-  /** Beside that of this process, without what is meant for this process alone. */
+  /** Variables added to this process's environment. Variables that apply only to this process are not inherited. */
   readonly environment?: Readonly<NodeJS.ProcessEnv>;
   readonly directory?: string;
   readonly stdin?: string;
-  /** Where its output goes, instead of to this process, which would be woken by it. */
+  /** A file that receives the child's output, so that the output does not wake this process. */
   readonly logFile?: string;
-  /** Closes the reading end of its stdout, as `| head` does. */
+  /** Closes the reading end of the child's stdout, as `| head` does. */
   readonly closeOutput?: boolean;
-  /** For a Node program of ours that sends and receives messages. */
+  /** Opens an IPC channel, for one of our Node programs that exchanges messages. */
   readonly hasChannel?: boolean;
 };
 
 export type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | null };
 export type Ended = Exit & { readonly stdout: string; readonly stderr: string };
 
-/** For its next word. Shorter than the time limits of tests, which say nothing of what the process printed. */
+/** The timeout for expected output. It is shorter than test timeouts, whose errors do not show what the process printed. */
 const WORD_MS_MAX = 180_000;
 const STOP_MS_MAX = 5_000;
-/** More, and Node's timers fire at once. */
+/** Node's timers fire immediately for longer delays. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** Of its output, in an error. */
+/** The number of output characters included in an error. */
 const SHOWN_CHARACTERS = 4_000;
 
-/** A process that ends with this one at the latest, and what it started with it. */
+/** A child process that is killed, along with its descendants, when this process exits at the latest. */
 export class Child implements AsyncDisposable {
-  /** When the process is gone. What it started may still hold its output open. */
+  /** Resolves when the process has exited. Its descendants may still hold its output open. */
   readonly exited: Promise<Exit>;
-  /** When all that it printed has arrived, too. */
+  /** Resolves when the process has exited and all of its output has arrived. */
   readonly ended: Promise<Ended>;
   readonly #process: ChildProcess;
   readonly #logFile: string | undefined;
   readonly #waiting = new Set<() => void>();
   #stdout = "";
   #stderr = "";
-  /** Where in `#stdout` the next line begins that `line` has not seen. */
+  /** The offset in `#stdout` of the next line that `line` has not yet read. */
   #seen = 0;
   #exit: Exit | undefined;
   #hasEnded = false;
@@ -49,7 +49,7 @@ export class Child implements AsyncDisposable {
     this.#logFile = options.logFile;
     this.#process = start(options);
     const { stdin, stdout, stderr } = this.#process;
-    // A program may end without having read it.
+    // A program may exit without reading its stdin.
     stdin?.on("error", () => undefined).end(options.stdin);
     if (options.closeOutput === true) stdout?.destroy();
     stdout?.setEncoding("utf8").on("data", (text: string) => {
@@ -86,28 +86,28 @@ export class Child implements AsyncDisposable {
     return this.#process.pid ?? 0;
   }
 
-  /** How it ended; `undefined` while it runs. */
+  /** The exit status, or `undefined` while the process is running. */
   get exit(): Exit | undefined {
     return this.#exit;
   }
 
-  /** All that it has printed so far. */
+  /** Everything that the process has printed so far. */
   get output(): string {
     if (this.#logFile !== undefined) return readFileSync(this.#logFile, "utf8");
     return `${this.#stdout}${this.#stderr}`;
   }
 
-  /** The next line of its stdout that `read` makes something of. Those before it are passed over, for good. */
+  /** Waits for the next stdout line for which `read` returns a value. Earlier lines are skipped permanently. */
   line<Value>(what: string, read: (line: string) => Value | undefined, msMax?: number): Promise<Value> {
     return this.#until(what, () => this.#nextLine(read), msMax);
   }
 
-  /** Waits until this is in its output. */
+  /** Waits until the output matches `expected`. */
   says(expected: RegExp, msMax?: number): Promise<RegExpExecArray> {
     return this.#until(String(expected), () => expected.exec(this.output) ?? undefined, msMax);
   }
 
-  /** The next message it sends. Rejects when it ends before that. */
+  /** Waits for the next IPC message. Rejects if the process exits first. */
   async message<Message>(): Promise<Message> {
     const { promise, resolve, reject } = Promise.withResolvers<Message>();
     const listener = (message: unknown): void => resolve(message as Message);
@@ -132,19 +132,19 @@ export class Child implements AsyncDisposable {
     if (this.#exit === undefined) this.#process.kill(signal);
   }
 
-  /** Also to what it started. */
+  /** Sends a signal to the process and its descendants. */
   signalAll(signal: NodeJS.Signals): void {
     if (this.#exit !== undefined || this.#process.pid === undefined) return;
     for (const pid of [...descendantsOf(this.pid), this.pid]) killProcess(pid, signal);
   }
 
-  /** `kill -9` of the process and of what it started: a tracer that is killed alone would leave what it traces. */
+  /** Sends SIGKILL to the process and its descendants. Killing only a tracer would leave the traced process running. */
   async kill(): Promise<void> {
     this.signalAll("SIGKILL");
     await this.exited;
   }
 
-  /** Asks it to end, and kills it when it has not after five seconds. */
+  /** Sends SIGTERM, and kills the process if it has not exited after five seconds. */
   async stop(): Promise<Exit> {
     this.signal("SIGTERM");
     const overdue = setTimeout(() => this.signalAll("SIGKILL"), STOP_MS_MAX);
@@ -157,7 +157,7 @@ export class Child implements AsyncDisposable {
     await this.kill();
   }
 
-  /** An error that shows the end of what it printed. */
+  /** Returns an error that includes the end of the process's output. */
   failure(what: string): Error {
     return new Error(`${what}\n${this.output.slice(-SHOWN_CHARACTERS)}`);
   }
@@ -201,7 +201,7 @@ export class Child implements AsyncDisposable {
   }
 }
 
-/** Sends a signal to a process that may be gone already. */
+/** Sends a signal to a process that may already have exited. */
 export function killProcess(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
@@ -225,19 +225,19 @@ function start(options: ChildOptions): ChildProcess {
   }
 }
 
-/** The settings of a test or harness are not those of the programs that it starts. */
+/** Returns the environment for child programs, without the variables that configure the test or harness itself. */
 function environmentOfPrograms(): NodeJS.ProcessEnv {
   const ours = /^(HOLDFAST_|RESTATE_|DBOS_|FAKETIME|(NODE_OPTIONS|NODE_TEST_CONTEXT|LD_PRELOAD)$)/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !ours.test(name)));
 }
 
-/** Ids of the processes below this one, deepest first. Linux only. */
+/** Returns the ids of a process's descendants, deepest first. Linux only. */
 function descendantsOf(pid: number): number[] {
   let threads: string[];
   try {
     threads = readdirSync(`/proc/${pid}/task`);
   } catch {
-    return []; // It has ended, or there is no /proc.
+    return []; // The process has exited, or there is no /proc.
   }
   return threads.flatMap((thread) =>
     childrenOfThread(pid, thread).flatMap((child) => [...descendantsOf(child), child]),
@@ -251,6 +251,6 @@ function childrenOfThread(pid: number, thread: string): number[] {
       .map(Number)
       .filter((child) => child > 0);
   } catch {
-    return []; // The thread has ended meanwhile.
+    return []; // The thread has exited in the meantime.
   }
 }

@@ -1,9 +1,9 @@
-/** The command lines of the harnesses: bench, fault-tests, fuzz and simulator. */
+/** Command-line parsing for the harnesses: bench, fault-tests, fuzz and simulator. */
 import { parseArgs, type ParseArgsOptionsConfig } from "node:util";
 
 const EXIT_USAGE = 2;
 
-/** A mistake in the command: it is told in a line, with the help, and without a stack. */
+/** A usage error. It is printed as one line followed by the help, without a stack trace. */
 export class OptionError extends Error {}
 
 type Values<Options extends ParseArgsOptionsConfig> = ReturnType<
@@ -21,7 +21,7 @@ export function parseOptions<const Options extends ParseArgsOptionsConfig>(
   }
 }
 
-/** A number above 0. */
+/** Parses a number greater than 0. */
 export function readNumber(option: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const number = Number(text);
@@ -41,7 +41,7 @@ export function readWhole(
   throw new OptionError(`${option} takes a whole number from ${min} to ${max}, not "${text}"`);
 }
 
-/** The names in `A,B` and in repeated options. Refuses one that is not known. */
+/** Parses the names in a list such as `A,B` and in repeated options. Rejects unknown names. */
 export function readNames<Name extends string>(
   what: string,
   texts: string | readonly string[] | undefined,
@@ -58,7 +58,7 @@ export function readNames<Name extends string>(
   return known.filter((name) => names.includes(name));
 }
 
-/** Ends the process with the exit code that `main` returns, and with 2 and the help after an `OptionError`. */
+/** Runs `main` and uses its result as the exit code. After an `OptionError`, prints the help and uses exit code 2. */
 export async function runCommand(help: string, main: () => number | Promise<number>): Promise<void> {
   try {
     process.exitCode = await main();

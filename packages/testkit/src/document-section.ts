@@ -1,21 +1,21 @@
-/** The sections of documents that programs write, each between two marks of its own. */
+/** Reads and writes the generated sections of documents. Each section is enclosed in its own pair of markers. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const RELIABILITY = fileURLToPath(new URL("../../../docs/reliability.md", import.meta.url));
 
-/** `name` is that of the marks: "simulator", "fault-tests", "fuzz", "compatibility". */
+/** Writes a section. `name` identifies its markers: "simulator", "fault-tests", "fuzz" or "compatibility". */
 export function writeSection(name: string, text: string, document: string = RELIABILITY): void {
   writeFileSync(document, withSection(readFileSync(document, "utf8"), name, text));
 }
 
-/** What stands between the marks; empty without them. */
+/** Returns the text between a section's markers, or an empty string if there are none. */
 export function readSection(name: string, document: string = RELIABILITY): string {
   const [, rest = ""] = readFileSync(document, "utf8").split(`<!-- ${name}:begin -->`);
   return rest.split(`<!-- ${name}:end -->`)[0]?.trim() ?? "";
 }
 
-/** Replaces what stands between the marks; a document without them gets both at its end. */
+/** Replaces the text between a section's markers. If the document has no such markers, appends the section. */
 export function withSection(document: string, name: string, text: string): string {
   const begin = `<!-- ${name}:begin -->`;
   const end = `<!-- ${name}:end -->`;
@@ -26,7 +26,7 @@ export function withSection(document: string, name: string, text: string): strin
   return document.slice(0, from) + section + document.slice(to + end.length);
 }
 
-/** The rows of a table, by the name in code marks with which each begins. */
+/** Returns the rows of a Markdown table, keyed by the backticked name at the start of each row. */
 export function tableRows(table: string): Map<string, string> {
   const rows = new Map<string, string>();
   for (const line of table.split("\n")) {

@@ -2,21 +2,21 @@ import { killProcess, type Exit } from "./child.ts";
 import { HoldfastProcess, type HoldfastOptions } from "./holdfast-process.ts";
 
 export type EngineOptions = HoldfastOptions & {
-  /** Of its data. */
+  /** The data directory. */
   readonly data: string;
-  /** Overriding the defaults, as `--set KEY=VALUE` does. */
+  /** Settings that override the defaults, as `--set KEY=VALUE` does. */
   readonly settings?: Readonly<Record<string, string | number>>;
 };
 
 type Ready = { readonly ingressUrl: string; readonly adminUrl: string; readonly pid: number };
 
-/** `holdfast serve` on free ports. */
+/** A `holdfast serve` process on free ports. */
 export class EngineProcess implements AsyncDisposable {
   readonly ingressUrl: string;
   readonly adminUrl: string;
-  /** Of the server itself, also when it runs under a wrapper. */
+  /** The pid of the server itself, even when it runs under a wrapper. */
   readonly pid: number;
-  /** From its spawning until it accepted requests, ms. */
+  /** The time from spawning the server until it accepted requests, in milliseconds. */
   readonly startMs: number;
   readonly #process: HoldfastProcess;
 
@@ -28,7 +28,7 @@ export class EngineProcess implements AsyncDisposable {
     this.startMs = startMs;
   }
 
-  /** Resolves when it accepts requests. Rejects with `EngineStartError` when it ends before that. */
+  /** Starts a server and resolves once it accepts requests. Rejects with `EngineStartError` if it exits first. */
   static async start(options: EngineOptions): Promise<EngineProcess> {
     const begun = performance.now();
     const child = spawnEngine(options);
@@ -67,7 +67,7 @@ export class EngineProcess implements AsyncDisposable {
     await this.#process.kill();
   }
 
-  /** The clean way: what SIGTERM does. */
+  /** Stops the server gracefully with SIGTERM. */
   async stop(): Promise<Exit> {
     killProcess(this.pid, "SIGTERM");
     return this.#process.exited;
@@ -86,9 +86,9 @@ export class EngineProcess implements AsyncDisposable {
   }
 }
 
-/** The server did not come up: how it ended, and what it said. */
+/** The server failed to start. The error includes its exit status and output. */
 export class EngineStartError extends Error {
-  /** `undefined` when it did not end by itself: it was not ready in time. */
+  /** The exit status, or `undefined` if the server did not exit but was not ready in time. */
   readonly exit: Exit | undefined;
   readonly output: string;
 
@@ -101,7 +101,7 @@ export class EngineStartError extends Error {
   }
 }
 
-/** A server of which it is not known whether it will come up at all. */
+/** Spawns a server without waiting for it, for tests in which it may fail to start. */
 export function spawnEngine({ data, settings = {}, ...options }: EngineOptions): HoldfastProcess {
   const sets = Object.entries(settings).flatMap(([key, value]) => ["--set", `${key}=${value}`]);
   const ports = ["--ingress-port", "0", "--admin-port", "0"];

@@ -2,14 +2,17 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 
-/** Systems hand out ports from 32768 (Linux) or 49152 (others) to programs that ask for any. Ours and their claims lie below. */
+/**
+ * Operating systems assign ephemeral ports from 32768 (Linux) or 49152 (others). Our ports and their claims are below that
+ * range.
+ */
 const FIRST_PORT = 12_000;
 const PORTS = 10_000;
 let offset = (process.pid * 131) % PORTS;
 
 /**
- * For a program that has to be told its port. The port is this process's until it ends, also before the program has started and
- * between a kill and the next start: no system hands it out, and other tests see its claim.
+ * Reserves a port for a program that must be given one. The port stays reserved until this process exits, including before
+ * the program starts and between a kill and a restart. The operating system never assigns it, and other tests see its claim.
  */
 export async function freePort(): Promise<number> {
   for (let tried = 0; tried < PORTS; tried++) {
@@ -20,7 +23,10 @@ export async function freePort(): Promise<number> {
   throw new Error(`No port from ${FIRST_PORT} to ${FIRST_PORT + PORTS - 1} is free.`);
 }
 
-/** A claim is a UDP port that is never used. The system gives it to one process only, and takes it back when that one ends. */
+/**
+ * Claims a port by binding a corresponding UDP port that is never used. The operating system grants that UDP port to only
+ * one process, and releases it when the process exits.
+ */
 function claim(port: number): Promise<boolean> {
   const socket = createSocket("udp4").unref();
   return new Promise((resolve) => {

@@ -1,4 +1,7 @@
-/** Files that are made from the code and committed. Their tests compare them, and `UPDATE=1` in front of a test writes them. */
+/**
+ * Checks files that are generated from the code and committed. Their tests compare them with the code, and running a test
+ * with `UPDATE=1` rewrites them.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 
@@ -6,10 +9,13 @@ import { withSection } from "./document-section.ts";
 
 const ROOT = new URL("../../../", import.meta.url);
 
-/** The one switch for all such files. */
+/** True if generated files should be rewritten. This one switch applies to all of them. */
 export const IS_UPDATING = process.env["UPDATE"] === "1";
 
-/** `path` is relative to the repository's root. With `section`, the text is what stands between the marks of that name. */
+/**
+ * Asserts that a file contains the generated `text`. `path` is relative to the repository root. With `section`, only the
+ * text between that section's markers is compared.
+ */
 export function assertGenerated(path: string, text: string, section?: string): void {
   const file = new URL(path, ROOT);
   const found = readFileSync(file, "utf8");

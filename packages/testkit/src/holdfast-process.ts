@@ -6,24 +6,24 @@ import { Child, type ChildOptions, type Ended } from "./child.ts";
 export const HOLDFAST: string = fileURLToPath(new URL("../../cli/bin/holdfast.mjs", import.meta.url));
 
 export type HoldfastOptions = Omit<ChildOptions, "command" | "args"> & {
-  /** Flags of Node itself. */
+  /** Flags for Node itself. */
   readonly nodeFlags?: readonly string[];
-  /** Command and arguments in front of the program's: a tracer, a shell that sets limits. */
+  /** A command and arguments to put before the program, such as a tracer or a shell that sets limits. */
   readonly wrapper?: readonly string[];
 };
 
-/** What a test knows the shape of. */
+/** Untyped JSON whose shape the test knows. */
 export type Json = ReturnType<typeof JSON.parse>;
 export type Event = Readonly<Record<string, Json>>;
 
-/** A command of `holdfast`, whose --json lines can be waited for. */
+/** A running `holdfast` command whose --json events can be awaited. */
 export class HoldfastProcess extends Child {
   constructor(words: readonly string[], { nodeFlags = [], wrapper = [], ...options }: HoldfastOptions = {}) {
     const [command = "", ...args] = [...wrapper, process.execPath, ...nodeFlags, HOLDFAST, ...words];
     super({ ...options, command, args });
   }
 
-  /** The next line of JSON that is this event. Those before it are passed over. */
+  /** Waits for the next JSON line with this event name. Earlier lines are skipped. */
   event(name: string, msMax?: number): Promise<Event> {
     const read = (line: string): Event | undefined => {
       const event = line.startsWith('{"event"') ? (JSON.parse(line) as Event) : undefined;
@@ -33,7 +33,7 @@ export class HoldfastProcess extends Child {
   }
 }
 
-/** Runs a command to its end. */
+/** Runs a command to completion. */
 export function holdfast(words: readonly string[], options?: HoldfastOptions): Promise<Ended> {
   return new HoldfastProcess(words, options).ended;
 }

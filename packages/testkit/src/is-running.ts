@@ -1,13 +1,13 @@
 import { readFileSync } from "node:fs";
 
 /**
- * Whether a process still does anything. One that has ended stays known until its parent has asked how, and in a container the
- * first process, which is the parent of all whose own is gone, may never ask.
+ * Returns true if a process is running and is not a zombie. An exited process stays in the process table until its parent
+ * reaps it. In a container, orphans are adopted by the first process, which may never reap them.
  */
 export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);
-    // "PID (NAME) STATE …", where the name may hold anything.
+    // The format is "PID (NAME) STATE …", where the name may contain any character.
     return process.platform !== "linux" || !/\) Z [^)]*$/.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
   } catch {
     return false; // No process has this id.

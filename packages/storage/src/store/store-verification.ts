@@ -1,6 +1,6 @@
 /**
- * Checks a whole store for damage. Checksums of rows cannot show that a row is missing, because a page or an index no longer
- * leads to it. SQLite's integrity check can, since it follows every page and every index.
+ * Checks a whole store for damage. Row checksums cannot detect a row that is missing because a page or index no longer leads
+ * to it. SQLite's integrity check can, because it follows every page and every index.
  */
 
 import { DatabaseSync } from "node:sqlite";
@@ -17,20 +17,20 @@ export type FoundDamage = { readonly table: string; readonly key?: string; reado
 
 export const CHANGED = "it has changed since it was written";
 const SELECT_SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name";
-/** All chunks of journals, with the ids of their invocations, in their order. */
+/** Selects all journal chunks in order, with the ids of their invocations. */
 export const SELECT_CHUNKS = `
   SELECT place, id, place & ${2 ** PLACE_BITS - 1} AS first, journal.value, journal.checksum
   FROM journal LEFT JOIN invocations ON number = place >> ${PLACE_BITS} ORDER BY place`;
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** Yields all damage, as far as SQLite can go on reading. */
+/** Yields all damage that can be found before SQLite is unable to read further. */
 export function* damageIn(
   database: DatabaseSync,
   format: StoreFormat,
 ): Generator<FoundDamage, void, undefined> {
   try {
-    // With a damaged schema, no other check means anything.
+    // If the schema is damaged, the other checks are meaningless.
     const schema = schemaDamage(database, format);
     if (schema !== undefined) {
       yield schema;
@@ -54,7 +54,7 @@ export function schemaDamage(database: DatabaseSync, format: StoreFormat): Found
   }
 }
 
-/** `quick_check` does not compare indexes with their tables. */
+/** Runs one of SQLite's own checks. `quick_check` does not compare indexes with their tables. */
 export function* pageDamage(
   database: DatabaseSync,
   check: "integrity_check" | "quick_check",
@@ -93,7 +93,7 @@ export function isInvocationIntact(row: Row): boolean {
   return row["checksum"] === invocationChecksum(String(row["id"]), columnsOf(row), blobOf(row["value"]));
 }
 
-/** For a row of `SELECT_CHUNKS`. */
+/** Describes the damage in a row of `SELECT_CHUNKS`, or returns undefined if the row is intact. */
 export function chunkDamage(row: Row): string | undefined {
   const id = String(row["id"]);
   if (row["id"] === null) return "it belongs to no invocation";

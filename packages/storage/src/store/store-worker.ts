@@ -1,4 +1,4 @@
-/** The store's thread: gathers the writes of a commit in one transaction and answers when it is durable. */
+/** The store's thread. It collects the writes of a commit in one transaction, and replies once the transaction is durable. */
 
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 
@@ -11,31 +11,31 @@ import { StoreCorruptError, type StoreDamageReport } from "./store.ts";
 export type StoreRequest =
   | { readonly kind: "write"; readonly block: WriteBlock }
   | { readonly kind: "commit"; readonly appliedPosition: number }
-  /** Drops the writes since the last commit. Has no answer. */
+  /** Discards the writes since the last commit. This request gets no reply. */
   | { readonly kind: "abandon" }
   | { readonly kind: "settle" }
-  /** Begins a copy of the file, whose descriptor is `file`. Comes between two commits. */
+  /** Starts a copy of the file with the descriptor `file`. It must be sent between commits. */
   | { readonly kind: "copy"; readonly file: number }
   | { readonly kind: "copy-next" }
-  /** Has no answer. */
+  /** This request gets no reply. */
   | { readonly kind: "copy-end" }
   | { readonly kind: "close" };
 
-/** One for each request that does not say otherwise, in their order. */
+/** The replies to requests, in request order. Some requests get no reply. */
 export type StoreReply =
   | { readonly kind: "committed" }
-  /** Has a report if the store is damaged. */
+  /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport }
   | { readonly kind: "settled" }
-  /** Without `begun`, a query prevents the copy at the moment. */
+  /** `begun` is undefined if a query currently prevents the copy. */
   | {
       readonly kind: "copy";
       readonly begun: { readonly appliedPosition: number; readonly bytes: number } | undefined;
     }
-  /** The next bytes, or the hash of all at the end. */
+  /** The next block, or the hash of the whole copy at the end. */
   | { readonly kind: "copied"; readonly next: Uint8Array<ArrayBuffer> | string };
 
-/** Pause between two steps of giving back space, ms, so that commits come first. */
+/** The pause between steps of shrinking the file, in milliseconds, so that commits take priority. */
 const SHRINK_PAUSE_MS = 20;
 
 export type StoreWorkerOptions = { readonly path: string; readonly fileBytesMax: number | undefined };
@@ -45,7 +45,7 @@ function main(options: StoreWorkerOptions): void {
   if (port === null) throw new Error("Cannot run the store's thread: this is not a worker");
 
   let writer: StoreWriter | undefined;
-  /** Set when the commit that is being gathered can no longer succeed. */
+  /** Set when the commit in progress can no longer succeed. */
   let failure: Extract<StoreReply, { kind: "failed" }> | undefined;
 
   const opened = (): StoreWriter => (writer ??= new StoreWriter(options.path, options.fileBytesMax));
@@ -63,10 +63,10 @@ function main(options: StoreWorkerOptions): void {
   const shrinkSoon = (): void => {
     clearTimeout(shrinking);
     shrinking = setTimeout(() => {
-      // The failure of a commit that is being gathered must reach its caller.
+      // Do not clear the failure of a commit in progress. It must reach the caller.
       if (failure !== undefined) return;
       attempt((open) => (open.shrink() ? shrinkSoon() : undefined));
-      // This was optional, like settling. It begins again after the next commit.
+      // Shrinking is optional, like settling, so ignore its failure. It starts again after the next commit.
       failure = undefined;
     }, SHRINK_PAUSE_MS);
   };
@@ -89,7 +89,7 @@ function main(options: StoreWorkerOptions): void {
         return;
       case "settle":
         attempt((open) => open.settle());
-        // This was optional. If the disk really fails, the next commit reports it.
+        // Settling is optional, so ignore its failure. If the disk is really failing, the next commit reports it.
         failure = undefined;
         port.postMessage({ kind: "settled" } satisfies StoreReply);
         shrinkSoon();
@@ -100,7 +100,7 @@ function main(options: StoreWorkerOptions): void {
         return;
       case "copy-end":
         writer?.endCopy();
-        // It has kept pages from being given back.
+        // The copy prevented the file from shrinking.
         shrinkSoon();
         return;
       case "close":
@@ -111,7 +111,7 @@ function main(options: StoreWorkerOptions): void {
   });
 }
 
-/** The failure of a copy is none of the commit that is being gathered. */
+/** Handles a copy request. A failed copy does not fail the commit in progress. */
 function answerCopy(
   port: MessagePort,
   request: Extract<StoreRequest, { readonly kind: "copy" | "copy-next" }>,

@@ -13,17 +13,18 @@ import { SELECT_STATE, stateChecksum, stateOf, type StoredGroup } from "./store-
 import type { InvocationGroup, RowWrite, StoreTable } from "./store.ts";
 import { storedForm } from "./stored-value.ts";
 
-/** Size of the write-ahead log, in pages, from which it is moved into the database: 16 MiB. */
+/** The size in pages (16 MiB) at which the write-ahead log is moved into the database. */
 const CHECKPOINT_PAGES = 4096;
 
 /**
- * Free pages are given back to the file system from this share and number on, down to the lower share. New rows use the free pages
- * of removed ones, so a store in which as much expires as is added never gets there.
+ * Shrinking starts when the free pages reach both `FREE_SHARE_MAX` and `FREE_PAGES_MIN`, and stops at `FREE_SHARE_MIN`. New
+ * rows reuse the free pages of removed rows, so a store in which rows expire as fast as they are added never needs to
+ * shrink.
  */
 const FREE_SHARE_MAX = 0.25;
 const FREE_SHARE_MIN = 0.05;
 const FREE_PAGES_MIN = 4096;
-/** Pages given back in one transaction, for which a commit may have to wait: 4 MiB. */
+/** The number of pages (4 MiB) released in one transaction. A commit may have to wait for that transaction. */
 const SHRINK_PAGES = 1024;
 
 const INSERT_INVOCATION = `
@@ -44,7 +45,7 @@ const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?
 
 type KeyValueTable = Exclude<StoreTable, "invocations" | "journal">;
 
-/** What the stored counts know of a row. */
+/** A row's contribution to the stored counts. */
 type Counted = { readonly group: Group; readonly isCompleted: boolean; readonly size: number };
 
 type StoredRow = Counted & { readonly number: number };
@@ -53,7 +54,7 @@ type Chunk = { readonly first: number; readonly value: Uint8Array; readonly chec
 
 type Group = Omit<StoredGroup, "count"> & { count: number; isChanged: boolean };
 
-/** The groups in a transaction. */
+/** The invocation groups during one transaction. */
 class Groups {
   readonly #byId = new Map<number, Group>();
   readonly #byName = new Map<string, Group>();
@@ -71,7 +72,7 @@ class Groups {
     return this.#byName.get(nameOf(columns)) ?? this.#add(newGroup(this.#lastId + 1, columns));
   }
 
-  /** In the order in which they are stored. */
+  /** Returns the groups in their stored order. */
   all(): readonly Group[] {
     return [...this.#byId.values()];
   }
@@ -84,7 +85,7 @@ class Groups {
   }
 }
 
-/** Half of a surrogate pair is stored as U+FFFD, and must lead to the same group afterwards. */
+/** Returns a group's lookup key. A lone surrogate is stored as U+FFFD, and must map to the same group when it is read back. */
 function nameOf({ service, handler, status, deployment, result, reason }: InvocationGroup): string {
   return `${service}\0${handler}\0${status}\0${deployment}\0${result}\0${reason}`.toWellFormed();
 }
@@ -95,22 +96,23 @@ function newGroup(id: number, columns: InvocationGroup): Group {
   return { id, service, handler, status, deployment, result, reason, count: 0, isChanged: true };
 }
 
-/** The only writing connection. Each commit is one transaction. Runs in the store's thread. */
+/** The only connection that writes to the store. Each commit is one transaction. It runs in the store's thread. */
 export class StoreWriter {
   readonly #path: string;
   readonly #database: DatabaseSync;
   readonly #statement: (sql: string) => StatementSync;
-  /** Undefined between two transactions. */
+  /** Undefined between transactions. */
   #groups: Groups | undefined;
   #completedBytes = 0;
   #isShrinking = false;
   #copy: StoreCopy | undefined;
   /**
-   * Chunks whose invocation's row was not written yet in this transaction, by invocation id. It usually is the very next write.
+   * The chunks whose invocation row has not yet been written in this transaction, by invocation id. That row is usually the
+   * very next write.
    */
   readonly #chunks = new Map<string, Chunk[]>();
 
-  /** `fileBytesMax`: largest size of the database. A commit that would exceed it fails. */
+  /** `fileBytesMax` is the maximum size of the database. A commit that would exceed it fails. */
   constructor(path: string, fileBytesMax: number | undefined) {
     this.#path = path;
     this.#database = openForWriting(path);
@@ -128,7 +130,7 @@ export class StoreWriter {
     }
   }
 
-  /** Rows, counts and position become durable together. */
+  /** Commits the transaction, so that the rows, counts and position become durable together. */
   commit(appliedPosition: number): void {
     const groups = this.#begin();
     for (const id of this.#chunks.keys()) this.#addChunksById(id);
@@ -160,18 +162,21 @@ export class StoreWriter {
   }
 
   /**
-   * Moves the contents of the write-ahead log into the database once there are `CHECKPOINT_PAGES`, and empties the log. Call it
-   * when no reader holds an older view: otherwise SQLite stops at that view, and the log would grow for ever.
+   * Moves the write-ahead log into the database and empties it, once it has reached `CHECKPOINT_PAGES`. Call this when no
+   * reader holds an older snapshot. Otherwise SQLite stops at that snapshot, and the log would grow without bound.
    *
-   * A log that is not emptied is read again after a crash, and SQLite ends it at the first damaged frame. The frames before that
-   * one would then hide newer pages of the database, while other pages show later commits. Rows of several commits would be
-   * mixed, each with a valid checksum.
+   * The log must be emptied because SQLite replays it after a crash and stops at the first damaged frame. The earlier frames
+   * would then hide newer pages in the database, while other pages would show later commits. Rows from several commits would
+   * be mixed, each with a valid checksum.
    */
   settle(): void {
     this.#withoutWaiting(() => this.#emptyLog());
   }
 
-  /** A query may hold an older view. Do not wait for it: the next commit tries again, and by then the query is over. */
+  /**
+   * Runs `run` without waiting for locks. A query may hold an older snapshot, but the next commit retries, and by then the
+   * query has finished.
+   */
   #withoutWaiting(run: () => void): void {
     this.#database.exec("PRAGMA busy_timeout = 0");
     try {
@@ -182,7 +187,7 @@ export class StoreWriter {
   }
 
   #emptyLog(): void {
-    // Mode NOOP only tells how many pages there are.
+    // NOOP mode only reports the number of pages.
     const state = this.#database.prepare("PRAGMA wal_checkpoint(NOOP)").get();
     if (Number(state?.["log"]) < CHECKPOINT_PAGES) return;
     this.#copy?.preserve();
@@ -190,8 +195,8 @@ export class StoreWriter {
   }
 
   /**
-   * Begins a copy of the file as of the last commit. `file` is a descriptor of it. Returns undefined while a query holds an older
-   * view, because then the write-ahead log cannot be moved into the file. Call it between two commits.
+   * Starts a copy of the file as of the last commit. `file` is its descriptor. Returns undefined while a query holds an
+   * older snapshot, because the write-ahead log cannot then be moved into the file. Call this between commits.
    */
   beginCopy(file: number): { readonly appliedPosition: number; readonly bytes: number } | undefined {
     this.endCopy();
@@ -209,7 +214,7 @@ export class StoreWriter {
     return { appliedPosition: state.appliedPosition, bytes: pages * pageBytes };
   }
 
-  /** The next bytes of the copy, or the hash of all at its end. */
+  /** Returns the next block of the copy, or the hash of the whole copy at the end. */
   copyNext(): Uint8Array<ArrayBuffer> | string {
     if (this.#copy === undefined) throw new Error("there is no copy under way");
     return this.#copy.next() ?? this.#copy.sha256();
@@ -221,8 +226,8 @@ export class StoreWriter {
   }
 
   /**
-   * Gives some free pages back to the file system if many are free. Returns true if there are more to give back. Does nothing while a
-   * commit is being gathered, or a copy made. Each step is a transaction that moves pages and changes no row.
+   * Returns some free pages to the file system if many are free. Returns true if there is more to do. Does nothing while a
+   * commit or a copy is in progress. Each step is a transaction that moves pages but changes no rows.
    */
   shrink(): boolean {
     if (this.#groups !== undefined || this.#copy !== undefined) return false;
@@ -232,15 +237,17 @@ export class StoreWriter {
     if (share > FREE_SHARE_MIN) {
       this.#isShrinking = true;
       this.#database.exec(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`);
-      // The next commit may be far away, and until then the log would get a copy of all rows that are left.
+      // Settle now. The next commit may be a long way off, and until then the write-ahead log would accumulate a copy of all
+      // remaining rows.
       this.settle();
     }
-    // The file only becomes shorter when the write-ahead log is moved into it. While a query holds an older view, that has to wait.
+    // The file gets shorter only when the write-ahead log is moved into it, which must wait while a query holds an older
+    // snapshot.
     else this.#withoutWaiting(() => (this.#isShrinking = this.#moveLog().busy === 1));
     return this.#isShrinking;
   }
 
-  /** Moves the write-ahead log into the database, and empties it. `busy` is 1 if a query that holds an older view prevents that. */
+  /** Moves the write-ahead log into the database and empties it. `busy` is 1 if a query with an older snapshot prevents that. */
   #moveLog(): Readonly<Record<string, unknown>> {
     return this.#database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get() ?? {};
   }
@@ -257,7 +264,7 @@ export class StoreWriter {
   #begin(): Groups {
     if (this.#groups !== undefined) return this.#groups;
     this.#database.exec("BEGIN IMMEDIATE");
-    // Checks the stored state: damaged values must not get a new checksum.
+    // Verify the stored state first, so that damaged values never get a new checksum.
     const state = stateOf(this.#statement(SELECT_STATE).all());
     if (state === undefined) throw this.#damage("store");
     this.#completedBytes = state.completedBytes;
@@ -290,7 +297,7 @@ export class StoreWriter {
       this.#chunks.set(id, waiting);
       return;
     }
-    // Keeps the order of the writes: earlier chunks are written first.
+    // Write the earlier chunks before deleting, to preserve the order of writes.
     if (waiting.length > 0) this.#addChunksById(id);
     this.#run(DELETE_CHUNK, first, id);
   }
@@ -302,7 +309,7 @@ export class StoreWriter {
     for (const { first, value, checksum } of chunks) this.#run(INSERT_CHUNK, number, first, value, checksum);
   }
 
-  /** Adds the waiting chunks of an invocation whose row this transaction does not write, or not yet. */
+  /** Adds the pending chunks of an invocation whose row has not been written in this transaction. */
   #addChunksById(id: string): void {
     const chunks = this.#chunks.get(id) ?? [];
     this.#chunks.delete(id);
@@ -336,8 +343,8 @@ export class StoreWriter {
       storedForm(value),
       invocationChecksum(id, columns, value),
     ];
-    // Try to insert first. Most rows are new, because an invocation that began and ended since the last checkpoint is written
-    // once.
+    // Try to insert first. Most rows are new, because an invocation that started and completed since the last checkpoint is
+    // written only once.
     const inserted = this.#statement(INSERT_INVOCATION).run(id, ...fields);
     let number = Number(inserted.lastInsertRowid);
     if (Number(inserted.changes) === 0) {

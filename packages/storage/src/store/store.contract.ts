@@ -13,7 +13,7 @@ import type {
   StoreTable,
 } from "./store.ts";
 
-/** A place where a store can be opened repeatedly. */
+/** Storage on which a store can be opened repeatedly. */
 export interface StoreUnderTest {
   open(): Promise<CheckpointStore>;
   dispose(): Promise<void>;
@@ -21,7 +21,7 @@ export interface StoreUnderTest {
 
 type Check = (title: string, body: (place: StoreUnderTest) => Promise<void>) => void;
 
-/** Tests that every implementation of the port must pass. Each gets its own place. */
+/** Defines the tests that every store implementation must pass. Each test gets its own storage. */
 export function storeContract(name: string, factory: () => Promise<StoreUnderTest>): void {
   describe(`${name} keeps the store contract:`, () => {
     const check: Check = (title, body) => {
@@ -114,7 +114,7 @@ function checkRows(check: Check): void {
     await store.commit([chunk("b", 999_999_999, "b9"), chunk("a", 7, "old"), chunk("a", 7, "a7")], 2);
     assert.deepEqual(read("a", 0, 7), ["a0", "a7"]);
     assert.deepEqual(read("b", 0, 999_999_999), ["b0", "b9"]);
-    // Deleted and written again, with its invocation and without.
+    // Delete and rewrite chunks, with and without their invocation's row.
     await store.commit(
       [chunk("a", 0), chunk("a", 7), chunk("a", 0, "new"), row("a", { status: "completed" })],
       3,
@@ -260,7 +260,7 @@ function checkSearch(check: Check): void {
         const given = rows.find(({ key }) => key === id)?.columns;
         assert.deepEqual(columns, given && { ...given, reason: reasonIn(query, given) });
       }
-      // A search in the background builds the same statements, so a sample of them is enough.
+      // A background search builds the same statements, so a sample is enough.
       if (index % 5 !== 0) continue;
       assert.deepEqual(await store.searchInvocations(query), found, JSON.stringify(query));
       const one = found.at(-1);
@@ -379,7 +379,10 @@ function sampleRow(id: string, random: () => number): RowWrite {
   });
 }
 
-/** In the orders of an index, every three filters and some larger sets. In the others, each filter. */
+/**
+ * Returns sample queries. Index orders get every combination of up to three filters and some larger ones. Other orders get
+ * each filter alone.
+ */
 function sampleQueries(): InvocationQuery[] {
   const filters: Array<Partial<InvocationQuery>> = [
     { status: ["completed", "failed", "completed", "unknown"] },
@@ -463,7 +466,7 @@ function expectedIds(rows: readonly RowWrite[], query: InvocationQuery): string[
   return found.slice(0, query.limit).map(({ id }) => id);
 }
 
-/** Nothing comes last. */
+/** Makes an empty string sort last. */
 function last(value: number | string): number | string {
   return value === "" ? "~" : value;
 }
@@ -525,7 +528,7 @@ function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Rows that together take about that many bytes. */
+/** Returns `count` rows of `size` bytes each. */
 export function bulk(prefix: string, count: number, size: number): RowWrite[] {
   return Array.from({ length: count }, (_, index) => ({
     table: "objects",
@@ -534,7 +537,7 @@ export function bulk(prefix: string, count: number, size: number): RowWrite[] {
   }));
 }
 
-/** Removes the rows of `bulk`. */
+/** Returns the writes that remove the rows of `bulk`. */
 export function removal(prefix: string, count: number): RowWrite[] {
   return bulk(prefix, count, 0).map(({ key }) => remove("objects", key));
 }

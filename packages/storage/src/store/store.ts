@@ -1,14 +1,16 @@
 /**
- * The port to the checkpoint store: rows of the engine's tables as of one log position. Written only by checkpoints, in
- * one transaction together with the position they reflect; read synchronously on a miss of the tables in memory.
+ * The interface to the checkpoint store, which holds the rows of the engine's tables as of one log position. Only
+ * checkpoints write to it, in one transaction together with the position that they reflect. It is read synchronously when
+ * the in-memory tables miss.
  *
- * Contract, proven for every implementation by `store.contract.ts`:
- * - `commit` is atomic: after a crash either all of its writes and its position are there, or none of them.
- * - Commits are sequential (the caller never starts one before the last resolved) and durable when they resolve.
+ * `store.contract.ts` tests every implementation against this contract:
+ * - `commit` is atomic. After a crash, either all of its writes and its position are present, or none of them.
+ * - Commits are sequential (the caller never starts one before the previous one has resolved), and are durable when
+ *   they resolve.
  * - Reads see exactly the last resolved commit. They are synchronous and may run while a commit is in flight.
- * - The key of a chunk of a journal is the id of its invocation, a slash, and a number. The invocation's row is there,
- *   or is written by the same commit.
- * - Keys order by their UTF-16 code units as JavaScript's `<` does for the ASCII-safe keys that the engine makes.
+ * - The key of a journal chunk is its invocation's id, a slash, and a number. The invocation's row must already exist
+ *   or be written by the same commit.
+ * - Keys are ordered by UTF-16 code units, like JavaScript's `<`, for the ASCII-safe keys that the engine creates.
  */
 
 import type { InvocationColumns } from "@holdfast/engine";
@@ -24,7 +26,7 @@ export type StoreTable =
   | "deployments"
   | "meta";
 
-/** All tables but `journal`, whose chunks are read one by one: the invocation's row lists them. */
+/** All tables except `journal`. Journal chunks are read individually, because the invocation's row lists them. */
 export type ScannedTable = Exclude<StoreTable, "journal">;
 
 export type { InvocationColumns };
@@ -34,7 +36,7 @@ export type RowWrite = {
   readonly key: string;
   /** `undefined` deletes the row. */
   readonly value: Uint8Array | undefined;
-  /** Only for `invocations` rows that are written, not deleted. */
+  /** Set only for `invocations` rows that are written, not for deletions. */
   readonly columns?: InvocationColumns;
 };
 
@@ -46,37 +48,44 @@ export type InvocationConditions = {
   readonly key?: string;
   readonly deployment?: string;
   readonly result?: string;
-  /** Leaves out those with this result. */
+  /** Excludes invocations with this result. */
   readonly exceptResult?: string;
   readonly reason?: readonly string[];
   /**
-   * Deployments that can be reached. The reason of invocations that need another one is "no-process", for `reason`, for orders and in
-   * the columns of hits. Without this, it is what is stored.
+   * The deployments that are reachable. An invocation that needs any other deployment has the reason "no-process" in the
+   * `reason` filter, in sort orders and in the columns of hits. If absent, the stored reason is used.
    */
   readonly reachable?: readonly string[];
-  /** Ids that begin so. */
+  /** Only ids that start with this prefix. */
   readonly idPrefix?: string;
-  /** Only rows created before / after these instants (exclusive), epoch ms. */
+  /** Only rows created before or after these times (exclusive), in epoch milliseconds. */
   readonly createdBefore?: number;
   readonly createdAfter?: number;
-  /** Only completed invocations that took less / more than this from their creation on (exclusive), ms. */
+  /**
+   * Only completed invocations whose time from creation to completion is below or above these values (exclusive), in
+   * milliseconds.
+   */
   readonly shorterThan?: number;
   readonly longerThan?: number;
   /** Only rows whose `nextRemovalAt` is at most this. */
   readonly expiredAt?: number;
 };
 
-/** What an index can count by. */
+/** The conditions that can be counted using an index. */
 export type CountedConditions = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
 
-/** Texts by which a list can be ordered: it is put together from the groups with each of them. */
+/** The text columns by which a list can be sorted. Such a list is assembled from the groups that have each value. */
 export const GROUP_ORDERS = ["status", "reason", "service", "handler", "deployment"] as const;
 export type GroupOrder = (typeof GROUP_ORDERS)[number];
 
 /**
- * `newest`: createdAt descending; `oldest`: createdAt ascending; `longest` and `shortest`: by the time from creation to
- * completion, only completed ones; `expiry`: nextRemovalAt ascending, only rows that have one. Ties by createdAt in the same
- * direction, then by id, which always ascends. `service asc` and its like: by that text, and those with the same text like `newest`.
+ * The sort order of a query:
+ * - `newest`, `oldest`: by `createdAt`, descending or ascending.
+ * - `longest`, `shortest`: by the time from creation to completion. Only completed invocations are included.
+ * - `expiry`: by `nextRemovalAt`, ascending. Only rows that have one are included.
+ * - `service asc` and similar: by that column, and then like `newest`.
+ *
+ * In the other orders, ties are broken by `createdAt` in the same direction. The last tiebreaker is always ascending id.
  */
 export type InvocationOrder =
   | "newest"
@@ -86,7 +95,7 @@ export type InvocationOrder =
   | "expiry"
   | `${GroupOrder} ${"asc" | "desc"}`;
 
-/** Where a row stands in an order, see `placeOf`. */
+/** A row's position in an order. See `placeOf`. */
 export type InvocationPlace = {
   readonly sortValue: number | string;
   readonly createdAt: number;
@@ -95,73 +104,79 @@ export type InvocationPlace = {
 
 export type InvocationQuery = InvocationConditions & {
   readonly order: InvocationOrder;
-  /** Only rows behind this place. */
+  /** Only rows after this position. */
   readonly after?: InvocationPlace;
   readonly limit: number;
 };
 
-/** What may take long. */
+/** A query with conditions that may be slow to evaluate. */
 export type SearchQuery = InvocationQuery & {
   /**
-   * Leaves out rows whose value does not have all of these texts. Some without them may still be found, because the store does not look
-   * into compressed values: the caller has to check the row.
+   * Excludes rows whose value does not contain all of these strings. The store does not search compressed values, so the
+   * result may include false positives, and the caller must check each row.
    */
   readonly containing?: readonly string[];
-  /** Only failures of this group: see `FailureGroup`. */
+  /** Only failures in this group. See `FailureGroup`. */
   readonly failureGroup?: string;
 };
 
-/** Counts the invocations that meet the conditions and have `tags` by the values of the tag `name`. */
+/** Counts the invocations that meet the conditions and have `tags`, grouped by the value of the tag `name`. */
 export type TagQuery = CountedConditions & { readonly name: string; readonly tags?: Tags };
 
-/** `oldest`: `createdAt` of the oldest. */
+/** A count of invocations. `oldest` is the `createdAt` of the oldest one. */
 type Counted = { readonly count: number; readonly oldest: number };
 
 export type TagCounts = {
   readonly total: number;
   readonly distinct: number;
-  /** The most frequent, in that order. */
+  /** The most frequent values, most frequent first. */
   readonly values: ReadonlyArray<Counted & { readonly value: string }>;
   readonly without: Counted | undefined;
 };
 
-/** Which failures to group. */
+/** Selects the failures to group. */
 export type FailureQuery = {
   readonly service?: string;
   readonly handler?: string;
   readonly tags?: Tags;
-  /** Failures in this time are counted, epoch ms. */
+  /** The time range in which failures are counted, in epoch milliseconds. */
   readonly after: number;
   readonly until: number;
-  /** Number of equal parts of this time that are counted on their own. */
+  /** The number of equal intervals into which the time range is split. Each is counted separately. */
   readonly parts: number;
-  /** Most invocations to look at: those that are retried or paused, then the newest that have ended. */
+  /**
+   * The maximum number of invocations to examine. Retrying and paused invocations come first, then the most recently
+   * completed.
+   */
   readonly limit: number;
 };
 
-/** Failures with one cause: the same message at the same place of the same handler. */
+/** Failures that share a cause: the same message at the same location in the same handler. */
 export type FailureGroup = {
   readonly id: string;
   readonly service: string;
   readonly handler: string;
-  /** The command that failed, as "step charge"; "" if it was none. */
+  /** The command that failed, such as "step charge", or "" if the failure was not in a command. */
   readonly where: string;
-  /** They were cancelled or killed. */
+  /** True if the invocations were cancelled or killed. */
   readonly byRequest?: true;
-  /** Of the newest. */
+  /** The message of the newest failure. */
   readonly message: string;
   readonly count: number;
-  /** Those that are retried or paused. The others have ended. */
+  /** The number of invocations that are retrying or paused. The others have completed. */
   readonly open: number;
-  /** Those that have ended and were run again. */
+  /** The number of invocations that have completed and were restarted. */
   readonly repeated: number;
   readonly parts: readonly number[];
-  /** Of those that are counted, by name. */
+  /** The tag values of the counted invocations, by tag name. */
   readonly tags?: Readonly<Record<string, TagValues>>;
-  /** Times of the first and the newest failure, also outside of the time of the query. */
+  /** The times of the first and newest failure, including failures outside the query's time range. */
   readonly first: number;
   readonly newest: number;
-  /** Where they occurred, also outside of that time. "" for those without a deployment. */
+  /**
+   * The deployments on which the failures occurred, including those outside the time range. The id is "" if there was no
+   * deployment.
+   */
   readonly deployments: ReadonlyArray<{
     readonly id: string;
     readonly count: number;
@@ -170,22 +185,22 @@ export type FailureGroup = {
 };
 
 export type FoundFailures = {
-  /** The largest first. */
+  /** The groups, largest first. */
   readonly groups: readonly FailureGroup[];
   readonly looked: number;
-  /** Invocations that may have failed. */
+  /** The number of invocations that may have failed. */
   readonly total: number;
-  /** Failures from this time on were all looked at, epoch ms. */
+  /** All failures from this time on were examined. In epoch milliseconds. */
   readonly completeFrom: number;
 };
 
-/** Without the row itself: a thousand of them may not fit into memory. */
+/** A search result. It omits the row's value, because a thousand values may not fit in memory. */
 export type InvocationHit = {
   readonly id: string;
   readonly columns: InvocationColumns;
 };
 
-/** The columns in which many invocations agree. */
+/** The columns whose values many invocations share. */
 export type InvocationGroup = Pick<
   InvocationColumns,
   "service" | "handler" | "status" | "deployment" | "result" | "reason"
@@ -193,27 +208,30 @@ export type InvocationGroup = Pick<
 
 export type InvocationCount = InvocationGroup & { readonly count: number };
 export type MatchingCount = InvocationCount & {
-  /** `createdAt` of the oldest that matches. */
+  /** The `createdAt` of the oldest match. */
   readonly oldest: number;
 };
 
-/** The store's file as it was after one commit. Later commits go on while it is read. */
+/** A snapshot of the store's file as of one commit. Later commits continue while it is read. */
 export type StoreFileCopy = {
   readonly appliedPosition: number;
   readonly bytes: number;
   readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
-  /** Hash of the contents in hex, once they are read. */
+  /** Returns the hex hash of the contents after they have been read. */
   readonly sha256: () => string;
-  /** Call it in any case: no other copy can begin before. */
+  /** Ends the copy. Always call this, because no other copy can start until then. */
   readonly close: () => void;
 };
 
-/** Reads of damaged rows fail with a `StoreCorruptError`. */
+/** The checkpoint store. Reads of damaged rows fail with a `StoreCorruptError`. */
 export interface CheckpointStore {
-  /** Log position that the rows reflect: every batch up to and including it is contained. 0 for an empty store. */
+  /**
+   * Returns the log position that the rows reflect, or 0 for an empty store. The rows include every batch up to and
+   * including that position.
+   */
   appliedPosition(): number;
   get(table: StoreTable, key: string): Uint8Array | undefined;
-  /** Rows with `from <= key < to`, ascending, at most `limit`. */
+  /** Returns up to `limit` rows with `from <= key < to`, in ascending order. */
   scan(
     table: ScannedTable,
     from: string,
@@ -221,51 +239,57 @@ export interface CheckpointStore {
     limit: number,
   ): Array<readonly [key: string, value: Uint8Array]>;
   findInvocations(query: InvocationQuery): InvocationHit[];
-  /** How many invocations each existing group has, in no particular order. */
+  /** Returns the number of invocations in each existing group, in no particular order. */
   countInvocations(): InvocationCount[];
-  /** Like `findInvocations`, without keeping the caller's thread: as of the last resolved commit, or a later one. */
+  /**
+   * Like `findInvocations`, but does not block the caller's thread. The result reflects the last resolved commit or a later
+   * one.
+   */
   searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]>;
-  /** How many invocations of each group meet the conditions, as of the last resolved commit or a later one. */
+  /** Counts the matching invocations in each group, as of the last resolved commit or a later one. */
   countMatching(conditions: CountedConditions): Promise<readonly MatchingCount[]>;
-  /** Reads the rows that may have the tag, without keeping the caller's thread: as of the last resolved commit or a later one. */
+  /**
+   * Counts invocations by tag value, as of the last resolved commit or a later one. Reads the rows that may have the tag,
+   * without blocking the caller's thread.
+   */
   countByTag(query: TagQuery): Promise<TagCounts>;
-  /** What went wrong, in groups, as of the last resolved commit or a later one. */
+  /** Returns failures grouped by cause, as of the last resolved commit or a later one. */
   findFailures(query: FailureQuery): Promise<FoundFailures>;
-  /** Path of the SQLite file, for queries that open it themselves. Absent if there is no file. */
+  /** The path of the SQLite file, for queries that open it directly. Absent if there is no file. */
   readonly filePath?: string;
-  /** Begins a copy as of the last commit. Rejects while another one is made. Absent if there is no file. */
+  /** Starts a copy as of the last commit. Rejects while another copy is in progress. Absent if there is no file. */
   copy?(): Promise<StoreFileCopy>;
-  /** Sum of `size` over completed invocations, in bytes. */
+  /** Returns the sum of `size` over all completed invocations, in bytes. */
   completedBytes(): number;
   /**
-   * Applies the writes in order. The caller must not change them and their bytes until the promise settles. A rejection means
-   * that nothing was committed, for instance on a full disk. The store is then unchanged, and another commit may succeed, except
-   * after a `StoreCorruptError`.
+   * Applies the writes in order. The caller must not modify them or their bytes until the promise settles. A rejection, for
+   * example on a full disk, means that nothing was committed. The store is then unchanged, and another commit may succeed,
+   * except after a `StoreCorruptError`.
    */
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void>;
   /**
-   * Calls `listener` once, before the first read or commit fails because of damage, or at once if one already has. The failing
-   * caller may only have wanted an answer, but the engine must stop. Absent if the store cannot be damaged.
+   * Calls `listener` once, before the first read or commit fails because of damage, or immediately if one already has. The
+   * failing caller may only have been running a query, but the engine must stop. Absent if the store cannot be damaged.
    */
   onDamaged?(listener: (reason: StoreCorruptError) => void): void;
   close(): Promise<void>;
 }
 
-/** The file is not a Holdfast store, or has a format that this program does not know. */
+/** The file is not a Holdfast store, or has a format that this version does not support. */
 export class StoreFormatError extends Error {
   override readonly name = "StoreFormatError";
 }
 
-/** The store is of an older format, and could not be brought to the present one. It is unchanged. */
+/** The store has an older format and could not be migrated to the current one. It is unchanged. */
 export class StoreUpgradeError extends Error {
   override readonly name = "StoreUpgradeError";
 }
 
-/** Place of damage in a store. */
+/** The location of damage in a store. */
 export type StoreDamageReport = {
   readonly file: string;
   readonly table: string;
-  /** Absent if the damage is not in one row. */
+  /** The key of the damaged row. Absent if the damage is not confined to one row. */
   readonly key?: string;
 };
 

@@ -18,13 +18,13 @@ const MIN = COMPRESSED_BYTES_MIN;
 
 type Shape = {
   readonly size: number;
-  /** How much of it, at the end, is random. */
+  /** The fraction of the value, at its end, that is random. */
   readonly randomPart: number;
   readonly first: number;
   readonly seed: number;
 };
 
-/** Around the sizes where something changes. */
+/** Generates sizes around the thresholds at which the behavior changes. */
 const anyShape: fc.Arbitrary<Shape> = fc.record({
   size: fc.oneof(
     fc.nat(20),
@@ -47,7 +47,7 @@ function valueOf({ size, randomPart, first, seed }: Shape): Uint8Array {
 }
 
 describe("a stored value", () => {
-  it("is read as it was given, and never takes much more", () => {
+  it("round-trips, and never takes much more space than the original", () => {
     fc.assert(
       fc.property(anyShape, (shape) => {
         const value = valueOf(shape);
@@ -67,7 +67,7 @@ describe("a stored value", () => {
     assert.equal(storedForm(text.subarray(0, MIN - 1)).length, MIN - 1);
   });
 
-  it("stays as it is on a Node without Zstandard, which names the reason if it cannot read one", (t) => {
+  it("is not compressed on a Node without Zstandard, where reading a compressed one fails with the reason", (t) => {
     const value = valueOf({ size: MIN, randomPart: 0, first: 1, seed: 1 });
     const compressed = storedForm(value);
     assert.notEqual(compressed, value);
@@ -77,7 +77,7 @@ describe("a stored value", () => {
     assert.throws(() => givenForm(compressed), /Use Node 22\.15 or newer/);
   });
 
-  it("that is damaged in its compressed form is reported like any other, by reads and by the doctor", async () => {
+  it("that is damaged in its compressed form is reported by reads and by doctor", async () => {
     const dir = new TemporaryDirectory().path;
     const value = new Uint8Array(Buffer.from("0123456789".repeat(3_000)));
     const stored = storedForm(value);
@@ -96,7 +96,7 @@ describe("a stored value", () => {
       const database = new DatabaseSync(path, { readOnly: true });
       const found = [...damageIn(database, PRESENT_FORMAT)];
       database.close();
-      // A bit of the frame may mean nothing.
+      // Some bits of the frame have no effect on the result.
       if (found.length === 0) {
         const changed = Uint8Array.from(stored);
         changed[index] = damaged[at + index] ?? 0;

@@ -1,33 +1,34 @@
 /**
- * Values as the file has them: as they were given, or compressed.
+ * The on-disk form of values, which is either verbatim or compressed.
  *
- * A compressed value is `MARK`, its length (32 bits, little-endian), and a Zstandard frame. A value that itself begins with `MARK`
- * is always compressed, so the first byte tells the two apart. Rows have the checksums of the values that were given.
+ * A compressed value consists of `MARK`, the original length (32 bits, little-endian), and a Zstandard frame. A value that
+ * itself starts with `MARK` is always compressed, so the first byte distinguishes the two forms. Row checksums cover the
+ * original values.
  */
 
-// Importing the functions by name would fail on a Node without them, and with it everything that keeps data.
+// Named imports would fail on a Node that lacks the Zstandard functions, which would break all storage.
 import zlib from "node:zlib";
 
-/** No row of the engine begins with it: there, the first byte is the version. */
+/** No engine row starts with this byte, because a row's first byte is its version. */
 const MARK = 0xff;
 const HEADER_BYTES = 5;
-/** SQL that tells whether a value is compressed. */
+/** A SQL condition that is true if a value is compressed. */
 export const IS_COMPRESSED = "substr(value, 1, 1) = x'ff'";
 
-/** Smaller values are not compressed: it would take longer than writing them, for few bytes. */
+/** Smaller values are not compressed, because that would take longer than writing them and save few bytes. */
 export const COMPRESSED_BYTES_MIN = 16 * 1024;
-/** Largest part of its size that a value may have left. Otherwise each read would pay for little. */
+/** The maximum ratio of compressed to original size. Above it, the saving does not justify decompressing on every read. */
 const SHRUNK_TO_MAX = 7 / 8;
-/** Of a value of sixteen times this size and more, as much of its middle is tried first. */
+/** For a value of at least sixteen times this size, a sample of this size from its middle is test-compressed first. */
 const SAMPLE_BYTES = 16 * 1024;
 
-/** Zstandard's fastest level that also shortens text without repetitions, such as base64. */
+/** The fastest Zstandard level that also compresses text without repetitions, such as base64. */
 const LEVEL = { [zlib.constants.ZSTD_c_compressionLevel]: 1 };
-/** Node collects a result in pieces of one size. A damaged length must not ask for gigabytes at once. */
+/** The bounds of the chunk size in which Node collects a result. A damaged length must not cause a multi-gigabyte allocation. */
 const PIECE_BYTES_MIN = 64;
 const PIECE_BYTES_MAX = 1024 * 1024;
 
-/** Returns the value as it is written. */
+/** Returns the form in which the value is written to the file. */
 export function storedForm(value: Uint8Array): Uint8Array {
   if (!hasZstandard()) return value;
   if (value[0] !== MARK && (value.length < COMPRESSED_BYTES_MIN || !seemsWorthIt(value))) return value;
@@ -55,8 +56,8 @@ function compress(value: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the value that was given, for every reader of the file: the store, queries and the doctor. What cannot be decompressed
- * is returned as it is. Each reader compares the checksum, which then shows the damage.
+ * Returns the original value. All readers of the file use this: the store, queries and doctor. A value that cannot be
+ * decompressed is returned as is, and the reader's checksum comparison then detects the damage.
  */
 export function givenForm(stored: Uint8Array): Uint8Array {
   if (stored[0] !== MARK || stored.length < HEADER_BYTES) return stored;
@@ -69,7 +70,7 @@ export function givenForm(stored: Uint8Array): Uint8Array {
   try {
     const value = zlib.zstdDecompressSync(stored.subarray(HEADER_BYTES), {
       chunkSize: Math.min(Math.max(length, PIECE_BYTES_MIN), PIECE_BYTES_MAX),
-      // A damaged frame cannot become more than that.
+      // Keep a damaged frame from expanding beyond the recorded length.
       maxOutputLength: Math.max(length, 1),
     });
     return new Uint8Array(value.buffer, value.byteOffset, value.length);

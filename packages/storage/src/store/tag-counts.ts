@@ -1,14 +1,17 @@
-/** Counts invocations by the values of their tags. A tag has no column in the store: it is read from the row. */
+/** Counts invocations by the values of their tags. Tags have no column in the store, so they are read from the rows. */
 
 import { decodeInvocation } from "@holdfast/engine";
 import { hasTags, tagOf, type Tags } from "@holdfast/engine";
 
 import type { TagCounts, TagQuery } from "./store.ts";
 
-/** Values in an answer, the most frequent. A tag such as the order has a value for each invocation. */
+/**
+ * The maximum number of values in a response, most frequent first. A tag such as an order id has a different value for each
+ * invocation.
+ */
 const VALUES_MAX = 1_000;
 
-/** Texts that the row of an invocation with these tags has. */
+/** Returns the strings that the row of an invocation with these tags must contain. */
 export function textsOfTags(tags: Tags = {}): string[] {
   return Object.entries(tags).map(([name, value]) => `${JSON.stringify(name)}:${JSON.stringify(value)}`);
 }
@@ -17,7 +20,7 @@ export class TagTally {
   readonly #values = new Map<string | undefined, { count: number; oldest: number }>();
   #total = 0;
 
-  /** `value`: undefined for an invocation without the tag. */
+  /** Counts one invocation. `value` is undefined if the invocation does not have the tag. */
   add(value: string | undefined, createdAt: number): void {
     const known = this.#values.get(value) ?? { count: 0, oldest: createdAt };
     this.#values.set(value, known);
@@ -26,7 +29,7 @@ export class TagTally {
     this.#total += 1;
   }
 
-  /** Adds a stored row, if it has the tags of the query. */
+  /** Counts a stored row if it has the query's tags. */
   addRow({ name, tags = {} }: TagQuery, stored: Uint8Array): void {
     const { extras, createdAt } = decodeInvocation(stored);
     if (hasTags(extras?.tags, tags)) this.add(tagOf(extras?.tags, name), createdAt);

@@ -30,7 +30,7 @@ export const EXPRESSIONS = {
   abbreviation: { cron: "0 9 * * *", zone: "EST" },
 } as const;
 
-/** `steps` lists the steps that were executed. `isDown`: cleanup fails. */
+/** Defines the services. Executed steps are appended to `steps`. If `isDown` is true, cleanup fails. */
 function servicesOf(steps: string[], isDown: boolean) {
   const note = (step: string) => (): void => void steps.push(step);
   const jobs = service("jobs", {
@@ -104,7 +104,7 @@ export async function openAt(path: string, at: number, { isDown = false } = {}) 
 
 type Opened = Awaited<ReturnType<typeof openAt>>;
 
-/** Takes three minutes of virtual time. */
+/** Starts the work for one place. This takes three minutes of virtual time. */
 async function startWork({ client, jobs, mail, rooms, advance }: Opened, place: string): Promise<void> {
   for (const [name, options] of Object.entries(EXPRESSIONS))
     await client.schedules.create(`${place}.${name}`, jobs.work, options);

@@ -1,4 +1,4 @@
-/** Makes a store of format 3 with any number of invocations: copies of those of the fixture. */
+/** Creates a format 3 store with any number of invocations, by copying those in the fixture. */
 
 import { cpSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
@@ -11,7 +11,7 @@ import { FORMAT_3 } from "../store-format.ts";
 
 const FIXTURE = fileURLToPath(new URL("../../fixtures/data-format-3/checkpoint.db", import.meta.url));
 
-/** `copies` of each invocation of the fixture, and as many chunks of journals. */
+/** Creates a store with `copies` copies of each invocation in the fixture, and a journal chunk for each copy. */
 export function makeFormat3Store(path: string, copies: number): void {
   cpSync(FIXTURE, path);
   const database = new DatabaseSync(path);
