@@ -273,7 +273,7 @@ function offer(
   schedule.times.push(time);
   if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
   else if (time.state === "waiting") letIn(state, schedule);
-  // A delayed run exempts later occurrences from being skipped only once.
+  // Only one regular occurrence waits for a delayed run. After that, the run counts as an ordinary overlap.
   if (isRegularSkip)
     for (const run of timesThat(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
 }

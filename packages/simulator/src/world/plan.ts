@@ -98,14 +98,14 @@ type EngineFault =
   | { readonly kind: "net-slow"; readonly ms: number; readonly factor: number }
   | { readonly kind: "disk-full"; readonly ms: number }
   | { readonly kind: "disk-slow"; readonly ms: number; readonly factor: number }
-  /** A sync fails after `after` more successful ones. */
+  /** The nth sync from now fails, where n is `after`. */
   | {
       readonly kind: "sync-fails";
       readonly after: number;
       readonly leaves: "what was written" | "what was there";
       readonly downMs: number;
     }
-  /** An open or read fails after `after` more successful ones. */
+  /** The nth open or read from now fails, where n is `after`. */
   | { readonly kind: "open-fails" | "read-fails"; readonly after: number; readonly downMs: number }
   | { readonly kind: "commits-fail"; readonly ms: number }
   | { readonly kind: "clock-jump"; readonly ms: number }
