@@ -1,6 +1,6 @@
-// `npm start`, `npm test` and `npm run package` begin here, on whatever Node the machine has (20 or newer): install what
-// the lock file says, then hand over to the Node this repository pins. Plain JavaScript without dependencies, because it
-// runs before there are any.
+// The entry point of `npm start`, `npm test` and `npm run package`. It runs on the machine's own Node (20 or newer),
+// installs the locked dependencies, and then hands over to the Node version that this repository pins. It is plain
+// JavaScript without dependencies because it runs before any are installed.
 //
 //   node tools/bootstrap.mjs start|test|package|package-slipway|bench|sim|fault-tests|fuzz|interop [arguments]
 
@@ -48,13 +48,13 @@ hideSecretArguments();
 await install();
 run(findNode(), [join(root, entry), ...args], {
   isSlipway: verb === "start",
-  // Node caches its compilation of each source file, which halves the time until the second `npm start` prints its first line.
+  // Node's compile cache halves the time to the first line of output from the second `npm start` onward.
   env: { NODE_COMPILE_CACHE: join(root, "node_modules", ".cache", "node-compile"), ...process.env },
 });
 
 /**
- * Brings node_modules in line with package-lock.json. A hash of the lock file left behind says that it is, and so does npm's own list
- * after an `npm ci` by hand.
+ * Updates node_modules to match package-lock.json. The installation is skipped if a stored hash of the lock file matches, or
+ * if npm's own list matches after a manual `npm ci`.
  */
 async function install() {
   const stamp = join(root, "node_modules", ".holdfast-lock");
@@ -68,7 +68,7 @@ async function install() {
     return;
   }
 
-  // `npm start` and `npm test` in two terminals of a fresh clone: the second one waits for the first.
+  // If two commands start concurrently in a fresh clone, the second waits for the first to finish installing.
   const turn = join(root, ".install-turn");
   const waiting = showProgress(() => "Waiting for the installation that another command has begun");
   while (!takeTurn(turn)) await sleep(INSTALL_POLL_MS);
@@ -85,14 +85,17 @@ async function install() {
   rmSync(turn, { force: true });
 }
 
-/** Writes whole lines, so that a log shows the same as a terminal. Returns the timer. */
+/** Prints progress as whole lines, so that logs look the same as a terminal. Returns the timer. */
 function showProgress(describe) {
   const begin = Date.now();
   const show = () => console.error(`  ${describe()} (${Math.round((Date.now() - begin) / 1_000)} s)`);
   return setInterval(show, PROGRESS_MS);
 }
 
-/** npm itself says nothing until its end. What it is doing shows in the files that it has written. */
+/**
+ * Describes the progress of the installation. npm prints nothing until it finishes, so this inspects the files that it has
+ * written.
+ */
 function describeInstallation() {
   if (existsSync(join(root, "node_modules", ".package-lock.json"))) return "Building Holdfast";
   const fits = (list, own) => list === undefined || list.includes(own);
@@ -103,9 +106,9 @@ function describeInstallation() {
   return `${arrived.length} of ${wanted.length} packages have arrived`;
 }
 
-/** Whether npm's own list says that what the lock file names is installed, but for packages for other machines. */
+/** Returns true if npm's own list shows that all locked packages are installed, except for those for other platforms. */
 function hasAllLocked() {
-  // npm writes it last.
+  // npm writes this file last.
   const list = join(root, "node_modules", ".package-lock.json");
   if (!existsSync(list)) return false;
   const locked = packagesIn(join(root, "package-lock.json"));
@@ -117,15 +120,15 @@ function hasAllLocked() {
   );
 }
 
-/** By path. The repository's own packages are links, and what their manifests say is not installed. */
+/** Returns the packages in a lock file, keyed by path. Workspace entries are excluded because they are linked, not installed. */
 function packagesIn(path) {
   const { packages } = JSON.parse(readFileSync(path, "utf8"));
   return Object.fromEntries(Object.entries(packages).filter(([place]) => place.includes("node_modules/")));
 }
 
 /**
- * Takes the lock for the installation: a file with its owner's process id. Returns false if another process has it. The file of a
- * dead owner is deleted, so that the next try succeeds.
+ * Acquires the installation lock, which is a file that contains its owner's process id. Returns false if another process
+ * holds it. If the owner is dead, deletes the file so that the next attempt succeeds.
  */
 function takeTurn(path) {
   try {
@@ -160,7 +163,7 @@ async function installLocked() {
 }
 
 /**
- * The npm that started us if one did, else the one on PATH (a .cmd file on Windows, which needs a shell).
+ * Returns the npm that started this process, or else the one on PATH. On Windows that is a .cmd file, which needs a shell.
  *
  * @returns {[command: string, prefix: string[], shell: boolean]}
  */

@@ -1,21 +1,27 @@
-// Runs a program on another Node, and stands in for it until it exits. `bootstrap.mjs` and Slipway's tarball use this file, so it is plain
-// JavaScript for Node 20, without dependencies.
+// Runs a program on another Node binary and acts as its proxy until it exits. `bootstrap.mjs` and Slipway's tarball use this
+// file, so it is plain JavaScript for Node 20, without dependencies.
 
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 
 const PARENT_POLL_MS = 500;
 
-/** Every user of this machine can read the command line of a process. Slipway's main.ts has the same rule. */
+/**
+ * Hides the command line if it contains a secret, because every user of the machine can read it. Slipway's main.ts has the
+ * same rule.
+ */
 export function hideSecretArguments() {
   if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0")))
     process.title = "slipway";
 }
 
-/** Runs the program in our place: it gets our terminal and our signals, we take over its exit. */
+/**
+ * Runs the program as a child that inherits the terminal and receives this process's signals. This process exits with the
+ * child's status.
+ */
 export function run(node, nodeArgs, { isSlipway, env }) {
   const child = spawn(node, nodeArgs, {
-    // No signal handler passes `kill -9` on. Slipway learns of it from the end of this channel.
+    // `kill -9` cannot be forwarded. Slipway detects it when the IPC channel closes.
     stdio: isSlipway ? ["inherit", "inherit", "inherit", "ipc"] : "inherit",
     env,
   });
@@ -24,15 +30,15 @@ export function run(node, nodeArgs, { isSlipway, env }) {
     isTold = true;
     child.kill(signal);
   };
-  // A terminal sends Ctrl-C to the whole group; sending it again would look like an impatient second one.
+  // A terminal sends Ctrl-C to the whole process group. Forwarding it would look like a second Ctrl-C.
   process.on("SIGINT", () => process.stdin.isTTY || tell("SIGINT"));
   process.on("SIGTERM", () => tell("SIGTERM"));
   process.on("SIGHUP", () => tell("SIGHUP"));
 
-  // npm puts a shell between itself and us that dies of a signal without passing it on. Losing our parent is then
-  // the only sign that the program should end.
+  // npm runs this process through a shell, which dies on a signal without forwarding it. A change of parent is then the only
+  // sign that the program should stop.
   const parent = process.ppid;
-  // `kill -9` of npm leaves that shell running. For Slipway it counts as a crash, so its applications keep running.
+  // `kill -9` of npm leaves that shell running. Slipway treats this as a crash, so that its applications keep running.
   const npm = process.env.npm_command === undefined ? undefined : parentOfShell(parent);
   const watch = setInterval(() => {
     if (isTold) return;
@@ -52,7 +58,7 @@ export function run(node, nodeArgs, { isSlipway, env }) {
   });
 }
 
-/** The parent of a process that is `sh -c`. Undefined for other processes, and on systems without /proc. */
+/** Returns the parent of an `sh -c` process. Returns undefined for other processes, and on systems without /proc. */
 function parentOfShell(pid) {
   try {
     if (readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")[1] !== "-c") return undefined;

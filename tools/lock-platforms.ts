@@ -1,10 +1,10 @@
-// Adds to package-lock.json the platform-specific packages that `npm install` left out.
+// Adds the platform-specific packages that `npm install` omitted to package-lock.json.
 //
-// A tool with native parts lists one optional package per platform. When the registry in use does not carry all of
-// them, npm writes a lock file without the missing ones, and then `npm ci` refuses that lock file everywhere. The
-// entries added here have a version and a platform but no hash: they are only ever installed on their platform.
+// A tool with native code lists one optional package per platform. If the registry in use does not have all of them, npm
+// omits the missing ones from the lock file, and `npm ci` then rejects that lock file on every platform. The entries added
+// here have a version and a platform but no hash. They are installed only on their own platform.
 //
-//   node tools/lock-platforms.ts      after adding or updating a dependency with native parts
+//   node tools/lock-platforms.ts      after adding or updating a dependency with native code
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// Puts the bundled program into a copy of the Node that runs this.
+// Builds the executable by injecting the bundled program into a copy of the running Node binary.
 
 import { createHash } from "node:crypto";
 import {
@@ -26,15 +26,15 @@ const SYSTEM = process.platform;
 export const EXECUTABLE_NAME: string = SYSTEM === "win32" ? "holdfast.exe" : "holdfast";
 
 const CACHE = join(ROOT, "node_modules", ".cache", "holdfast-package");
-/** Another process may be about to copy it. */
+/** How long older builds stay in the cache, because another process may be about to copy one. */
 const KEPT_MS = 600_000;
 
-/** The name of the data that Node looks for in its own file, and the mark that makes it look. Node defines both. */
+/** The name of the resource that Node looks for in its own binary, and the fuse that enables the lookup. Node defines both. */
 const BLOB_NAME = "NODE_SEA_BLOB";
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 const EXECUTABLE_MODE = 0o755;
 
-/** Returns the path of the executable. Builds nothing when nothing has changed since the last time. */
+/** Builds the executable and returns its path. Reuses the cached build if nothing has changed. */
 export async function buildExecutable(): Promise<string> {
   const program = await bundleProgram();
   const path = join(CACHE, `${hashOf(program)}-${EXECUTABLE_NAME}`);
@@ -55,7 +55,7 @@ export async function buildExecutable(): Promise<string> {
   return path;
 }
 
-/** Everything that the result is made of. */
+/** Hashes all inputs of the build. */
 function hashOf(program: string): string {
   const hash = createHash("sha256").update(JSON.stringify([process.versions, SYSTEM, process.arch]));
   hash.update(program);
@@ -76,16 +76,16 @@ function writeNode(path: string): void {
   if (SYSTEM === "darwin") runQuietly("codesign", ["--remove-signature", path]);
 }
 
-/** Lets Node make one block of the program. */
+/** Has Node generate the single-executable blob for the program. */
 function writeBlob(folder: string, program: string, compiler: string): string {
-  // The name without a folder is what stack traces show; file-error.ts knows it.
+  // Stack traces show this bare file name, and file-error.ts depends on it.
   const settings = {
     main: "holdfast.cjs",
     output: "holdfast.blob",
     disableExperimentalSEAWarning: true,
     useCodeCache: true,
     assets: { [COMPILER_FILE]: COMPILER_FILE },
-    // It is about the user's package.json, and self-command.ts says the same in development.
+    // This warning is about the user's package.json. self-command.ts disables it in development too.
     execArgv: ["--disable-warning=MODULE_TYPELESS_PACKAGE_JSON"],
   };
   writeFileSync(join(folder, settings.main), program);
@@ -99,7 +99,7 @@ function inject(executable: string, blob: string): void {
   const postject = join(ROOT, "node_modules/postject/dist/cli.js");
   const segment = SYSTEM === "darwin" ? ["--macho-segment-name", "NODE_SEA"] : [];
   runQuietly(process.execPath, [postject, executable, BLOB_NAME, blob, "--sentinel-fuse", FUSE, ...segment]);
-  // The system runs nothing there whose signature does not fit.
+  // macOS does not run binaries with an invalid signature.
   if (SYSTEM === "darwin") runQuietly("codesign", ["--sign", "-", executable]);
 }
 

@@ -1,4 +1,4 @@
-// The program of the executable as one text, which has those of its threads in it.
+// Bundles the executable's program, including the code of its worker threads, into a single string.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { wrapTopLevelAwait } from "./top-level-await.ts";
 
 const MAIN = "packages/cli/src/main.ts";
 
-/** Files that may ask where they lie: they do so only when they lie anywhere. */
+/** The files that may use `import.meta`. They use it only when they run from files on disk. */
 const KNOW_THEIR_PLACE: ReadonlySet<string> = new Set([
   "packages/cli/src/dev/file-error.ts",
   "packages/cli/src/dev/self-command.ts",
@@ -50,7 +50,7 @@ export async function bundleProgram(): Promise<string> {
   return `${output.text}/* ${LICENSES_FILE}\n\n${licenses.replaceAll("*/", "* /")}*/\n`;
 }
 
-/** CommonJS knows no `await` outside of functions. */
+/** Wraps the entry point in a function, because CommonJS has no top-level `await`. */
 function bodyInFunction(entry: string): Plugin {
   return {
     name: "body-in-function",

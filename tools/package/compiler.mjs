@@ -1,9 +1,10 @@
-// The TypeScript compiler that `holdfast dev` and `holdfast check` use, as one minified file. As a dependency it would add 24 MB.
+// Minifies the TypeScript compiler that `holdfast dev` and `holdfast check` use into one file. As a dependency it would add
+// 24 MB.
 
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
-/** Its name in dist/node and among the assets of the executable. packages/cli/src/loader/typescript.ts loads it. */
+/** The compiler's file name in dist/node and in the executable's assets. packages/cli/src/loader/typescript.ts loads it. */
 export const COMPILER_FILE = "typescript.cjs";
 
 /**

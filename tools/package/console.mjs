@@ -1,5 +1,5 @@
-// Makes one page of the console (packages/console), and one of Slipway's dashboard, which is in the same style. A page needs nothing
-// beside it: its styles and its program are in it.
+// Builds the console (packages/console) and Slipway's dashboard, which shares its style. Each is a single self-contained
+// HTML page with inline styles and script.
 
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
@@ -9,10 +9,10 @@ import { gzipSync } from "node:zlib";
 /**
  * @typedef Page
  * @property {string} name
- * @property {string} file Where a checkout has it, below dist/.
- * @property {string} folder Where `main.tsx` is.
- * @property {string} styles Beside that.
- * @property {string} withoutScript For browsers that run no program.
+ * @property {string} file The output path in a checkout, relative to dist/.
+ * @property {string} folder The directory that contains `main.tsx`.
+ * @property {string} styles The name of the style sheet in that directory.
+ * @property {string} withoutScript The message for browsers with JavaScript disabled.
  */
 
 /** @type {Page} */
@@ -33,14 +33,15 @@ export const DASHBOARD = {
   withoutScript: "The dashboard needs JavaScript. The command line does the same: slipway --help",
 };
 
-/** What a browser may have to load before it shows something, compressed. */
+/** The maximum compressed size of a page, which a browser must load before it shows anything. */
 const BYTES_MAX = 200_000;
 const SHELL = "packages/ui/src/page.html";
-/** As `console-page.ts` of the server names the file of the page. */
+/** Matches the page's file URL in the server's `console-page.ts`. */
 const PAGE_URL = /new URL\("[^"]+\/dist\/console\/page\.json", import\.meta\.url\)/;
 
 /**
- * Returns the page and its content security policy as JSON. `build` is esbuild's. The paths of what went into it are added to `inputs`.
+ * Returns the page and its content security policy as JSON. `build` is esbuild's function. The source paths are added to
+ * `inputs`.
  *
  * @param {typeof import("esbuild").build} build
  * @param {string} root
@@ -58,7 +59,7 @@ export async function bundlePage(
     absWorkingDir: root,
     entryPoints: [`${folder}/main.tsx`, `${folder}/${stylesFile}`],
     outdir: join(root, "dist"),
-    // What has `light-dark()`, `:has()` and `dialog`.
+    // Browser versions that support `light-dark()`, `:has()` and `dialog`.
     target: ["chrome123", "firefox121", "safari17.5"],
     bundle: true,
     minify: true,
@@ -92,7 +93,7 @@ export async function bundlePage(
 }
 
 /**
- * An esbuild plugin that puts the page into the server's program, in place of the address of its file.
+ * An esbuild plugin that embeds the page in the server bundle, replacing the URL of its file.
  *
  * @param {string} page
  * @returns {import("esbuild").Plugin}
@@ -111,7 +112,8 @@ export function embedConsole(page) {
 }
 
 /**
- * Nothing runs but this program, and it talks to nobody but its own server.
+ * Returns a content security policy that allows only this script and these styles, and connections only to the page's own
+ * server.
  *
  * @param {string} program
  * @param {string} styles

@@ -1,4 +1,4 @@
-// The declarations of the library: what the compiler makes of its entry points and of all that these name.
+// Generates the library's type declarations, for its entry points and everything that they import.
 
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ const COMMENT = /(\/\*[\s\S]*?\*\/)/;
 const SPECIFIER = /(?<=\bfrom |\bimport |\bimport\()"([^"]+)"/g;
 
 /**
- * Paths relative to dist/types, with their texts. `folder` is one to write to.
+ * Returns the declaration files, keyed by path relative to dist/types. `folder` is a scratch directory.
  *
  * @param {string} root
  * @param {Readonly<Record<string, string>>} entries
@@ -57,7 +57,7 @@ function withInstalledNames(comment) {
 }
 
 /**
- * What the workspaces export, by the names that their sources import it by.
+ * Maps the import specifier of each workspace export to its source file.
  *
  * @param {string} root
  * @returns {Map<string, string>}
@@ -95,7 +95,7 @@ function compile(root, files, workspaces, folder) {
       emitDeclarationOnly: true,
       // `npm run check` verifies the types.
       noCheck: true,
-      // Found through node_modules, they would count as packages from outside, which are not compiled.
+      // If resolved through node_modules, the workspaces would count as external packages, which are not compiled.
       paths: Object.fromEntries([...workspaces].map(([name, file]) => [name, [join(root, file)]])),
       rootDir: join(root, "packages"),
       outDir: folder,

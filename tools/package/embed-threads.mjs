@@ -1,14 +1,14 @@
-// A bundle has no files for the threads beside it: their programs are put into it as text.
+// Embeds the code of worker threads in a bundle as strings, because a bundle has no separate files for them.
 
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-/** As `startWorker` is given it (packages/storage/src/worker-source.ts). */
+/** Matches the URL argument of `startWorker` (packages/storage/src/worker-source.ts). */
 const THREAD_URL = /(?<=startWorker\()new URL\("(\.[^"]+)", import\.meta\.url\)/g;
 
 /**
- * An esbuild plugin that puts the bundled text of a thread in the place of the URL of its file. `build` is esbuild's.
- * The paths of what went into the threads are added to `inputs`.
+ * An esbuild plugin that replaces the file URL of a worker thread with its bundled code. `build` is esbuild's function. The
+ * threads' source paths are added to `inputs`.
  *
  * @param {typeof import("esbuild").build} build
  * @param {import("esbuild").BuildOptions} options
@@ -37,7 +37,7 @@ export function embedThreads(build, options, inputs = new Set()) {
       ...options,
       entryPoints: [entry],
       bundle: true,
-      // Node runs threads that are text as CommonJS only.
+      // Node evaluates a worker's source string only as CommonJS.
       format: "cjs",
       platform: "node",
       metafile: true,
@@ -46,7 +46,7 @@ export function embedThreads(build, options, inputs = new Set()) {
     });
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
     const text = outputFiles[0]?.text ?? "";
-    // esbuild also warns of code that it leaves out in the end.
+    // esbuild also warns about code that tree shaking later removes.
     const uses = warnings.filter(({ id }) => id !== "empty-import-meta" || text.includes("import_meta"));
     return { text, warnings: uses };
   }

@@ -1,6 +1,6 @@
-// What the package `holdfast` is made of. package.json says under which names it is found ("exports", "bin", "imports").
+// Lists the entry points of the `holdfast` package. package.json defines their public names ("exports", "bin", "imports").
 
-/** Importable on Node, by the names of their files in dist/node. */
+/** The entry points for Node, keyed by their file name in dist/node. */
 export const LIBRARY = {
   index: "packages/sdk/src/node/index.ts",
   client: "packages/client/src/index.ts",
@@ -8,7 +8,10 @@ export const LIBRARY = {
   testing: "packages/server/src/testing.ts",
 };
 
-/** The published entry points: their names in the workspace, and their names where the package is installed. A prefix comes last. */
+/**
+ * Maps the workspace name of each published entry point to its installed name. A name that is a prefix of another must come
+ * after it.
+ */
 export const INSTALLED_NAMES = new Map([
   ["@holdfast/server/testing", "holdfast/testing"],
   ["@holdfast/server", "holdfast/server"],
@@ -16,13 +19,13 @@ export const INSTALLED_NAMES = new Map([
   ["@holdfast/sdk", "holdfast"],
 ]);
 
-/** Importable in browsers, workers and other runtimes, by the names of their files in dist/portable. */
+/** The entry points for browsers, workers and other runtimes, keyed by their file name in dist/portable. */
 export const PORTABLE = {
   index: "packages/sdk/src/index.ts",
   client: "packages/client/src/index.ts",
 };
 
-/** Started as processes of their own, from dist/node as well: they share their code with the library. */
+/** The programs that run as separate processes. They are also in dist/node, so they share code with the library. */
 export const PROGRAMS = {
   command: "packages/cli/src/main.ts",
   "query-process": "packages/server/src/query/query-process.ts",

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import "./loopback-only.ts";
 
-test("a test reaches this machine and no other", async (t) => {
+test("a test can connect only to this machine", async (t) => {
   const server = createServer().listen(0, "127.0.0.1");
   t.after(() => server.close());
   await new Promise((resolve) => server.once("listening", resolve));

@@ -1,12 +1,14 @@
-// A test process connects to this machine only: the tests of refused addresses name real hosts, and must not reach one when the
-// refusal they test is broken. `npm test` loads this before the test files; such tests also import it, for a run with `node --test`.
+// Restricts a test process to connections to this machine. The tests of blocked addresses name real hosts, and must not
+// reach them if the guard under test is broken. `npm test` preloads this module. Those tests also import it, to cover runs
+// with `node --test`.
 
 import { BlockList, Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 
 /**
- * A test with a cluster runs again in a network namespace that it has made (Slipway's own-network.ts). The kernel says whether this is
- * one: loopback has that namespace's address, and there is no other interface by which a packet could leave. The pods' bridges come later.
+ * Returns true inside the private network namespace in which a cluster test reruns itself (Slipway's own-network.ts). In
+ * that namespace, loopback has a known address and there is no other interface through which a packet could leave. The pods'
+ * bridges are created later.
  */
 function isInOwnNetwork(): boolean {
   const addresses = Object.values(networkInterfaces()).flatMap((ofOne) => ofOne ?? []);
@@ -17,15 +19,15 @@ function isInOwnNetwork(): boolean {
 
 const otherHosts = new BlockList();
 otherHosts.addRange("0.0.0.1", "10.200.255.255");
-// The pods of a test's cluster.
+// The pod network of a test cluster.
 if (!isInOwnNetwork()) otherHosts.addSubnet("10.201.0.0", 16);
 otherHosts.addRange("10.202.0.0", "126.255.255.255");
 otherHosts.addRange("128.0.0.0", "255.255.255.255");
-// IPv4 addresses that are mapped into IPv6 are judged as what they are.
+// Skip the IPv4-mapped range, whose addresses are checked against the IPv4 rules.
 otherHosts.addRange("::2", "::fffe:ffff:ffff", "ipv6");
 otherHosts.addRange("::1:0:0:0", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "ipv6");
 
-/** Node checks the list, which `connect` takes as an option, after it has looked a name up. */
+/** Node checks `blockList`, which is normally a `connect` option, after it has resolved the host name. */
 type WithBlockList = Socket & { blockList?: BlockList };
 
 const connect = Socket.prototype.connect as (this: Socket, ...args: unknown[]) => Socket;

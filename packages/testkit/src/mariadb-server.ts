@@ -1,4 +1,7 @@
-/** A real server of MariaDB on a free port of loopback, for tests and demonstrations. SLIPWAY_TEST_MYSQLD names one of MySQL 8 instead. */
+/**
+ * Runs a real MariaDB server on a free loopback port, for tests and demos. Set SLIPWAY_TEST_MYSQLD to the path of a MySQL 8
+ * server to use that instead.
+ */
 
 import { execFile, spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -13,12 +16,12 @@ import { freePort } from "./free-port.ts";
 
 const MYSQLD = process.env["SLIPWAY_TEST_MYSQLD"];
 const PROGRAM = MYSQLD ?? "mariadbd";
-/** Debian puts the server where only root looks. */
+/** Debian installs the server in a directory that is only on root's PATH. */
 const env = { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin` };
-/** Those that docs/slipway/mysql.md names, and no others. */
+/** Exactly the privileges that docs/slipway/mysql.md lists. */
 const RIGHTS = "SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, REFERENCES";
 
-/** Why there can be no server here. Undefined if there can. */
+/** Returns the reason why the server cannot run on this machine, or undefined if it can. */
 export function lacksMariadb(): string | undefined {
   const isThere = spawnSync(PROGRAM, ["--version"], { env }).status === 0;
   return isThere ? undefined : "needs mariadbd: apt-get install mariadb-server";
@@ -38,12 +41,12 @@ export class MariadbServer implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** Makes its files in `folder`, and starts it. `more` are further options of the server. */
+  /** Initializes a server in `folder` and starts it. `more` contains additional server options. */
   static async start(folder: string, more: readonly string[] = []): Promise<MariadbServer> {
     mkdirSync(folder, { recursive: true });
     const own = ["--no-defaults", `--datadir=${join(folder, "data")}`, `--user=${userInfo().username}`];
     const small = MYSQLD === undefined ? "--innodb-log-file-size=8M" : "--innodb-redo-log-capacity=8M";
-    // At its start, a server deletes the temporary tables of all others that use the same folder.
+    // At startup, a server deletes the temporary tables of all other servers that use the same directory.
     own.push(`--tmpdir=${folder}`);
     const [installer, ...install] =
       MYSQLD === undefined
@@ -58,7 +61,7 @@ export class MariadbServer implements AsyncDisposable {
     return server;
   }
 
-  /** Starts it on the same files and port, and resolves when it takes connections. */
+  /** Restarts the server with the same files and port. Resolves when it accepts connections. */
   async restart(): Promise<void> {
     await this.kill();
     const child = (this.#process = spawn(PROGRAM, this.#options, {
@@ -75,7 +78,10 @@ export class MariadbServer implements AsyncDisposable {
     });
   }
 
-  /** Makes an empty database with a user of its own, and returns its URL. Its defaults are the worst for Slipway. */
+  /**
+   * Creates an empty database with its own user and returns its URL. Its defaults are deliberately the worst case for
+   * Slipway.
+   */
   async createDatabase(
     password = "secret-of-the-test",
     name = `slipway${++this.#databases}`,
@@ -86,7 +92,7 @@ export class MariadbServer implements AsyncDisposable {
     return `mysql://${name}:${encodeURIComponent(password)}@127.0.0.1:${this.port}/${name}`;
   }
 
-  /** As its administrator. */
+  /** Runs a query as the administrator. */
   async query(text: string, values: readonly string[] = []): Promise<unknown> {
     const connection = await createConnection({ socketPath: join(this.#folder, "socket"), user: "root" });
     try {
@@ -96,12 +102,12 @@ export class MariadbServer implements AsyncDisposable {
     }
   }
 
-  /** SIGSTOP makes it hang. */
+  /** Sends a signal to the server. Use SIGSTOP to make it hang. */
   signal(signal: NodeJS.Signals): void {
     this.#process?.kill(signal);
   }
 
-  /** As a crash. */
+  /** Kills the server to simulate a crash. */
   async kill(): Promise<void> {
     const child = this.#process;
     process.off("exit", this.#killAtExit);

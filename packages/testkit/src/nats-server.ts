@@ -1,4 +1,4 @@
-/** NATS servers of a test's or harness's own: one, or a cluster. What they acknowledge is on disk. */
+/** Runs a private NATS server or cluster for a test or harness. Writes are synced to disk before they are acknowledged. */
 
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -9,7 +9,10 @@ import { freePort } from "./free-port.ts";
 import { TemporaryDirectory } from "./temporary-directory.ts";
 import { until } from "./until.ts";
 
-/** Where Go installs the server, or on PATH. Undefined if there is none, or only one that is so old that it can lose messages. */
+/**
+ * Finds the server in Go's install directory or on PATH. Returns undefined if there is none, or only a version old enough to
+ * lose messages.
+ */
 export function natsProgram(): string | undefined {
   const go = spawnSync("go", ["env", "GOPATH"], { encoding: "utf8" }).stdout?.trim();
   const programs = [
@@ -24,17 +27,17 @@ export function natsProgram(): string | undefined {
 }
 
 export type NatsOptions = {
-  /** Lines for the configuration of every server. */
+  /** Additional configuration lines for every server. */
   readonly settings?: readonly string[];
   readonly storage?: readonly string[];
-  /** One for each server. Default: all on 127.0.0.1 */
+  /** One entry per server. By default, all servers listen on 127.0.0.1. */
   readonly places?: readonly NatsPlace[];
 };
 
 export type NatsPlace = {
-  /** Where it listens. */
+  /** The host to listen on. */
   readonly host: string;
-  /** Command in front of the server's, for example one that enters a network namespace. */
+  /** A command prefix for the server, such as one that enters a network namespace. */
   readonly wrapper: readonly string[];
 };
 
@@ -49,13 +52,13 @@ type Ports = {
 
 export class NatsServer {
   readonly name: string;
-  /** "host:port" for clients. */
+  /** The client address, as "host:port". */
   readonly address: string;
   readonly port: number;
   readonly #command: readonly string[];
   readonly #configuration: string;
   readonly #monitor: string;
-  /** What it stores. */
+  /** The data directory. */
   readonly folder: string;
   #process: Child | undefined;
 
@@ -95,7 +98,7 @@ export class NatsServer {
     await this.#process.says(/Server is ready/);
   }
 
-  /** Until it answers requests of JetStream. */
+  /** Waits until the server can handle JetStream requests. */
   async isHealthy(): Promise<void> {
     let said = "nothing";
     await until(
@@ -109,7 +112,7 @@ export class NatsServer {
     );
   }
 
-  /** The first file with messages of a stream. */
+  /** Returns the path of a stream's first message file. */
   firstFileOf(stream: string): string {
     return join(this.folder, "jetstream", "$G", "streams", stream, "msgs", "1.blk");
   }

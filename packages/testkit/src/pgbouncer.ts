@@ -1,4 +1,4 @@
-/** A PgBouncer in transaction mode, in front of a test's PostgreSQL server. */
+/** Runs PgBouncer in transaction mode in front of a test's PostgreSQL server. */
 
 import { chmodSync, existsSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -8,7 +8,7 @@ import { freePort } from "./free-port.ts";
 import { unprivilegedUser } from "./postgres-server.ts";
 import { TemporaryDirectory } from "./temporary-directory.ts";
 
-/** Undefined if it is not installed. Debian puts it on the PATH of root only. */
+/** Returns the path of PgBouncer, or undefined if it is not installed. Debian puts it only on root's PATH. */
 export function pgBouncerProgram(): string | undefined {
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];
   return folders.map((folder) => join(folder, "pgbouncer")).find((path) => existsSync(path));
@@ -25,9 +25,9 @@ export class PgBouncer {
     this.#folder = folder;
   }
 
-  /** `sessions`: how many sessions of each database the clients share. */
+  /** `sessions` is the number of server sessions per database that the clients share. */
   static async start(serverPort: number, sessions = 1): Promise<PgBouncer> {
-    // PgBouncer does not run as root, and another user cannot enter a private TMPDIR.
+    // PgBouncer cannot run as root, and another user cannot access a private TMPDIR.
     const user = unprivilegedUser();
     const folder = new TemporaryDirectory(user === undefined ? undefined : "/tmp");
     const port = await freePort();
@@ -56,7 +56,7 @@ export class PgBouncer {
     return new PgBouncer(port, child, folder);
   }
 
-  /** The address that reaches the same database through the pooler. */
+  /** Converts a direct database URL to one that goes through the pooler. */
   url(direct: string): string {
     return Object.assign(new URL(direct), { port: String(this.#port) }).href;
   }

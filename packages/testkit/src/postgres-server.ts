@@ -1,4 +1,7 @@
-/** A PostgreSQL server of a test's or harness's own. It says that something is stored when it is on disk, as it does by default. */
+/**
+ * Runs a private PostgreSQL server for a test or harness. It keeps the default of syncing commits to disk before
+ * acknowledging them.
+ */
 
 import { spawnSync } from "node:child_process";
 import { appendFileSync, chownSync, existsSync, readdirSync, realpathSync, rmSync } from "node:fs";
@@ -8,12 +11,15 @@ import { Child } from "./child.ts";
 import { freePort } from "./free-port.ts";
 import { TemporaryDirectory } from "./temporary-directory.ts";
 
-/** Debian puts the programs where no PATH looks. */
+/** Debian installs the binaries here, outside PATH. */
 const DEBIAN = "/usr/lib/postgresql";
-/** The server refuses to run as root. If this process does, the first of these users that exists runs it. */
+/** The server cannot run as root. If this process is root, the server runs as the first of these users that exists. */
 const UNPRIVILEGED = ["postgres", "nobody"];
 
-/** Folder of the server on PATH, or of the newest where Debian puts them. Undefined if there is none. */
+/**
+ * Returns the directory of the server binaries on PATH, or else of the newest Debian installation. Returns undefined if
+ * there is none.
+ */
 export function postgresPrograms(): string | undefined {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).toSorted((a, b) => Number(b) - Number(a)) : [];
   const folders = [
@@ -23,22 +29,22 @@ export function postgresPrograms(): string | undefined {
   const found = folders.find(
     (folder) => existsSync(join(folder, "initdb")) && existsSync(join(folder, "postgres")),
   );
-  // Links on PATH may be there for these two alone.
+  // Resolve symlinks, because PATH may have links to only these two binaries.
   return found === undefined ? undefined : dirname(realpathSync(join(found, "initdb")));
 }
 
 export type PostgresOptions = {
   readonly port?: number;
   readonly settings?: readonly string[];
-  /** Where it listens. Default: 127.0.0.1 */
+  /** The host to listen on. Defaults to 127.0.0.1. */
   readonly host?: string;
-  /** Command in front of the server's, for example one that enters a network namespace. */
+  /** A command prefix for the server, such as one that enters a network namespace. */
   readonly wrapper?: readonly string[];
 };
 
 export class PostgresServer {
   readonly #programs: string;
-  /** Another user cannot enter root's TMPDIR if that is private. */
+  /** Uses /tmp when running as root, because another user cannot access root's TMPDIR if it is private. */
   readonly #folder = new TemporaryDirectory(unprivilegedUser() === undefined ? undefined : "/tmp");
   readonly #options: PostgresOptions;
   port = 0;
@@ -57,7 +63,7 @@ export class PostgresServer {
     return server;
   }
 
-  /** A server that copies all that `primary` writes. */
+  /** Starts a standby that replicates `primary`. */
   static async startStandby(primary: PostgresServer, options: PostgresOptions): Promise<PostgresServer> {
     const server = new PostgresServer(postgresPrograms() ?? "", options);
     server.port = options.port ?? (await freePort());
@@ -65,7 +71,7 @@ export class PostgresServer {
     return server;
   }
 
-  /** What it stores. */
+  /** The data directory. */
   get folder(): string {
     return this.#folder.file("data");
   }
@@ -123,7 +129,7 @@ export class PostgresServer {
     appendFileSync(join(this.folder, "postgresql.conf"), `${settings.join("\n")}\n`);
   }
 
-  /** Begins anew as a standby of `primary`. This server must not run. */
+  /** Reinitializes this server as a standby of `primary` and starts it. The server must be stopped. */
   async copy(primary: PostgresServer): Promise<void> {
     rmSync(this.folder, { recursive: true, force: true });
     this.#giveFolder();
@@ -140,19 +146,19 @@ export class PostgresServer {
     await this.start();
   }
 
-  /** Makes a standby the server that takes writes. */
+  /** Promotes a standby to primary. */
   promote(): void {
     this.#run("pg_ctl", ["promote", "-D", this.folder]);
   }
 
-  /** Runs statements as the administrator. Returns a line for each row. */
+  /** Runs statements as the administrator. Returns one line per row. */
   query(text: string): readonly string[] {
     const to = ["-h", this.host, "-p", String(this.port), "-U", "postgres"];
     const lines = this.#run("psql", [...to, "--no-psqlrc", "--no-align", "--tuples-only", "-c", text]);
     return lines.split("\n").filter((line) => line !== "");
   }
 
-  /** To all of its processes. */
+  /** Sends a signal to all of the server's processes. */
   signal(signal: NodeJS.Signals): void {
     this.#server?.signalAll(signal);
   }
@@ -162,27 +168,27 @@ export class PostgresServer {
     await this.#server.says(/ready to accept (read-only )?connections/);
   }
 
-  /** Ends it like a power cut of its process. */
+  /** Kills the server to simulate a crash. */
   async kill(): Promise<void> {
     await this.#server?.kill();
   }
 
-  /** `schema`: that of the log's tables, if it is not the default. */
+  /** Returns the connection URL. `schema` overrides the default schema of the log's tables. */
   url(schema?: string): string {
     const query = schema === undefined ? "" : `?schema=${schema}`;
     return `postgres://postgres@${this.host}:${this.port}/postgres${query}`;
   }
 
-  /** For good: what it has stored is gone. */
+  /** Stops the server and deletes its data. */
   async stop(): Promise<void> {
-    // Does not wait for clients to leave.
+    // SIGINT requests a fast shutdown, which does not wait for clients to disconnect.
     this.#server?.signal("SIGINT");
     await this.#server?.exited;
     this.#folder[Symbol.dispose]();
   }
 }
 
-/** Undefined if this process may run the server itself. */
+/** Returns the user to run the server as, or undefined if the current user can run it. */
 export function unprivilegedUser(): { readonly uid: number; readonly gid: number } | undefined {
   if (process.getuid?.() !== 0) return undefined;
   for (const name of UNPRIVILEGED) {

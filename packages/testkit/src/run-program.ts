@@ -4,7 +4,7 @@ import { Child, type ChildOptions } from "./child.ts";
 
 const TRIES_MAX = 3;
 
-/** Runs a program to its end and returns its stdout. If it fails, the error shows what it printed. */
+/** Runs a program to completion and returns its stdout. If it fails, the error includes its output. */
 export async function runProgram(
   command: string,
   args: readonly string[],
@@ -17,8 +17,8 @@ export async function runProgram(
 }
 
 /**
- * Runs a command that downloads what it builds. One that fails is run again, because the cause may have been the network. A program that
- * is missing is not.
+ * Runs a build command that downloads dependencies. A failed command is retried, because the cause may have been the
+ * network. A missing program is not retried.
  */
 export function runBuild(
   command: string,

@@ -1,4 +1,4 @@
-/** A small generator (mulberry32): the same seed gives the same numbers, 0 ≤ x < 1. */
+/** Returns a small seeded generator (mulberry32) of numbers with 0 ≤ x < 1. The same seed produces the same sequence. */
 export function seededRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -1,5 +1,5 @@
-// A collector of traces for tests: what a server exports over OTLP, decoded by somebody else's decoder from definitions
-// that are written down here once more, after the published ones.
+// A trace collector for tests. It decodes a server's OTLP exports with a third-party decoder, using an independent copy of
+// the published message definitions.
 
 import { once } from "node:events";
 import { createServer as createHttpServer, type IncomingHttpHeaders, type Server } from "node:http";
@@ -68,7 +68,7 @@ interface DecodedRequest {
 }
 
 export interface CollectedSpan extends Pick<DecodedSpan, "name" | "kind" | "traceState" | "status"> {
-  /** In hexadecimal digits; "" for no parent. */
+  /** The ids are hexadecimal. `parentId` is "" for a root span. */
   readonly traceId: string;
   readonly spanId: string;
   readonly parentId: string;
@@ -111,9 +111,9 @@ function record(attributes: readonly Attribute[]): Record<string, string | undef
 
 export class SpanCollector {
   readonly spans: CollectedSpan[] = [];
-  /** Of each request, in their order. */
+  /** The headers of each request, in order. */
   readonly requests: IncomingHttpHeaders[] = [];
-  /** What it does with requests: "hang" never answers. */
+  /** Controls how requests are handled. With "hangs", the collector never responds. */
   mood: "takes" | "refuses" | "hangs" = "takes";
   readonly #server: Server | Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
@@ -131,7 +131,7 @@ export class SpanCollector {
     return collector;
   }
 
-  /** As `tracing.endpoint` has it. */
+  /** The value for the `tracing.endpoint` setting. */
   get endpoint(): string {
     const { port } = this.#server.address() as AddressInfo;
     return `http://127.0.0.1:${port}${this.#isGrpc ? "" : "/v1/traces"}`;
@@ -169,7 +169,7 @@ export class SpanCollector {
         this.spans.push(...decodeSpans(body.subarray(GRPC_PREFIX_BYTES)));
         stream.respond(type, { waitForTrailers: true });
         stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
-        // An empty answer: nothing was refused.
+        // An empty response means that no spans were rejected.
         stream.end(Buffer.alloc(GRPC_PREFIX_BYTES));
       }, ignoreCut);
     });
@@ -184,5 +184,5 @@ export class SpanCollector {
   }
 }
 
-/** Whoever sends may be killed, or stop waiting. */
+/** Ignores a dropped connection. The sender may be killed or may time out. */
 function ignoreCut(): void {}

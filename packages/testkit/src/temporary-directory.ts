@@ -4,10 +4,10 @@ import { join } from "node:path";
 
 import { atExit } from "./at-exit.ts";
 
-/** A process that was just killed may still be writing. */
+/** Removal is retried because a process that was just killed may still be writing. */
 const REMOVAL = { recursive: true, force: true, maxRetries: 20, retryDelay: 50 };
 
-/** A directory that is gone when it is disposed of, and at the latest when this process ends. */
+/** A directory that is deleted when it is disposed of, or else when this process exits. */
 export class TemporaryDirectory implements Disposable {
   readonly path: string;
   readonly #forget = atExit(() => rmSync(this.path, REMOVAL));
@@ -16,7 +16,7 @@ export class TemporaryDirectory implements Disposable {
     this.path = mkdtempSync(join(parent, "holdfast-test-"));
   }
 
-  /** A new, empty directory in it. */
+  /** Creates an empty subdirectory and returns its path. */
   make(name: string): string {
     const path = join(this.path, name);
     mkdirSync(path);
@@ -33,7 +33,7 @@ export class TemporaryDirectory implements Disposable {
   }
 }
 
-/** Path of a new directory that is removed after the test `t`. */
+/** Creates a directory that is removed after the test `t`, and returns its path. */
 export function temporaryDirectory(t: { after(cleanUp: () => void): void }): string {
   const directory = new TemporaryDirectory();
   t.after(() => directory[Symbol.dispose]());

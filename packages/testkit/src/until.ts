@@ -1,6 +1,6 @@
 import { setTimeout as wait } from "node:timers/promises";
 
-/** What has not come by then, on however busy a machine, never will. */
+/** Long enough for any expected condition, even on a very busy machine. */
 const WAIT_MS_MAX = 180_000;
 const PAUSE_MS = 5;
 
@@ -10,8 +10,8 @@ export type Patience = {
 };
 
 /**
- * Looks again and again until there is something other than `undefined` and `false`, and returns that. Fails after three minutes, with
- * `what` was waited for.
+ * Polls `look` until it returns a value other than `undefined` or `false`, and returns that value. By default it fails after
+ * three minutes, with an error that includes `what`.
  */
 export async function until<Value>(
   look: () => Value | Promise<Value>,

@@ -1,4 +1,4 @@
-/** Components that Holdfast's console and Slipway's dashboard share. Their styles are in `styles.css`. For browsers only. */
+/** The components shared by Holdfast's console and Slipway's dashboard. Their styles are in `styles.css`. For browsers only. */
 export { CopyButton } from "./components/copy-button.tsx";
 export { fieldOf } from "./components/form-field.ts";
 export { Name } from "./components/name.tsx";

@@ -1,4 +1,4 @@
-/** Starts a process that starts another one, prints both ids, and waits. */
+/** Starts a child process that starts a grandchild, then prints both process ids and waits. */
 import { Child } from "../child.ts";
 import { TemporaryDirectory } from "../temporary-directory.ts";
 

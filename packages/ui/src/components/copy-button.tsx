@@ -1,7 +1,10 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-/** Browsers have no clipboard for pages that come over plain HTTP from another machine, so there is no button there. */
+/**
+ * A button that copies `text`. It is hidden on pages served over plain HTTP from another machine, where browsers provide no
+ * clipboard API.
+ */
 export function CopyButton({ text }: { readonly text: string }): JSX.Element | null {
   const [isCopied, setIsCopied] = useState(false);
   useEffect(() => setIsCopied(false), [text]);

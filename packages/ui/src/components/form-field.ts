@@ -1,4 +1,4 @@
-/** The text in a field of a form that is being sent. */
+/** Returns the trimmed value of a field in the submitted form. */
 export function fieldOf(event: SubmitEvent, name: string): string {
   const value = new FormData(event.target as HTMLFormElement).get(name);
   return typeof value === "string" ? value.trim() : "";

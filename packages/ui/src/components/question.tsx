@@ -1,4 +1,4 @@
-/** Asks before something changes for others. It says what will happen. */
+/** A confirmation dialog for actions that affect other people. It describes what will happen. */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
 
@@ -9,10 +9,10 @@ type QuestionProps = {
   readonly title: string;
   readonly yes: string;
   readonly no: string;
-  /** Cannot be taken back with a click. */
+  /** True if the action cannot easily be undone. */
   readonly isFinal?: boolean;
   readonly isPossible?: boolean;
-  /** Asks why, for the record. */
+  /** If true, the dialog asks for a reason for the audit log. */
   readonly takesReason?: boolean;
   readonly onYes: (reason: string | undefined) => void;
   readonly onEnd: () => void;

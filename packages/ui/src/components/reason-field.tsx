@@ -1,4 +1,4 @@
-/** Asks why, in dialogs and forms that change something. The server keeps it with the name of the token. */
+/** The reason field of dialogs and forms that make changes. The server stores the reason together with the token's name. */
 import type { JSX } from "preact";
 
 export const REASON_FIELD = "why";

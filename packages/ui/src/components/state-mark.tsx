@@ -1,4 +1,4 @@
-/** An icon for a state. Its color marks unusual states, and never carries the only information. */
+/** An icon for a state. Color highlights unusual states, but is never the only indicator. */
 import type { JSX } from "preact";
 
 type Mark = "run" | "wait" | "queue" | "call" | "retry" | "ask" | "pause" | "off" | "fail" | "done";

@@ -1,18 +1,18 @@
 /**
- * Where in the console one is: the part of the address behind "#". It has the page, its filters and their order, so that a link shows
- * the same to others. Browsers do not send it, so that no log has it.
+ * The current location in the UI, stored in the URL fragment. It includes the page, filters and sort order, so that a shared
+ * link shows the same view. Browsers do not send the fragment, so it never appears in server logs.
  */
 import { useLayoutEffect, useState } from "preact/hooks";
 
 export type Place = {
-  /** E.g. ["invocations", "inv_1abc"]; empty for the overview. */
+  /** The path segments, such as ["invocations", "inv_1abc"]. Empty for the overview. */
   readonly path: readonly string[];
   readonly query: Readonly<Record<string, string>>;
 };
 
 type Query = Readonly<Record<string, string | undefined>>;
 
-/** With its "?", or empty if no value is given. */
+/** Returns the query string with its leading "?", or "" if no value is defined. */
 export function queryText(query: Query): string {
   const given = Object.entries(query).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, value]],
@@ -30,7 +30,7 @@ export function goTo(path: readonly string[], query?: Query): void {
 
 export function usePlace(): Place {
   const [hash, setHash] = useState(location.hash);
-  // An ordinary effect runs after the page is painted, and would miss a link that is followed before.
+  // A regular effect runs after the first paint, and would miss a navigation that happens before then.
   useLayoutEffect(() => {
     const follow = (): void => setHash(location.hash);
     addEventListener("hashchange", follow);
@@ -51,6 +51,6 @@ function decoded(segment: string): string {
   try {
     return decodeURIComponent(segment);
   } catch {
-    return segment; // Typed by hand, and then it is what it says.
+    return segment; // Probably typed by hand, so use it literally.
   }
 }

@@ -1,21 +1,21 @@
-/** The address of the page's server, the token for it, and the context that shares the connection with all components. */
+/** Provides the server's address, the token, and the context that shares the connection with all components. */
 import { createContext, type Provider } from "preact";
 import { useContext } from "preact/hooks";
 
-/** The folder of the page's URL, so that the page also works under a path prefix of a proxy. */
+/** The directory of the page's URL, so that the UI also works under a proxy's path prefix. */
 export const ADDRESS: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
 
 type SessionTools<Session> = {
   readonly SessionProvider: Provider<Session | undefined>;
   readonly useSession: () => Session;
   readonly storedToken: () => string | undefined;
-  /** Undefined removes the token. */
+  /** Stores the token. Passing undefined removes it. */
   readonly storeToken: (token: string | undefined) => void;
 };
 
 /**
- * The token stays in `sessionStorage` under `tokenKey` until the tab is closed. Unlike a cookie, it is never sent automatically, so other
- * pages and other ports of the host do not receive it.
+ * Creates the session context and token storage. The token is kept in `sessionStorage` under `tokenKey` until the tab is
+ * closed. Unlike a cookie, it is never sent automatically, so other pages and other ports of the host do not receive it.
  */
 export function defineSession<Session>(tokenKey: string): SessionTools<Session> {
   const context = createContext<Session | undefined>(undefined);

@@ -1,9 +1,9 @@
-/** A page's heading with what stands below it. The heading is the answer. */
+/** A page's heading and content. The heading states the page's main finding. */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect } from "preact/hooks";
 
 type SheetProps = {
-  /** For the window, and for the list of open tabs. */
+  /** The document title, shown in the window and tab. */
   readonly title: string;
   readonly heading: ComponentChildren;
   readonly children?: ComponentChildren;

@@ -1,4 +1,4 @@
-/** What is around every page: its name, what is true everywhere, and the ways to the other pages. */
+/** The layout around every page: the product name, the global status and the navigation. */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
@@ -7,25 +7,25 @@ import { ThemeButton } from "./theme-button.tsx";
 
 type Entry = {
   readonly name: string;
-  /** First part of its addresses; "" for the one without. */
+  /** The first path segment of the page's links, or "" for the root page. */
   readonly section: string;
 };
 
 type ShellProps = {
-  /** Of the product. */
+  /** The product name. */
   readonly name: string;
   readonly place: Place;
-  /** In the order of the navigation. */
+  /** The pages, in navigation order. */
   readonly pages: readonly Entry[];
-  /** In the header, behind the name. */
+  /** Shown in the header, after the name. */
   readonly status?: ComponentChildren;
-  /** In the header, at its end. */
+  /** Shown at the end of the header. */
   readonly account?: ComponentChildren;
   readonly children: ComponentChildren;
 };
 
 export function Shell({ name, place, pages, status, account, children }: ShellProps): JSX.Element {
-  // A new page begins at its top, and screen readers read its heading.
+  // After a navigation, scroll to the top and focus the heading so that screen readers announce it.
   const page = place.path.join("/");
   const [first] = useState(page);
   useEffect(() => {
@@ -53,7 +53,7 @@ export function Shell({ name, place, pages, status, account, children }: ShellPr
 
 type NavigationProps = { readonly pages: readonly Entry[]; readonly section: string };
 
-/** A phone has room for a few pages; the others are behind "More". */
+/** The navigation bar. On a phone, only a few pages fit and the rest appear under "More". */
 function Navigation({ pages, section }: NavigationProps): JSX.Element {
   const [isOpen, setIsOpen] = useState(false);
   useEffect(() => setIsOpen(false), [section]);

@@ -1,4 +1,4 @@
-/** Asks for a token. */
+/** A sign-in form that asks for a token. */
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -9,9 +9,9 @@ import { errorText } from "../text/error-text.ts";
 type SignInProps = {
   readonly heading: string;
   readonly label: string;
-  /** Where one has it from. */
+  /** Explains where to get the token. */
   readonly children: ComponentChildren;
-  /** Whether the server knows it. */
+  /** Resolves with true if the server accepts the token. */
   readonly check: (token: string) => Promise<boolean>;
   readonly onToken: (token: string) => void;
 };

@@ -1,4 +1,4 @@
-/** Light or dark: the system's choice, until someone makes another one. */
+/** Switches between the light and dark themes. The system preference applies until the user chooses one. */
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 

@@ -1,4 +1,4 @@
-/** Debian's Chromium, or what else there is of its kind. */
+/** The executable names of Debian's Chromium and compatible browsers. */
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
@@ -6,7 +6,7 @@ import { chromium, type Browser } from "playwright-core";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
 
-// Nothing is downloaded.
+// Use an installed browser. Nothing is downloaded.
 const folders = (process.env["PATH"] ?? "").split(delimiter);
 const executable = NAMES.flatMap((name) => folders.map((folder) => join(folder, name))).find((path) =>
   existsSync(path),
@@ -14,10 +14,13 @@ const executable = NAMES.flatMap((name) => folders.map((folder) => join(folder, 
 const NEEDS = "needs Chromium: apt-get install chromium";
 if (executable === undefined) console.log(`NOT TRIED: pages in a browser: ${NEEDS}`);
 
-/** For the `describe` around the tests. The time is for all of them: a browser that shares two processors with others takes minutes. */
+/**
+ * Options for the `describe` around browser tests. The timeout covers the whole suite, which takes minutes on two shared
+ * cores.
+ */
 export const IN_BROWSER = { skip: executable === undefined ? NEEDS : false, timeout: 3_400_000 };
 
 export function launch(): Promise<Browser> {
-  // Its sandbox refuses to work for root, as whom containers run tests.
+  // Chromium's sandbox does not work as root, which is how containers run the tests.
   return chromium.launch({ executablePath: executable ?? "", chromiumSandbox: process.getuid?.() !== 0 });
 }

@@ -1,9 +1,9 @@
-/** Tabs of a browser, and what makes the pages in them hard to use. */
+/** Helpers that open browser tabs and check pages for usability problems. */
 import { until } from "@holdfast/testkit";
 import axe from "axe-core";
 import type { Browser, BrowserContextOptions, Locator, Page, Request } from "playwright-core";
 
-/** For a machine that does much else. */
+/** A generous timeout for busy machines. */
 const PATIENCE_MS = 90_000;
 
 export const WIDE = { viewport: { width: 1280, height: 800 } };
@@ -15,10 +15,10 @@ const LOOKS = [
 
 type TabOptions = {
   readonly browser: Browser;
-  /** What the browser complains about is added to it. */
+  /** Receives the browser's page errors and console errors. */
   readonly complaints: string[];
   readonly look?: BrowserContextOptions;
-  /** Requests for these addresses fail, as behind some proxies. */
+  /** Requests to these URLs fail, as they do behind some proxies. */
   readonly blocked?: readonly string[];
 };
 
@@ -29,14 +29,14 @@ export async function openTab({ browser, complaints, look = WIDE, blocked = [] }
   page.setDefaultTimeout(PATIENCE_MS);
   page.on("pageerror", ({ message }) => complaints.push(message));
   page.on("console", (message) => {
-    // The server may refuse something, and the page says so.
+    // Ignore failed requests. The server may reject a request, and the page reports that itself.
     if (message.type() === "error" && !message.text().startsWith("Failed to load"))
       complaints.push(message.text());
   });
   return page;
 }
 
-/** Pages rest for up to ten seconds between two answers. In this tab they rest for a fifth of that. Other timers stay as they are. */
+/** Makes a tab poll five times as often, by shortening timers of 1 to 10 seconds. Other timers are unchanged. */
 export async function hurried(page: Page): Promise<Page> {
   await page.addInitScript(() => {
     const wait = setTimeout.bind(globalThis);
@@ -46,11 +46,11 @@ export async function hurried(page: Page): Promise<Page> {
 }
 
 /**
- * What makes pages hard to read or to hear, or wider than the window: light, dark and on a phone. `prepare` may open what is closed at
- * first.
+ * Returns the accessibility violations and horizontal overflow of the given pages, in the light theme, the dark theme and at
+ * phone size. `prepare` can expand content that is initially collapsed.
  *
- * @param open A tab whose requests all end: what is waited for is that nothing is under way.
- * @param url What the paths stand behind, with a "#" between them.
+ * @param open Opens a tab. All of its requests must finish, because the check waits until none is in flight.
+ * @param url The base URL. Each path is appended after a "#".
  */
 export async function findHardToUse(
   open: (look: BrowserContextOptions) => Promise<Page>,
@@ -86,7 +86,7 @@ async function faultsOfPage(): Promise<readonly string[]> {
   return scrollWidth === clientWidth ? faults : [...faults, "can be scrolled sideways"];
 }
 
-/** Returns a function that waits until the page has drawn its answers, and asks for no more. */
+/** Returns a function that waits until the page has rendered its responses and sends no more requests. */
 function watchRequests(page: Page): () => Promise<void> {
   const underWay = new Set<Request>();
   let ended = 0;
@@ -99,7 +99,7 @@ function watchRequests(page: Page): () => Promise<void> {
   return async () => {
     await until(async () => {
       const before = ended;
-      // A part of the page sends its request in the frame after the one that draws it.
+      // A component sends its request one frame after it is rendered.
       for (let frame = 0; frame < 3; frame++)
         await page.evaluate(() => new Promise(globalThis.requestAnimationFrame));
       return underWay.size === 0 && ended === before;
@@ -112,7 +112,7 @@ export async function heading(page: Page, text?: string | RegExp): Promise<void>
   await page.getByRole("heading", { level: 1, ...(text === undefined ? {} : { name: text }) }).waitFor();
 }
 
-/** Clicks the button with this name. A text has to be all of it. */
+/** Clicks the button with this name. A string must match the whole name. */
 export function press(within: Page | Locator, name: string | RegExp): Promise<void> {
   return within.getByRole("button", { name, exact: true }).click();
 }

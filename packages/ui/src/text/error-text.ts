@@ -1,4 +1,4 @@
-/** The message of an error, followed by its hint if it has one. */
+/** Returns the message of an error, followed by its hint if it has one. */
 export function errorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (!("hint" in error) || typeof error.hint !== "string") return error.message;

@@ -1,4 +1,4 @@
-/** 1,048,213. */
+/** Formats a count with thousands separators, such as "1,048,213". */
 export function shownCount(count: number): string {
   return count.toLocaleString("en-US");
 }

@@ -6,7 +6,7 @@ import { shownDuration, shownMoment } from "./shown-time.ts";
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 
-test("a duration has two units at most, and is rounded down", () => {
+test("a duration has at most two units and is rounded down", () => {
   const shown = [-5, 0, 118, 1_290, 2_000, 48_900, 90 * MINUTE - 1, 2 * HOUR, 52 * HOUR + MINUTE].map(
     shownDuration,
   );
@@ -14,7 +14,7 @@ test("a duration has two units at most, and is rounded down", () => {
   assert.deepEqual(shown, expected);
 });
 
-test("a moment says as much as is needed to know it", () => {
+test("a timestamp includes the date and year only when they differ from today's", () => {
   const now = new Date(2030, 5, 15, 14, 0, 0).getTime();
   assert.equal(shownMoment(new Date(2030, 5, 15, 9, 5, 7).getTime(), now), "09:05:07");
   assert.equal(shownMoment(new Date(2030, 5, 14, 9, 5, 7).getTime(), now), "14 Jun 09:05");

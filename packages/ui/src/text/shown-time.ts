@@ -1,4 +1,4 @@
-/** Durations and moments as people read them. */
+/** Formats durations and timestamps for display. */
 
 import { DAY, HOUR, MINUTE, SECOND } from "@holdfast/protocol";
 
@@ -11,7 +11,7 @@ const UNITS = [
 const TENTHS_BELOW = 10 * SECOND;
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/** Two units at most, rounded down: "118 ms", "1.2 s", "5 h 12 min", "2 d 4 h". */
+/** Formats a duration with at most two units, rounded down: "118 ms", "1.2 s", "5 h 12 min", "2 d 4 h". */
 export function shownDuration(given: number): string {
   const ms = Math.max(0, Math.floor(given));
   if (ms < SECOND) return `${ms} ms`;
@@ -22,7 +22,10 @@ export function shownDuration(given: number): string {
   return `${Math.floor(ms / size)} ${unit}${rest === 0 || next === undefined ? "" : ` ${rest} ${next[0]}`}`;
 }
 
-/** In the time zone of the browser: "14:32:20", on another day "19 Dec 14:32", in another year "2025-12-19 14:32". */
+/**
+ * Formats a time in the browser's time zone: "14:32:20" today, "19 Dec 14:32" on another day, and "2025-12-19 14:32" in
+ * another year.
+ */
 export function shownMoment(time: number, now: number): string {
   const date = new Date(time);
   const today = new Date(now);

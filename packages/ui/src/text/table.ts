@@ -1,4 +1,4 @@
-/** Aligned tables for terminals. */
+/** Formats aligned tables for terminals. */
 
 import { shownLine } from "@holdfast/protocol";
 
@@ -9,13 +9,13 @@ export type TableCell<Style> = string | { readonly text: string; readonly style:
 type TableColumn = { readonly title: string; readonly align?: "right" };
 
 type TableLook<Style> = {
-  /** Titles have the style "dim". */
+  /** Applies a style to text. Column titles use the style "dim". */
   readonly paint: (style: Style | "dim", text: string) => string;
-  /** Gets the widths that the columns need, and lowers those that have to give way. What no longer fits is shortened. */
+  /** Receives the widths that the columns need and may reduce them in place. Text that no longer fits is truncated. */
   readonly narrow: (widths: number[]) => void;
 };
 
-/** The titles, then the rows, without trailing blanks. Control characters in cells become escapes. */
+/** Returns the title line and the rows, without trailing spaces. Control characters in cells are escaped. */
 export function tableLines<Style>(
   columns: readonly TableColumn[],
   rows: ReadonlyArray<ReadonlyArray<TableCell<Style>>>,
@@ -50,7 +50,7 @@ const WIDE =
   /\p{Emoji_Presentation}|[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u;
 const ASCII_ONLY = /^[\u0020-\u007e]*$/;
 
-/** Created when it is first needed, because that takes 20 ms and a server never needs it. */
+/** Created lazily, because that takes 20 ms and a server never needs it. */
 let segmenter: Intl.Segmenter | undefined;
 
 function charactersOf(text: string): Intl.Segments {
@@ -58,7 +58,7 @@ function charactersOf(text: string): Intl.Segments {
   return segmenter.segment(text);
 }
 
-/** Width of a text without control characters, in columns of a terminal. */
+/** Returns the width of a string in terminal columns. The string must not contain control characters. */
 export function widthOf(text: string): number {
   if (ASCII_ONLY.test(text)) return text.length;
   let width = 0;
@@ -66,7 +66,7 @@ export function widthOf(text: string): number {
   return width;
 }
 
-/** Shortens a text that is wider than allowed, and ends it with "…". */
+/** Truncates a string that is wider than `widthMax`, and ends it with "…". */
 function shortened(text: string, widthMax: number): string {
   if (widthOf(text) <= widthMax) return text;
   let result = "";
