@@ -3,14 +3,14 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The repository's root folder, with a slash at the end. */
+/** The repository's root directory, with a trailing slash. */
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
 const GENERATED_FOLDERS = new Set(["node_modules", "dist", "coverage"]);
 
 /**
- * Every file that is or could be committed: tracked ones and new ones that .gitignore does not exclude, as sorted
- * paths relative to the root. Without git (an unpacked archive) everything outside of generated and hidden folders.
+ * Returns the tracked files and the untracked files that .gitignore does not exclude, as sorted paths relative to the root.
+ * Without git, as in an unpacked archive, returns all files outside generated and hidden directories.
  */
 export function listSourceFiles(): readonly string[] {
   const git = spawnSync("git", ["ls-files", "--cached", "--others", "--exclude-standard", "-z"], {
@@ -23,14 +23,14 @@ export function listSourceFiles(): readonly string[] {
 }
 
 /**
- * Whether a file exists for tests alone. Tests end in `.test.ts`, suites that several implementations pass in `.contract.ts`;
- * programs, harnesses and fakes for them are in a folder `testing/`. All of interop/ is tests.
+ * Returns true for test-only files: tests (`.test.ts`), suites shared by several implementations (`.contract.ts`), the
+ * programs, harnesses and fakes in `testing/` directories, and all of interop/.
  */
 export function isTestFile(path: string): boolean {
   return /\.(test|contract)\.ts$|(^|\/)testing\/|^interop\//.test(path);
 }
 
-/** Whether a file is of a program that tries or measures the product. None of them is in a package that users get. */
+/** Returns true if a file belongs to a program that tests or measures the product. None of these is in a published package. */
 export function isHarness(path: string): boolean {
   return /^(bench|fault-tests|fuzz|interop|packages\/(simulator|testkit))\//.test(path);
 }

@@ -1,4 +1,4 @@
-/** What comes with an installation, and what our package brings: who could run code there, and under which licence. */
+/** Checks the repository's dependencies and the published package for install scripts, integrity hashes and licenses. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, utimesSync } from "node:fs";
@@ -10,7 +10,7 @@ import { ROOT } from "./source-files.ts";
 
 const TIMEOUT = { timeout: 300_000 };
 const RUNTIME_DEPENDENCIES_MAX = 3;
-/** Dependencies of workspaces that are bundled into the package and not installed with it. */
+/** The workspace dependencies that are bundled into the package instead of being installed with it. */
 const BUNDLED = ["jose"];
 const LICENCES = new Set([
   "MIT",
@@ -20,14 +20,17 @@ const LICENCES = new Set([
   "BSD-3-Clause",
   "0BSD",
   "Unlicense",
-  // Whoever uses it chooses. We choose the first.
+  // A dual license. We use it under BSD-3-Clause.
   "(BSD-3-Clause OR GPL-2.0)",
 ]);
-/** Under a licence that binds whoever passes it on. Tests use it, and no package has it. */
+/** Packages whose license imposes obligations on redistribution. Only tests use them, and no published package includes them. */
 const FOR_TESTS_ONLY = new Map([["node_modules/axe-core", "MPL-2.0"]]);
-/** Runs when it is installed: fetches the program it is. A tool for building, never part of a server. */
+/**
+ * The packages that may have install scripts. esbuild's script fetches its binary. It is a build tool and never part of a
+ * server.
+ */
 const INSTALL_SCRIPTS = new Set(["node_modules/esbuild"]);
-/** What npm runs, or asks its user about, when a package is installed from a registry, a tarball or git. */
+/** The scripts that npm runs, or prompts for, when a package is installed from a registry, a tarball or git. */
 const LIFECYCLE = ["preinstall", "install", "postinstall", "prepare"];
 const NOT_FOR_USERS =
   /\.(test|contract|bench)\.ts$|fixtures\/|testing\/.*contract|\.pem$|\.env|node_modules\//;
@@ -59,12 +62,12 @@ const locked = Object.entries(
 ).filter(([path, { link }]) => path.startsWith("node_modules/") && link !== true);
 const published = json<Manifest>("package.json");
 
-/** A program for one platform, of which one is installed. `tools/lock-platforms.ts` adds those the registry in use lacked. */
+/** Returns true for a platform-specific binary package. `tools/lock-platforms.ts` adds those that the registry in use lacked. */
 function isForOnePlatform({ os, cpu, optional }: Locked): boolean {
   return optional === true && os !== undefined && cpu !== undefined;
 }
 
-test("a server needs few packages, none of which runs anything when it is installed", () => {
+test("a server has few runtime dependencies, and none has an install script", () => {
   const runtime = Object.keys(published.dependencies ?? {});
   assert.ok(runtime.length > 0);
   assert.ok(runtime.length <= RUNTIME_DEPENDENCIES_MAX, runtime.join(", "));
@@ -77,14 +80,14 @@ test("a server needs few packages, none of which runs anything when it is instal
     if (hasInstallScript === true) assert.ok(INSTALL_SCRIPTS.has(path), path);
 });
 
-test("a dependency is asked for by its exact version, the one that the workspaces are tested with", () => {
+test("each dependency is pinned to the exact version that the workspaces are tested with", () => {
   const workspaces = readdirSync(join(ROOT, "packages")).map((name) =>
     json<Manifest>(`packages/${name}/package.json`),
   );
   const outside = workspaces
     .flatMap(({ dependencies }) => Object.entries(dependencies ?? {}))
     .filter(([name]) => !name.startsWith("@holdfast/"));
-  // The drivers of shared logs are installed by those who need one, in a version that they choose.
+  // Users who need a shared log driver install it themselves, in a version of their choice.
   const drivers = published.peerDependencies ?? {};
   const own = outside.filter(([name]) => !(name in drivers) && !BUNDLED.includes(name));
   assert.deepEqual(published.dependencies, Object.fromEntries(own));
@@ -96,7 +99,7 @@ test("a dependency is asked for by its exact version, the one that the workspace
   for (const version of Object.values(published.dependencies ?? {})) assert.match(version, /^\d+\.\d+\.\d+$/);
 });
 
-test("every locked package has a hash, except those that are only ever installed on another platform", () => {
+test("every locked package has a hash, except those that are installed only on another platform", () => {
   assert.ok(locked.length > 50);
   for (const [path, entry] of locked) {
     if (entry.integrity === undefined) assert.ok(isForOnePlatform(entry), path);
@@ -104,7 +107,7 @@ test("every locked package has a hash, except those that are only ever installed
   }
 });
 
-test("every package that is installed here has a hash and a licence that was agreed to", () => {
+test("every installed package has a hash and an approved license", () => {
   for (const [path, { integrity, license }] of locked) {
     let installed: Manifest;
     try {
@@ -120,22 +123,18 @@ test("every package that is installed here has a hash and a licence that was agr
   }
 });
 
-test("our own package runs nothing when it is installed", () => {
+test("the published package has no install scripts", () => {
   for (const script of LIFECYCLE) assert.equal(published.scripts?.[script], undefined, script);
 });
 
-test(
-  "packing twice gives the same bytes, whatever the files' times, and nothing that is for us only",
-  TIMEOUT,
-  async () => {
-    const first = await pack();
-    const now = new Date();
-    utimesSync(join(ROOT, "package.json"), now, now);
-    assert.equal((await pack()).integrity, first.integrity);
-    assert.ok(first.files.length > 1);
-    for (const { path } of first.files) assert.doesNotMatch(path, NOT_FOR_USERS);
-  },
-);
+test("packing is reproducible regardless of file times, and excludes internal files", TIMEOUT, async () => {
+  const first = await pack();
+  const now = new Date();
+  utimesSync(join(ROOT, "package.json"), now, now);
+  assert.equal((await pack()).integrity, first.integrity);
+  assert.ok(first.files.length > 1);
+  for (const { path } of first.files) assert.doesNotMatch(path, NOT_FOR_USERS);
+});
 
 type Packed = {
   readonly integrity: string;

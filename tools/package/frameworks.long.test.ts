@@ -1,4 +1,4 @@
-/** Follows the pages in docs/frameworks to the letter, in a folder outside of the repository, with the package as it is published. */
+/** Follows the guides in docs/frameworks exactly, using the packed package in a directory outside the repository. */
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -9,7 +9,7 @@ import { Child, type ChildOptions, freePort, runProgram, TemporaryDirectory, unt
 import { ROOT } from "../source-files.ts";
 
 const PAGES = join(ROOT, "docs/frameworks");
-/** Packages that the pages need. The versions are exact, so that a new release changes no result. */
+/** The packages that the guides need. The versions are pinned so that a new release cannot change the results. */
 const PACKAGES = [
   "@hono/node-server@2.1.13",
   "@types/node@24.19.2",
@@ -29,7 +29,7 @@ const PACKAGES = [
 const INSTALL_MS_MAX = 1_800_000;
 const PORT_IN_PAGES = /\b3000\b/g;
 
-/** Served with the workflow of the page: a step that lasts until its signal aborts. */
+/** A service that is served alongside the guide's workflow. Its step runs until its signal aborts. */
 const PROBE = `
 import { service } from "holdfast";
 const probe = service("probe", {
@@ -46,7 +46,7 @@ const probe = service("probe", {
 });
 `;
 
-/** In place of wrangler, which looks things up on the internet: what it does with the Worker and with the runtime. */
+/** A workerd configuration that stands in for wrangler, which needs internet access. It runs the Worker as wrangler would. */
 const WORKERD = `
 using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
@@ -61,7 +61,7 @@ const app :Workerd.Worker = (
 const BUNDLE =
   "esbuild worker.ts --bundle --format=esm --outfile=worker.js --conditions=workerd,worker,browser --external:node:*";
 
-describe("the pages on frameworks", () => {
+describe("the framework guides", () => {
   const directory = new TemporaryDirectory();
   const environment = {
     PATH: [join(directory.path, "node_modules/.bin"), dirname(process.execPath), process.env["PATH"]].join(
@@ -82,7 +82,7 @@ describe("the pages on frameworks", () => {
   const start = (command: string, options = {}) =>
     new Child({ command: "sh", args: ["-c", command], ...here(options) });
   const run = (command: string, options = {}) => runProgram("sh", ["-c", command], here(options));
-  /** A command of the installed package, to the server of this test. */
+  /** Runs a command of the installed package against this test's server. */
   const holdfast = (words: string): Promise<string> =>
     run(`holdfast ${words}`, {
       environment: { HOLDFAST_ADMIN_URL: urls.adminUrl, HOLDFAST_INGRESS_URL: urls.ingressUrl },
@@ -94,7 +94,7 @@ describe("the pages on frameworks", () => {
       const tarball = readdirSync(directory.path).find((name) => name.endsWith(".tgz"));
       writeFileSync(directory.file("package.json"), JSON.stringify({ private: true, type: "module" }));
       await run(`npm install --no-audit --no-fund --ignore-scripts ./${tarball} ${PACKAGES.join(" ")}`);
-      // The only one of them that cannot do without its script.
+      // Bun is the only one of these packages that needs its install script.
       await run("node install.js", { directory: directory.file("node_modules/bun") });
       server = start("exec holdfast serve --data ./data --ingress-port 0 --admin-port 0 --json");
       urls = await server.line("the server's addresses", (line) => {
@@ -110,7 +110,7 @@ describe("the pages on frameworks", () => {
     directory[Symbol.dispose]();
   });
 
-  /** Writes the files of a page, and starts what it says. */
+  /** Writes the files of a guide, runs its commands and returns the running app. */
   const follow = async (page: string, folder: string, port: number): Promise<Child> => {
     const at = { directory: folder, environment: { PORT: String(port) } };
     for (const [path, text] of [...filesIn("README.md"), ...filesIn(page)])
@@ -130,7 +130,7 @@ describe("the pages on frameworks", () => {
   };
 
   for (const page of readdirSync(PAGES).filter((name) => name !== "README.md")) {
-    it(`${page}: the app runs a workflow, and a cancel stops a step`, async () => {
+    it(`${page}: the app runs a workflow, and a cancellation stops a step`, async () => {
       const port = await freePort();
       await using app = await follow(page, directory.make(page.replace(".md", "")), port);
       const url = `http://localhost:${port}/api/holdfast`;
@@ -149,7 +149,7 @@ describe("the pages on frameworks", () => {
       await app.says(/hanging/);
       await holdfast(`invocations cancel ${invocationId}`);
       await app.says(/aborted/);
-      // The app says it before the server has heard of it.
+      // The app logs the abort before the server has recorded it.
       await until(async () =>
         /^Status +failed/m.test(await holdfast(`invocations describe ${invocationId}`)),
       );
@@ -172,13 +172,13 @@ function write(path: string, text: string, port: number): void {
   writeFileSync(path, text.replace(PORT_IN_PAGES, String(port)));
 }
 
-/** The blocks of code that begin with the name of a file. */
+/** Returns the code blocks whose first line is a comment with a file name. */
 function filesIn(page: string): ReadonlyArray<readonly [path: string, text: string]> {
   const blocks = readFileSync(join(PAGES, page), "utf8").matchAll(/^```\w+\n\/\/ (\S+)\n([\s\S]*?)^```/gm);
   return Array.from(blocks, ([, path = "", text = ""]) => [path, text]);
 }
 
-/** The last of them is the app. */
+/** Returns the shell commands in a guide. The last one starts the app. */
 function commandsIn(page: string): readonly string[] {
   const blocks = readFileSync(join(PAGES, page), "utf8").matchAll(/^```sh\n([\s\S]*?)^```/gm);
   return Array.from(blocks, ([, text = ""]) => text.trim().split("\n")).flat();

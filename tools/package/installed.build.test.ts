@@ -1,6 +1,6 @@
 /**
- * The package as its users get it: installed in a folder outside of the repository, from a tarball and from a git URL. npm's own
- * cache keeps the compilers and the test runner that come with it.
+ * Tests the package as users receive it: installed from a tarball and from a git URL, in a directory outside the repository.
+ * npm's cache holds the compilers and the test runner that are installed alongside it.
  */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -117,7 +117,7 @@ export const orders = service("orders", {
 });`,
 };
 
-/** The command starts with the `node` that is found first. */
+/** The `holdfast` command runs on the first `node` in PATH. */
 const environment = { PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter) };
 
 describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
@@ -161,7 +161,7 @@ describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
     assert.equal(JSON.parse((await check.ended).stdout).groups[0].place, "next.ts:6");
   });
 
-  it("writes a first project, whose workflow survives `kill -9`", async (t) => {
+  it("scaffolds a project whose workflow survives `kill -9`", async (t) => {
     await run(binary(".bin/holdfast"), "init", "first", "--no-install");
     const project = join(folder, "first");
     const tested = await runProgram(process.execPath, ["--test", "--test-reporter=tap"], {
@@ -183,14 +183,14 @@ describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
     assert.equal(await second.logged(), "switching traffic to image-of-shop-42");
   });
 
-  it("is bundled with a program that embeds the engine, without the drivers of shared logs", async () => {
+  it("can be bundled into a program that embeds the engine, without the shared log drivers", async () => {
     const bundle = { entryPoints: ["program.ts"], bundle: true, platform: "node", format: "esm" } as const;
     await build({ ...bundle, absWorkingDir: folder, outfile: "bundled.mjs" });
     const stdout = await run(process.execPath, "bundled.mjs");
     assert.match(stdout, /^paid for a lamp, shipped$/m);
   });
 
-  describe("with the tools of its users", () => {
+  describe("with common user tools", () => {
     before(() => run("npm", "install", "--no-audit", "--no-fund", "--save-dev", ...TOOLS));
 
     for (const compiler of ["typescript-5", "typescript-7"]) {
@@ -233,13 +233,13 @@ describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-// npm builds it in a clone of its own, with the program that makes the tarball.
+// npm builds the package in its own clone, using the same script that builds the tarball.
 const skip = !existsSync(join(ROOT, ".git")) && "this is no clone";
 describe("the package from a git URL", { skip, timeout: TIMEOUT_MS }, () => {
   suite(async () => `git+${pathToFileURL(ROOT).href}`);
 });
 
-/** Installs what `source` names, and tests that it is whole and runs. */
+/** Installs the package from `source`, and tests that it is complete and runs. */
 function suite(source: () => Promise<string>) {
   const folder = new TemporaryDirectory().path;
   const run = (file: string, ...args: string[]) => runProgram(file, args, { directory: folder, environment });
@@ -250,7 +250,7 @@ function suite(source: () => Promise<string>) {
     await run("npm", "install", "--no-audit", "--no-fund", await source());
   });
 
-  it("is small, and brings no runtime of its own", () => {
+  it("is small and does not include its own runtime", () => {
     const packages = readdirSync(binary("")).flatMap((name) =>
       name.startsWith("@") ? readdirSync(binary(name)) : name.startsWith(".") ? [] : [name],
     );
@@ -268,7 +268,7 @@ function suite(source: () => Promise<string>) {
     assert.ok(licenses.includes(readFileSync(join(ROOT, "node_modules/jose/LICENSE.md"), "utf8").trim()));
   });
 
-  it("contains every file that its package.json names, and the sources that its maps lead to", () => {
+  it("contains every file that its package.json names, and the sources of its source maps", () => {
     const root = binary("holdfast");
     const {
       scripts: _,
@@ -285,11 +285,11 @@ function suite(source: () => Promise<string>) {
     assert.equal(map.sourcesContent.length, map.sources.length);
   });
 
-  it("has its command", async () => {
+  it("provides the holdfast command", async () => {
     assert.match(await run(binary(".bin/holdfast"), "version"), /^holdfast \d/);
   });
 
-  it("continues an embedded workflow after `kill -9`, without its finished steps", async () => {
+  it("resumes an embedded workflow after `kill -9` without repeating completed steps", async () => {
     const hanging = { directory: folder, environment: { HANGS: "1" } };
     const program = new Child({ command: process.execPath, args: ["program.ts"], ...hanging });
     await program.says(/^shipping\n/m);
@@ -301,7 +301,7 @@ function suite(source: () => Promise<string>) {
   return { folder, run, binary };
 }
 
-/** `npm run dev`, once its services are ready. */
+/** Starts `npm run dev` and resolves when its services are ready. */
 async function dev(t, project: string) {
   const words = ["run", "--silent", "dev", "--", "--ingress-port", "0", "--admin-port", "0", "--json"];
   const child = new Child({ command: "npm", args: words, directory: project, environment });

@@ -1,4 +1,7 @@
-/** The manifests in deploy/kubernetes, against the schemas of Kubernetes. `kubernetes-validate` contains those, and asks no cluster. */
+/**
+ * Validates the manifests in deploy/kubernetes against the Kubernetes schemas. `kubernetes-validate` includes them and needs
+ * no cluster.
+ */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
@@ -14,7 +17,7 @@ const MANIFESTS = join(ROOT, "deploy/kubernetes");
 const hasPython = spawnSync("python3", ["-c", "import ensurepip"]).status === 0;
 
 test(
-  "Kubernetes knows every field of the manifests",
+  "the manifests are valid against the Kubernetes schemas",
   { skip: !hasPython && "needs python3 with venv" },
   async () => {
     using python = new TemporaryDirectory();

@@ -1,5 +1,6 @@
-// Makes the package `holdfast` in dist/: JavaScript, source maps and declarations (docs/packaging.md). npm runs this as
-// "prepare", after `npm install` in a checkout and before it packs, on whatever Node there is: so it is plain JavaScript.
+// Builds the `holdfast` package in dist/: JavaScript, source maps and declarations (docs/packaging.md). npm runs this in its
+// "prepare" phase, after `npm install` in a checkout and before packing. It runs on the machine's own Node, so it is plain
+// JavaScript.
 //
 //   node tools/package/library.mjs            everything
 //   node tools/package/library.mjs console    only the console, for a server that runs from the sources
@@ -17,10 +18,13 @@ import { embedThreads } from "./embed-threads.mjs";
 import { LIBRARY, PORTABLE, PROGRAMS } from "./entry-points.mjs";
 import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
 
-/** What is in dist/ beside them (the executable) is left alone. */
+/** The directories that this script writes. Other contents of dist/, such as the executable, are not touched. */
 const FOLDERS = ["console", "node", "portable", "slipway", "types"];
 const HERE = "tools/package";
-/** Source maps of the server and the command would add 4 MB. Their bundles are not minified, and name each source file. */
+/**
+ * Source maps for the server and the CLI would add 4 MB. Their bundles are not minified and contain the name of each source
+ * file.
+ */
 const WITHOUT_MAPS = /^packages\/(cli|server|engine|storage|log-\w+)\//;
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -32,8 +36,9 @@ const PAGES = new Map([
 ]);
 
 /**
- * A checkout can be installed while its sources are being worked at, or without what only development needs: they run without dist. A
- * package cannot. npm sets the last variable while it installs a clone to make the package of a git URL.
+ * True if npm is installing a checkout. A failed build is tolerated then, because a checkout runs without dist, and its
+ * sources may be mid-edit or its dev dependencies omitted. A package needs dist. npm sets `_PACOTE_NO_PREPARE_` when it
+ * installs a clone to build a package from a git URL.
  */
 const isInstallingCheckout =
   process.env["npm_lifecycle_event"] === "postprepare" &&
@@ -67,7 +72,7 @@ async function make(build) {
 }
 
 /**
- * A server reads the page each time it is asked for, and never half of it.
+ * Builds one page and replaces its file atomically, because a server reads the file on every request.
  *
  * @param {typeof import("esbuild").build} build
  * @param {import("./console.mjs").Page} page
@@ -82,14 +87,15 @@ async function makePage(build, page) {
 }
 
 /**
- * Nothing outside `making` is ever half written: what is finished is renamed, what says that it is current comes last.
+ * Builds in the directory `making` and renames the results into place, so that no partial output is visible. The file that
+ * marks the build as current is written last.
  *
  * @param {string} making
  * @param {typeof import("esbuild").build} build
  */
 async function makeWithin(making, build) {
-  // By the clock of the file system, which is coarser than the one of the process: a file that was saved a moment later can
-  // have an earlier time than Date.now().
+  // Use the file system's clock, which is coarser than the process's. A file that is saved slightly later can have an
+  // earlier timestamp than `Date.now()`.
   const begun = statSync(making).mtimeMs;
   const { files, inputs } = await compile(build);
   for (const [path, text] of declarationsOf(root, LIBRARY, join(making, "declarations"))) {
@@ -98,10 +104,10 @@ async function makeWithin(making, build) {
 
   const list = join(dist, INPUTS_FILE);
   rmSync(list, { force: true });
-  // Made again from the same sources, it stays for the servers that run it.
+  // If the output is unchanged, leave it in place for the servers that are running from it.
   if (!isMade(files)) replace(making, files);
   const prints = [...inputs].map((path) => [path, fingerprint(join(root, path))]);
-  // Whether a file was read before or after it was saved is not to be known.
+  // If a source was saved during the build, the build may have read its old contents, so do not mark it as current.
   if (prints.every(([, [, mtimeMs]]) => mtimeMs < begun)) {
     writeFileSync(join(making, INPUTS_FILE), `${JSON.stringify(Object.fromEntries(prints))}\n`);
     renameSync(join(making, INPUTS_FILE), list);
@@ -116,12 +122,13 @@ async function compile(build) {
   /** @type {import("esbuild").BuildOptions} */
   const options = {
     absWorkingDir: root,
-    // The oldest Node that runs handlers. What it lacks of a newer one's library is brought along.
+    // The oldest Node that can run handlers. The newer APIs that it lacks are polyfilled.
     target: "node20.11",
     define: { "Promise.withResolvers": "withResolvers" },
     inject: [`${HERE}/older-node.mjs`],
     alias: { "node:sqlite": join(root, HERE, "sqlite.mjs") },
-    // Packages that only a workspace depends on are bundled. The drivers of shared logs and outboxes are installed by those who need one.
+    // Dependencies of workspaces alone are bundled. Users install the drivers for shared logs and outboxes if they need
+    // them.
     external: Object.keys({ ...dependencies, ...peerDependencies }),
   };
   /** @type {Set<string>} */
@@ -145,7 +152,7 @@ async function compile(build) {
       platform,
       outdir: join(dist, folder),
       bundle: true,
-      // What two entry points share is one file for both: a class is the same class, wherever it is imported from.
+      // Code that entry points share goes into one chunk, so that a class has the same identity from every entry point.
       splitting: true,
       format: "esm",
       sourcemap: true,

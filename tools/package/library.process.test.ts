@@ -1,4 +1,4 @@
-/** What npm does in a clone whose dependencies are not installed. */
+/** Tests npm's behavior in a clone whose dependencies are not installed. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, readdirSync } from "node:fs";
@@ -9,7 +9,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { ROOT } from "../source-files.ts";
 
-test("no package is made without its code, but the clone can be installed", (t) => {
+test("packing fails if the code cannot be built, but installing the clone succeeds", (t) => {
   const clone = temporaryDirectory(t);
   for (const path of ["package.json", "tools/package", "packages/cli/bin"])
     cpSync(join(ROOT, path), join(clone, path), { recursive: true });

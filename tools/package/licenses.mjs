@@ -9,7 +9,7 @@ const PACKAGE_FOLDER = /^(?:.*\/)?node_modules\/(?:@[^/]+\/)?[^/]+(?=\/)/;
 const LICENSE_NAME = /^(licen[cs]e|copying|notice)\b/i;
 
 /**
- * Returns one section for each package that `inputs` belong to. A package without a license file gets only its heading.
+ * Returns one section for each package that `inputs` belong to. A package without a license file gets only a heading.
  *
  * @param {string} root
  * @param {Iterable<string>} inputs Paths relative to `root`, as in esbuild's metafile.

@@ -1,4 +1,4 @@
-// Builds dist/holdfast: one executable file that is the whole command line and server. docs/packaging.md says how.
+// Builds dist/holdfast, a single executable that contains the CLI and the server. See docs/packaging.md.
 //
 //   npm run package
 
@@ -22,7 +22,7 @@ const mebibytes = (statSync(output).size / BYTES_PER_MIB).toFixed(1);
 console.log(`dist/${EXECUTABLE_NAME}: ${mebibytes} MiB, built in ${seconds} s`);
 console.log(`"holdfast version" takes ${medianStartMs(output).toFixed(0)} ms`);
 
-/** By renaming, because a file that is running cannot be written to. */
+/** Installs the executable with a rename, because a running executable cannot be overwritten. */
 function install(from: string, to: string): void {
   mkdirSync(join(to, ".."), { recursive: true });
   copyFileSync(from, `${to}.new`);

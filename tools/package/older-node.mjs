@@ -1,4 +1,4 @@
-// What the library uses of Node 24 and older versions lack. The build puts these in the place of the names.
+// Polyfills for the Node 24 APIs that the library uses and older versions lack. The build substitutes them for the globals.
 
 export function withResolvers() {
   /** @type {(value: unknown) => void} */

@@ -1,6 +1,6 @@
 /**
- * Follows docs/operations.md to the letter, on Debian with systemd: a container of `systemd-nspawn` with a network of its own, in which
- * the ports of the page are free. Needs root, and Debian's packages `mmdebstrap` and `systemd-container`.
+ * Follows docs/operations.md exactly, on Debian with systemd. It runs in a `systemd-nspawn` container with a private
+ * network, where the documented ports are free. Requires root and the Debian packages `mmdebstrap` and `systemd-container`.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -22,7 +22,7 @@ const canRun =
 const PREPARE_MS_MAX = 1_800_000;
 const HOSTS = "127.0.0.1 localhost handlers\n";
 
-/** They fail until /run/bank exists. */
+/** Handlers that fail until /run/bank exists. */
 const HANDLERS = `
 import { appendFileSync, existsSync } from "node:fs";
 import { serve, service, TerminalError } from "@holdfast/sdk";
@@ -42,10 +42,10 @@ await serve({ services: [orders], port: Number(process.env.PORT ?? 9080) });
 const START_HANDLERS =
   "systemd-run --quiet --same-dir --unit orders ./node orders.mjs; until curl --silent localhost:9080; do sleep 0.1; done";
 
-/** The commands of docs/operations.md, which remembers those that were run. */
+/** Extracts the commands from docs/operations.md and tracks which of them have been run. */
 class Page {
   readonly #blocks: { readonly heading: string; readonly commands: string }[] = [];
-  /** Those in sentences. */
+  /** The inline commands. */
   readonly #single: readonly string[];
   readonly #taken = new Set<string>();
 
@@ -62,7 +62,7 @@ class Page {
     );
   }
 
-  /** The command in a sentence that contains `part`, with a value for its placeholder. */
+  /** Returns the inline command that contains `part`, with `value` substituted for `placeholder`. */
   single(part: string, placeholder = "", value = ""): string {
     const command = this.#single.find((each) => each.includes(part));
     assert.ok(command !== undefined, part);
@@ -70,7 +70,7 @@ class Page {
     return command.replace(placeholder, value);
   }
 
-  /** The commands below a heading. */
+  /** Returns the command blocks under a heading. */
   take(heading: string): readonly string[] {
     const found = this.#blocks.filter((block) => block.heading === heading).map(({ commands }) => commands);
     assert.ok(found.length > 0, heading);
@@ -86,7 +86,7 @@ class Page {
   }
 }
 
-/** Debian that was just installed. What is written in it is gone with it. */
+/** A freshly installed Debian system. All changes are discarded when it stops. */
 class Machine implements AsyncDisposable {
   readonly #process: Child;
 
@@ -106,7 +106,7 @@ class Machine implements AsyncDisposable {
     return machine;
   }
 
-  /** In the clone, as root. */
+  /** Runs commands as root in the repository's directory. */
   async try(commands: string): Promise<{ code: number | null; stdout: string; stderr: string }> {
     const { pid } = this.#process;
     const init = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim();
@@ -167,7 +167,7 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     );
   };
 
-  it("installs a service that systemd finds well protected", async () => {
+  it("installs a service that systemd rates as well hardened", async () => {
     await machine.run(START_HANDLERS);
     assert.match(await follow("Install it as a service"), /retention\.journal +7d +environment/);
     await machine.run("systemd-analyze verify holdfast.service");
@@ -175,11 +175,11 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     assert.ok(Number(/: ([\d.]+)/.exec(exposure)?.[1]) < 2, exposure);
   });
 
-  it("finds out why orders are not paid, and mends all of them", async () => {
+  it("finds out why orders are not paid, and fixes all of them", async () => {
     await machine.run(
       'for n in 1 2 3; do holdfast send orders/pay "\\"o$n\\""; done; holdfast send orders/refund',
     );
-    // Again and again, one of the three is not backing off but being retried.
+    // Poll, because at any moment one of the three may be running a retry instead of backing off.
     await until(async () => /backing-off +3/.test(await follow("Watch it")));
     await until(async () => /the bank is closed +3/.test(await follow("Find the cause")));
     assert.match(await machine.run(page.single("invocations failures")), /the bank is closed/);
@@ -192,10 +192,10 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     await until(async () => (await statuses())["completed"] === 5);
   });
 
-  it("makes a backup that can be restored", async () => {
+  it("creates a backup that can be restored", async () => {
     const [byHand = "", daily = ""] = page.take("Back it up");
     assert.match(await machine.run(byHand), /\.tar: .*acknowledged/);
-    // The next one would be due in a day.
+    // Delete the existing backup, or the next one would not be due for a day.
     await machine.run(`rm /var/lib/holdfast-backups/*; ${daily}`);
     await until(async () => (await machine.run("ls /var/lib/holdfast-backups")).endsWith(".tar\n"));
     await machine.run("holdfast send orders/remind");
@@ -203,7 +203,7 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     assert.deepEqual(await statuses(), { completed: 5 });
   });
 
-  it("upgrades, and goes back", async () => {
+  it("upgrades and rolls back", async () => {
     await follow("Upgrade");
     await machine.run("holdfast send orders/pay '\"later\"' --delay 1d");
     await follow("Upgrade");
@@ -211,14 +211,14 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     assert.deepEqual(await statuses(), { completed: 5, scheduled: 1 });
   });
 
-  it("gets more memory", async () => {
+  it("raises the memory limit", async () => {
     await follow("When memory is short");
     const metrics = await machine.run("curl --silent localhost:9070/metrics");
     assert.ok(Number(/^holdfast_heap_limit_bytes (\S+)/m.exec(metrics)?.[1]) >= 8192 * 2 ** 20);
   });
 
-  it("stays away for as long as the disk is full, and comes back by itself", async () => {
-    // The starts follow each other at once. Unless the unit lifts systemd's limit, the fifth is the last.
+  it("stays down while the disk is full, and restarts automatically afterward", async () => {
+    // Make the restarts rapid. Unless the unit disables systemd's start limit, systemd gives up after the fifth.
     const full = `
       systemctl stop holdfast
       mkdir -p /run/systemd/system/holdfast.service.d
@@ -261,7 +261,7 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
 
   it("moves to another machine", async () => {
     const [pack = "", unpack = ""] = page.take("Move it to another machine");
-    // Its handlers are away, also when the server has moved.
+    // The handlers of this call are down, and remain unavailable after the server has moved.
     await machine.run("systemctl stop orders-2; holdfast send orders/pay '\"moved\"'");
     await machine.run(pack);
     await using other = await Machine.boot(folder.path);
@@ -277,12 +277,12 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     assert.equal(await other.run("sort /run/reserved"), "later\nmoved\n");
   });
 
-  it("is operated with a token", async () => {
+  it("can be operated with an admin token", async () => {
     await machine.run("echo HOLDFAST_ADMIN_TOKEN=secret >> /etc/holdfast.env; systemctl start holdfast");
     const count = "holdfast invocations count";
     await until(async () => /unauthorized/.test((await machine.try(count)).stderr));
     assert.match(await machine.run(`${page.single("set -a")}; ${count}`), /completed +5/);
   });
 
-  it("has no command that was not run", () => assert.deepEqual(page.left, []));
+  it("has no untested commands", () => assert.deepEqual(page.left, []));
 });

@@ -1,4 +1,4 @@
-/** The executable, alone in a folder and with an empty environment: it needs nothing but itself. */
+/** Tests that the executable is self-contained, by running it alone in a directory with an empty environment. */
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 import { ROOT } from "../source-files.ts";
 import { buildExecutable, EXECUTABLE_NAME } from "./build-executable.ts";
 
-/** A services file with all that a user's may have: types, an import of its own, top-level await, and a way to run by itself. */
+/** A services file with the features that a user's file may have: types, a relative import, top-level await and a main guard. */
 const SERVICES = `
 import { service, TerminalError } from "@holdfast/sdk";
 import { greeting } from "./greeting.ts";
@@ -47,7 +47,7 @@ describe("the executable", { timeout: 900_000 }, () => {
     return stdout;
   }
 
-  /** Starts a command that stays, and returns it with the events that it prints. */
+  /** Starts a long-running command, and returns it with a function that reads its events. */
   function launch(t, words: readonly string[], variables = {}) {
     const child = spawn([...words, "--ingress-port", "0", "--admin-port", "0", "--json"], variables);
     t.after(() => child.kill());
@@ -63,14 +63,14 @@ describe("the executable", { timeout: 900_000 }, () => {
   }
 
   async function start(t, data: string) {
-    // A checkpoint soon: the thread of the store has to work, too.
+    // Force an early checkpoint to exercise the store's thread too.
     const { child, next } = launch(t, ["serve", "--data", data], { HOLDFAST_CHECKPOINT_INTERVAL: "100ms" });
     const { ready, ingressUrl, adminUrl } = await next("ready");
     assert.equal(ready, true);
     return { child, ingressUrl, adminUrl };
   }
 
-  /** Only the thread of the store writes there. */
+  /** Waits for a checkpoint, which only the store's thread can write. */
   async function untilCheckpointed(data: string): Promise<void> {
     using database = new DatabaseSync(join(data, "checkpoint.db"), { readOnly: true });
     const position = database.prepare("SELECT applied_position AS position FROM store");
@@ -82,11 +82,11 @@ describe("the executable", { timeout: 900_000 }, () => {
     return fetch(url, { ...options, headers: { "content-type": "application/json", ...headers } });
   }
 
-  it("says its version", async () => {
+  it("prints its version", async () => {
     assert.match(await run("version"), /^holdfast \d+\.\d+\.\d+ \(node\/\d+/);
   });
 
-  it("serves, is killed, and serves again what it had acknowledged", async (t) => {
+  it("keeps acknowledged results after it is killed and restarted", async (t) => {
     const data = join(folder, "data");
     let calls = 0;
     const greeter = service("greeter", {
@@ -115,7 +115,7 @@ describe("the executable", { timeout: 900_000 }, () => {
     assert.equal(calls, 1);
   });
 
-  it("runs a services file with its own SDK, and again when it changes", async (t) => {
+  it("runs a services file with the file's own SDK, and reloads it when it changes", async (t) => {
     const project = join(folder, "project");
     mkdirSync(join(project, "node_modules/@holdfast"), { recursive: true });
     symlinkSync(join(ROOT, "packages/sdk"), join(project, "node_modules/@holdfast/sdk"), "junction");
@@ -128,7 +128,7 @@ describe("the executable", { timeout: 900_000 }, () => {
     const url = `${ingressUrl}/greeter/greet`;
     await dev.next("ready");
     assert.equal(await (await post(url, "Ada")).json(), "Hello Ada");
-    // Known as an end only to the SDK that it comes from; to another it would be a reason to try again.
+    // Only the SDK instance that defines a `TerminalError` treats it as terminal. Another instance would retry.
     const refused = await post(url, "");
     assert.match(await refused.text(), /nobody to greet/);
 
@@ -143,14 +143,14 @@ describe("the executable", { timeout: 900_000 }, () => {
 
   it("contains the licenses of the bundled packages", () => {
     const bytes = readFileSync(executable);
-    // `pg` is in a thread's program.
+    // `pg` is bundled into a worker thread.
     for (const path of ["jose/LICENSE.md", "pg/LICENSE"]) {
       const text = readFileSync(join(ROOT, "node_modules", path), "utf8").trim();
       assert.ok(bytes.includes(text), path);
     }
   });
 
-  it("puts nothing beside itself", () => {
+  it("writes no files next to itself", () => {
     assert.deepEqual(readdirSync(join(folder, "bin")), [EXECUTABLE_NAME]);
   });
 });

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 
-/** Runs a program and returns what it wrote to stdout. Only a failure shows the rest of what it had to say. */
+/** Runs a program and returns its stdout. Its stderr is shown only if it fails. */
 export function runQuietly(program: string, args: readonly string[], folder?: string): string {
   const { status, signal, error, stdout, stderr } = spawnSync(program, args, {
     cwd: folder,

@@ -1,4 +1,4 @@
-// Node's SQLite as the library imports it: a runtime that has none can still run all that keeps nothing on disk.
+// The library's wrapper for node:sqlite. It lets a runtime without that module run all features that store nothing on disk.
 
 const sqlite = process.getBuiltinModule?.("node:sqlite");
 

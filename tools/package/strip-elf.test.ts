@@ -7,7 +7,7 @@ const HEADER_BYTES = 64;
 const ENTRY_BYTES = 56;
 const SEGMENT_END = 1_000;
 
-/** A header, two segments of which the first ends last, then bytes that no segment holds. */
+/** Builds an ELF file with a header, two segments of which the first ends last, and trailing bytes outside any segment. */
 function elf(): Buffer {
   const file = Buffer.alloc(SEGMENT_END + 500, 0xee);
   file.fill(0, 0, HEADER_BYTES + 2 * ENTRY_BYTES);
@@ -27,7 +27,7 @@ function elf(): Buffer {
 }
 
 describe("stripElf", () => {
-  it("keeps what is mapped and drops the rest with the table that names it", () => {
+  it("keeps the mapped bytes and drops the rest, including the section table", () => {
     const file = elf();
     const stripped = stripElf(file);
     assert.equal(stripped.length, SEGMENT_END);
@@ -37,7 +37,7 @@ describe("stripElf", () => {
     assert.equal(file.readUInt16LE(60), 42, "the original is left alone");
   });
 
-  it("leaves other formats alone", () => {
+  it("returns other formats unchanged", () => {
     const machO = Buffer.from("cffaedfe0c000001", "hex");
     assert.equal(stripElf(machO), machO);
     const elf32 = elf();

@@ -1,10 +1,10 @@
-// What Linux executables carry for debuggers only: a seventh of Node's binary.
+// Strips the debug data from a Linux executable. It makes up a seventh of Node's binary.
 
 const MAGIC = 0x7f454c46;
 const CLASS_64 = 2;
 const LITTLE_ENDIAN = 1;
 
-/** Offsets in the header of a 64-bit ELF file, and in an entry of its program header table. */
+/** Offsets in the header of a 64-bit ELF file and in an entry of its program header table. */
 const AT = {
   class: 4,
   byteOrder: 5,
@@ -19,8 +19,8 @@ const AT = {
 } as const;
 
 /**
- * Cuts off everything behind the last byte that the loader maps, with the table of sections, which nothing needs to run.
- * Other formats come back unchanged.
+ * Removes everything after the last byte that the loader maps, including the section table, which is not needed at run time.
+ * Other formats are returned unchanged.
  */
 export function stripElf(binary: Buffer): Buffer {
   if (binary.readUInt32BE(0) !== MAGIC) return binary;

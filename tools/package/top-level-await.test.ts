@@ -6,7 +6,7 @@ import { wrapTopLevelAwait } from "./top-level-await.ts";
 const wrap = (source: string): string => wrapTopLevelAwait("main.ts", source);
 
 describe("wrapTopLevelAwait", () => {
-  it("puts what follows the imports into a function, every line in its place", () => {
+  it("wraps the code after the imports in a function and preserves line numbers", () => {
     const source = 'import a from "./a.ts";\nimport type { B } from "./b.ts";\n\nawait a();\nconst b: B = 1;';
     assert.equal(
       wrap(source),
@@ -14,11 +14,11 @@ describe("wrapTopLevelAwait", () => {
     );
   });
 
-  it("keeps a last comment from swallowing the end", () => {
+  it("does not let a trailing comment hide the closing brace", () => {
     assert.match(wrap("await 1; // done"), /\/\/ done\n\}\)\(\);\n$/);
   });
 
-  it("refuses what it would change the meaning of", () => {
+  it("rejects programs whose meaning it would change", () => {
     assert.throws(() => wrap("export const a = 1;"), /Cannot wrap main\.ts: it has exports/);
     assert.throws(() => wrap('a();\nimport a from "./a.ts";'), /an import follows a statement/);
   });

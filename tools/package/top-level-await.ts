@@ -1,8 +1,8 @@
 import { parseSync } from "oxc-parser";
 
 /**
- * The program with all that follows its imports put into an async function that runs at once. Lines stay where they are.
- * For an entry, which exports nothing; a rejection ends the process as it would have.
+ * Wraps everything after a program's imports in an immediately invoked async function, preserving line numbers. The program
+ * must have no exports. A rejection still terminates the process.
  */
 export function wrapTopLevelAwait(path: string, source: string): string {
   const { body } = parseSync(path, source).program;

@@ -1,12 +1,13 @@
-// Groups the long tests into areas, which CI selects by the changed paths. A build and the tests of what it builds share an area.
+// Groups the long tests into areas, which CI selects based on the changed paths. A build and the tests that need it share an
+// area.
 
 export interface Area {
   readonly name: string;
-  /** An estimate for two idle cores. To measure it: npm run test:long -- --area NAME --shard 1/5 */
+  /** The estimated duration on two idle cores. To measure it: npm run test:long -- --area NAME --shard 1/5 */
   readonly minutes: number;
-  /** Prefixes of the area's sources and tests. A file belongs to the areas with the longest matching prefix. */
+  /** The path prefixes of the area's sources and tests. A file belongs to the areas with the longest matching prefix. */
   readonly paths: readonly string[];
-  /** Prefixes of sources in other areas that these tests exercise closely. */
+  /** The path prefixes of sources in other areas that these tests exercise closely. */
   readonly dependsOn: readonly string[];
 }
 
@@ -152,7 +153,10 @@ export const AREAS: readonly Area[] = [
   },
 ];
 
-/** Empty for a file that no long test depends on, such as a page of the docs. Shared sources belong to several areas. */
+/**
+ * Returns the areas of a file. A shared source has several, and a file that no long test depends on, such as a docs page,
+ * has none.
+ */
 export function areasOf(path: string, areas: readonly Area[] = AREAS): Area[] {
   const matches = areas.flatMap((area) =>
     area.paths.filter((prefix) => path.startsWith(prefix)).map(({ length }) => ({ area, length })),
@@ -161,7 +165,7 @@ export function areasOf(path: string, areas: readonly Area[] = AREAS): Area[] {
   return matches.filter(({ length }) => length === longest).map(({ area }) => area);
 }
 
-/** The area that runs a test file. */
+/** Returns the area that runs a test file. */
 export function areaOf(path: string, areas: readonly Area[] = AREAS): Area | undefined {
   return areasOf(path, areas)[0];
 }

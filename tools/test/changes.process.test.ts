@@ -8,7 +8,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { readHistory } from "./changes.ts";
 
-test("reads recent commits, merges, renames and uncommitted files, also in a shallow clone", () => {
+test("reads recent commits, merges, renames and uncommitted files, and handles a shallow clone", () => {
   using folder = new TemporaryDirectory();
   const root = folder.file("repository");
   mkdirSync(root);

@@ -1,24 +1,25 @@
-// Reads from Git what has changed recently. CI has no base branch to compare with.
+// Reads the recent changes from Git, because CI has no base branch to compare with.
 
 import { spawnSync } from "node:child_process";
 
-/** Commits that are this much older than the last one count as tested, seconds. */
+/** Commits that are this much older than the latest commit count as already tested. */
 const RECENT_SECONDS = 24 * 60 * 60;
 const COMMITS_MAX = 500;
 
 export interface History {
-  /** The changed paths of each commit, newest first. The first entry also has the uncommitted changes. */
+  /** The changed paths of each commit, newest first. The first entry also includes the uncommitted changes. */
   readonly changes: readonly (readonly string[])[];
-  /** Derived from the last commit's hash, so that a commit always gets the same tests. */
+  /** Derived from the latest commit's hash, so that a commit always gets the same tests. */
   readonly rotation: number;
 }
 
-/** Outside of a repository, such as in an unpacked archive, nothing has changed. */
+/** Reads the recent history. Outside a repository, such as in an unpacked archive, it reports no changes. */
 export function readHistory(root: string): History {
   const git = (...args: string[]): string =>
     spawnSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: Infinity }).stdout ?? "";
   const paths = ["--name-only", "--no-renames", "-z"];
-  // A merge counts with everything that it brings in. The first commit of a shallow clone has no parent, and would list every file.
+  // A merge includes all the changes that it brings in. Skip the first commit of a shallow clone, which has no parent and
+  // would list every file.
   const options = ["--first-parent", "-m", "--min-parents=1", `--max-count=${COMMITS_MAX}`];
   const commits = git("log", ...options, ...paths, "--format=%x01%ct")
     .split("\u0001")

@@ -19,7 +19,7 @@ const failure = (failureType: string, cause: unknown): object =>
   Object.assign(new Error("x"), { failureType, cause });
 
 describe("event reporter", () => {
-  it("names a test after its suites and counts no suite as a test", async () => {
+  it("prefixes a test's name with its suites, and does not count suites as tests", async () => {
     const lines = await report(
       start("suite", 0),
       start("first", 1),
@@ -57,7 +57,7 @@ describe("event reporter", () => {
     assert.match(JSON.stringify(lines), /"fail".*no database/);
   });
 
-  it("counts skipped and todo tests as skipped, whatever they did", async () => {
+  it("counts skipped and todo tests as skipped, regardless of their result", async () => {
     const error = failure("testCodeFailure", new Error("not yet"));
     const lines = await report(
       { type: "test:pass", data: { name: "a", skip: true } },
@@ -70,13 +70,13 @@ describe("event reporter", () => {
     );
   });
 
-  it("reports a skipped suite with its reason, because none of its tests is", async () => {
+  it("reports a skipped suite with its reason, because its tests are not reported", async () => {
     const data = { name: "behind nginx", skip: "needs nginx", details: { type: "suite" } };
     const [line] = await report({ type: "test:pass", data });
     assert.deepEqual([line.kind, line.name, line.suiteSkipped], ["skip", "behind nginx", "needs nginx"]);
   });
 
-  it("passes on what node:test says beside its counters", async () => {
+  it("forwards the diagnostics of node:test, except for its counters", async () => {
     const lines = await report(
       { type: "test:diagnostic", data: { message: "tests 10" } },
       { type: "test:diagnostic", data: { message: "Error: thrown after the test had ended" } },

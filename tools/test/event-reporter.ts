@@ -8,13 +8,13 @@ export interface FinishedTest {
   readonly name: string;
   readonly file: string;
   readonly ms: number;
-  /** Why it failed, with the stack. */
+  /** The failure message, including the stack trace. */
   readonly error: string | undefined;
-  /** Why a whole suite was skipped. Its tests are never declared, so they are not counted. */
+  /** The reason why a whole suite was skipped. Its tests are never declared, so they are not counted. */
   readonly suiteSkipped?: string;
 }
 
-/** Something node:test had to say that belongs to no test, such as an error thrown after its test had ended. */
+/** A message from node:test that belongs to no test, such as an error thrown after its test had ended. */
 export interface TestDiagnostic {
   readonly kind: "diagnostic";
   readonly message: string;
@@ -59,7 +59,7 @@ function toLine({ type, data }: TestEvent, ancestors: readonly string[]): TestLi
   if (type !== "test:pass" && type !== "test:fail") return undefined;
 
   const failure = type === "test:fail" ? asFailure(data.details?.error) : undefined;
-  // A parent that failed only because of a child would count the same failure twice.
+  // Ignore a parent that failed only because of a child, which would count the same failure twice.
   if (failure?.type === "subtestsFailed") return undefined;
   const isSuite = data.details?.type === "suite";
   if (failure === undefined && isSuite && !isMarked(data.skip)) return undefined;
@@ -75,12 +75,12 @@ function toLine({ type, data }: TestEvent, ancestors: readonly string[]): TestLi
   };
 }
 
-/** `skip` and `todo` hold a reason, `true`, or an empty string when the option was given without either. */
+/** `skip` and `todo` hold a reason, `true`, or an empty string if the option was given without either. */
 function isMarked(option: string | boolean | undefined): boolean {
   return option !== undefined && option !== false;
 }
 
-/** node:test wraps what a test threw into an error of its own. */
+/** Unwraps a failure. node:test wraps the error that a test threw in its own error. */
 function asFailure(error: unknown): { type: string; text: string } {
   const wrapper: { failureType?: unknown; cause?: unknown } =
     typeof error === "object" && error !== null ? error : {};

@@ -1,4 +1,4 @@
-// The test suite, cheapest checks first. The last line is the verdict: "N passed, N failed".
+// Runs the test suite, with the cheapest checks first. The last line of output is the summary: "N passed, N failed".
 
 import { writeFileSync } from "node:fs";
 import { relative } from "node:path";
@@ -30,7 +30,7 @@ const HELP = `Runs the checks and tests. The last line counts them.
 --only and --results also work with the long tests.`;
 
 interface Choice {
-  /** A path has to contain one of them, if there are any. */
+  /** If not empty, a test's path must contain one of these strings. */
   readonly only: readonly string[];
   /** Undefined selects all long tests. */
   readonly areas: readonly Area[] | undefined;
@@ -115,7 +115,7 @@ function isDue(path: string, choice: Choice): boolean {
   return isNamed(path, choice) && (choice.areas === undefined || isInAreas(path, choice.areas));
 }
 
-/** Resolves with the exit code. `results`: the file that gets a line per test. */
+/** Runs the phases and resolves with the exit code. If `results` is given, one line per test is written to that file. */
 async function runPhases(
   names: readonly string[],
   choice: Choice,

@@ -1,23 +1,23 @@
 import type { FinishedTest } from "./event-reporter.ts";
 
-/** What a phase of the test run found. Nothing that ran is uncounted: a static check counts as one test. */
+/** The result of one phase of a test run. Everything that ran is counted, and a static check counts as one test. */
 export interface PhaseReport {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
-  /** How much was looked at, so that a check of nothing is noticed: "214 files". */
+  /** The amount checked, such as "214 files", which reveals a check that covered nothing. */
   readonly extent: string;
-  /** One printable text per failure. */
+  /** One printable message per failure. */
   readonly failures: readonly string[];
-  /** Lines worth reading even on success. */
+  /** Lines that are shown even on success. */
   readonly notes?: string;
-  /** One by one, where the phase runs tests. */
+  /** The individual results, if the phase runs tests. */
   readonly tests?: readonly FinishedTest[];
   readonly times?: readonly ProcessTime[];
 }
 
 export interface ProcessTime {
-  /** A test file, or the first of several. */
+  /** The name of the test file, or of the first of several. */
   readonly what: string;
   readonly seconds: number;
 }

@@ -13,7 +13,7 @@ const PROGRAM = `
   await runNode(["--eval", child, process.argv[1]], 60_000);
 `;
 
-test("whoever is told twice to end leaves no child behind", async (t) => {
+test("a runner that receives SIGTERM twice leaves no child running", async (t) => {
   const file = join(temporaryDirectory(t), "pid");
   await using parent = new Child({
     command: process.execPath,
@@ -21,7 +21,7 @@ test("whoever is told twice to end leaves no child behind", async (t) => {
   });
   const pid = await until(() => (existsSync(file) && Number(readFileSync(file, "utf8"))) || undefined);
   parent.signal("SIGTERM");
-  // The system merges two pending signals, so the first must have been handled.
+  // The kernel coalesces pending signals, so wait until the first has been handled.
   await until(() => existsSync(`${file}.term`) || parent.exit !== undefined);
   parent.signal("SIGTERM");
   await parent.exited;

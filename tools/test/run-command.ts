@@ -1,5 +1,5 @@
-// Runs a child in a process group of its own. So nothing that it started outlives it, be it after a normal exit, after a timeout
-// or when the test run is stopped.
+// Runs a child in its own process group, so that none of its descendants outlives it after a normal exit, a timeout or an
+// interrupted test run.
 
 import { type ChildProcess, spawn } from "node:child_process";
 
@@ -10,16 +10,19 @@ const LOOK_MS = 2_000;
 const OUTPUT_CHARS_MAX = 4_000_000;
 
 export interface CommandOutcome {
-  /** Undefined when a signal ended the process. */
+  /** Undefined if the process was killed by a signal. */
   readonly exitCode: number | undefined;
-  /** What the process wrote to stdout and stderr, in order of arrival. */
+  /** The process's stdout and stderr, in order of arrival. */
   readonly output: string;
   readonly timedOut: boolean;
 }
 
 const running = new Set<ChildProcess>();
 
-/** Runs the Node that runs us. `hangs` is asked now and then, and may end it before its time is over. */
+/**
+ * Runs the current Node binary with `args`. `hangs` is polled, and the child is killed before the timeout if it returns
+ * true.
+ */
 export function runNode(
   args: readonly string[],
   timeoutMs: number,
@@ -57,7 +60,7 @@ export function runNode(
 
   return new Promise((resolve, reject) => {
     child.on("error", reject);
-    // A grandchild may still hold the pipes, and "close" would wait for it: end the group first.
+    // Kill the group first. A grandchild may still hold the pipes, and "close" would wait for it.
     child.on("exit", () => signalGroup(child, "SIGKILL"));
     child.on("close", (code) => {
       clearInterval(timer);
@@ -67,13 +70,13 @@ export function runNode(
   });
 }
 
-/** On a signal, takes every running child down before leaving with the code a shell expects. */
+/** Installs signal handlers that stop all running children and then exit with the conventional code for the signal. */
 export function stopChildrenOnSignal(): void {
   const codes = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
   let isStopping = false;
   for (const [signal, code] of Object.entries(codes)) {
     process.on(signal, () => {
-      // A second one would end us before the children.
+      // Ignore a second signal, which would otherwise end this process before its children.
       if (isStopping) return;
       isStopping = true;
       for (const child of running) signalGroup(child, "SIGTERM");
@@ -91,6 +94,6 @@ function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
     if (process.platform === "win32") child.kill(signal);
     else process.kill(-child.pid, signal);
   } catch {
-    // The group is already gone, which is what we wanted.
+    // The process group has already exited.
   }
 }

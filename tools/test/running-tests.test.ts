@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { runNode } from "./run-command.ts";
 import { runningTests, testArguments } from "./test-files.ts";
 
-test("a test that blocks its process is known by name when that is ended", async (t) => {
+test("a test that blocks its process is identified by name after the process is killed", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-blocked-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const file = join(folder, "blocks.test.mjs");

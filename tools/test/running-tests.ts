@@ -1,5 +1,5 @@
-// Loaded before the test files. Keeps the names of the tests that are running in a file beside the report, written at once: a
-// test that blocks the event loop says nothing by itself, and the report of a process that was killed ends too early.
+// Preloaded before the test files. Synchronously writes the names of the running tests to a file next to the report. This is
+// needed because a test that blocks the event loop reports nothing, and the report of a killed process is truncated.
 
 import { openSync, writeSync } from "node:fs";
 import { flushCompileCache } from "node:module";
@@ -10,13 +10,13 @@ import { isMainThread } from "node:worker_threads";
 const DESTINATION = "--test-reporter-destination=";
 
 const report = process.execArgv.find((arg) => arg.startsWith(DESTINATION))?.slice(DESTINATION.length);
-// Threads that a test starts load this as well.
+// Worker threads that a test starts also load this module.
 if (isMainThread && report !== undefined) {
   const { beforeEach, afterEach } = await import("node:test");
   const running = new Set<string>();
   const file = openSync(`${report}.running`, "w");
   let fileBytes = 1;
-  // Pads with newlines instead of truncating: ext4 flushes a file that is truncated and rewritten.
+  // Pad with newlines instead of truncating, because ext4 flushes a file that is truncated and rewritten.
   const write = (): void => {
     const names = Buffer.from([...running].join("\n"));
     fileBytes = Math.max(fileBytes, names.length);

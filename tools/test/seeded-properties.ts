@@ -1,4 +1,5 @@
-// Loaded before unit tests and long tests. Their properties see the same values in every run; HOLDFAST_SEED=N draws others.
+// Preloaded before unit tests and long tests, so that property tests use the same values in every run. Set HOLDFAST_SEED=N
+// for other values.
 
 import fc from "fast-check";
 

@@ -1,21 +1,21 @@
-// Selects the areas of long tests that CI runs for a commit. docs/hacking.md has the rules.
+// Selects the areas of long tests that CI runs for a commit. docs/hacking.md describes the rules.
 
 import { type Area, AREAS, areasOf } from "./areas.ts";
 import type { History } from "./changes.ts";
 
-/** With the static checks and `npm test`, a run then takes 30 minutes. */
+/** The time budget for long tests. Together with the static checks and `npm test`, a CI run then takes 30 minutes. */
 export const BUDGET_MINUTES = 22;
-/** Only the areas that the last commit has changed may exceed the budget, up to this limit. */
+/** Only the areas that the latest commit changed may exceed the budget, up to this limit. */
 export const LIMIT_MINUTES = 45;
 /** The simulator's long tests take 40 minutes, so CI runs one of this many shards. */
 const SHARDS = 5;
 
 export interface Selection {
-  /** Each with the reason why it runs. */
+  /** The selected areas, each with the reason for its selection. */
   readonly selected: ReadonlyMap<Area, string>;
-  /** Areas that recent commits affect, and for which there is no time. */
+  /** The areas that recent commits affect but that do not fit in the budget. */
   readonly omitted: readonly Area[];
-  /** Such as "2/5". */
+  /** The shard to run, such as "2/5". */
   readonly shard: string;
 }
 
@@ -31,7 +31,7 @@ export function selectAreas({ changes, rotation }: History, areas: readonly Area
   for (const [area, reason] of changedAreas(changes[0] ?? [], areas)) add(area, reason, LIMIT_MINUTES);
   const start = rotation % areas.length;
   const rotated = [...areas.slice(start), ...areas.slice(0, start)];
-  // One area runs whatever has changed. Otherwise a busy repository would never test its quiet parts.
+  // Always run one area in rotation. Otherwise a busy repository would never test the areas that rarely change.
   const next = rotated.find((area) => !selected.has(area));
   if (next !== undefined) add(next, "rotation", Infinity);
   const affected = changes.flatMap((paths) => [
@@ -48,7 +48,7 @@ export function selectAreas({ changes, rotation }: History, areas: readonly Area
 
 type Affected = readonly [area: Area, reason: string];
 
-/** The area with the most changed files comes first. */
+/** Returns the areas that contain the changed paths, ordered by the number of changed files, highest first. */
 function changedAreas(paths: readonly string[], areas: readonly Area[]): Affected[] {
   const changed = paths.flatMap((path) => areasOf(path, areas).map((area) => ({ area, path })));
   return [...Map.groupBy(changed, ({ area }) => area)]

@@ -1,4 +1,7 @@
-/** Slipway as its users get it: installed from its tarball in an empty folder, on the oldest Node that its launcher supports. */
+/**
+ * Tests Slipway as users receive it: installed from its tarball in an empty directory, on the oldest Node that its launcher
+ * supports.
+ */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
@@ -17,7 +20,7 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
   const work = new TemporaryDirectory();
   const [folder, home, temporary, tools] = ["project", "home", "tmp", "tools"].map((name) => work.file(name));
   const bin = join(folder, "node_modules/.bin/slipway");
-  // A user's shell: Node 20 comes first, and nothing of the clone or of the test runner's npm is left.
+  // Simulate a user's shell, with Node 20 first in PATH and no settings from the clone or the test runner's npm.
   const machinePath = (process.env["PATH"] ?? "")
     .split(delimiter)
     .filter((entry) => !entry.includes("node_modules"));
@@ -101,7 +104,7 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
     }
   });
 
-  it("names the command that works in the user's shell", async () => {
+  it("suggests a command that works in the user's shell", async () => {
     const hintOf = async (command: string, directory: string, path = PATH): Promise<string> => {
       const environment = { ...options.environment, PATH: path };
       return (await new Child({ command, args: ["rollback"], directory, environment }).ended).stderr;
@@ -113,7 +116,7 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
     assert.doesNotMatch(hint, /npx|npm|node_modules/);
   });
 
-  it("says where the demos are", async () => {
+  it("explains where to find the demos", async () => {
     const { code, stderr } = await new Child({ command: bin, args: ["demo"], ...options }).ended;
     assert.equal(code, 2);
     assert.match(stderr, /Clone the Holdfast repository/);

@@ -1,4 +1,5 @@
-// Builds Slipway's tarball. It contains the package `holdfast`, which no registry has. docs/packaging.md describes its contents.
+// Builds Slipway's tarball. It bundles the `holdfast` package, which is not in any registry. docs/packaging.md describes its
+// contents.
 //
 //   npm run package:slipway [-- FOLDER]     default: dist
 
@@ -35,7 +36,7 @@ type Manifest = {
 const BIN = "bin/slipway.mjs";
 const BYTES_PER_MB = 1e6;
 
-// Node warns that stripTypeScriptTypes is experimental. The repository pins its Node.
+// Suppress the warning that `stripTypeScriptTypes` is experimental. The repository pins its Node version.
 process.removeAllListeners("warning");
 
 const [given] = process.argv.slice(2);
@@ -54,7 +55,10 @@ try {
   rmSync(work, { recursive: true, force: true });
 }
 
-/** npm does not download the dependencies of a bundled package, so they are bundled too. They have none of their own. */
+/**
+ * Bundles `holdfast` and its dependencies, because npm does not download those of a bundled package. They have no
+ * dependencies themselves.
+ */
 function addHoldfast(modules: string): void {
   const folder = join(modules, "holdfast");
   mkdirSync(folder, { recursive: true });
@@ -103,13 +107,13 @@ function packageManifest(): object {
     bin: { slipway: BIN },
     dependencies: { ...Object.fromEntries(published), holdfast: manifestOf(ROOT).version },
     bundleDependencies: ["holdfast"],
-    // The pinned Node, for machines whose own is too old. npm installs only the package for its platform.
+    // The pinned Node, for machines whose Node is too old. npm installs only the package for the current platform.
     optionalDependencies: manifestOf(join(ROOT, "tools")).optionalDependencies,
     engines: { node: ">=20" },
   };
 }
 
-/** Runs `npm pack` in a folder, and returns the path of the tarball. */
+/** Runs `npm pack` in a directory and returns the path of the tarball. */
 function pack(folder: string): string {
   const output = mkdtempSync(join(work, "packed-"));
   runQuietly("npm", ["pack", "--pack-destination", output], folder);

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// The command `slipway` of the tarball. It starts Slipway on a Node that is new enough, so it is plain JavaScript for Node 20.
+// The `slipway` command in the tarball. It runs on the user's Node and starts Slipway on a recent enough one, so it is plain
+// JavaScript for Node 20.
 
 import { existsSync, realpathSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -15,14 +16,18 @@ const { engines } = require("holdfast/package.json");
 const [MAJOR_MIN, MINOR_MIN] = engines.node.replace(">=", "").split(".").map(Number);
 
 hideSecretArguments();
-// npm sets INIT_CWD to the folder of its user. An inherited value may name another folder.
+// Under `npm exec`, INIT_CWD is the user's directory. Otherwise the variable may be inherited and refer to another
+// directory.
 const folder = (process.env.npm_command === "exec" && process.env.INIT_CWD) || process.cwd();
 run(findNode(), [join(root, "src", "main.js"), ...process.argv.slice(2)], {
   isSlipway: true,
   env: { SLIPWAY_CALLED_AS: calledAs(), ...process.env, INIT_CWD: folder },
 });
 
-/** Prefers the running Node. The packaged one is an optional dependency, so it may be missing. */
+/**
+ * Returns the Node binary to use, preferring the running one. The packaged one is an optional dependency, so it may be
+ * missing.
+ */
 function findNode() {
   const [major, minor] = process.versions.node.split(".").map(Number);
   if (major > MAJOR_MIN || (major === MAJOR_MIN && minor >= MINOR_MIN)) return process.execPath;
@@ -41,7 +46,10 @@ function findNode() {
   );
 }
 
-/** The command that messages name. It must work in the user's shell, which lacks the folders that npm adds to PATH. */
+/**
+ * Returns the command to show in messages. It must work in the user's shell, which lacks the directories that npm adds to
+ * PATH.
+ */
 function calledAs() {
   const isUnderNpm = process.env.npm_command !== undefined;
   const onPath = (process.env.PATH ?? "")
@@ -52,7 +60,7 @@ function calledAs() {
   // On Windows, npm installs a script instead of a link.
   if (onPath !== undefined && (process.platform === "win32" || realpathSync(onPath) === self))
     return "slipway";
-  // Elsewhere, npx would download a package with this name from the registry.
+  // Outside the project, npx would download a package with this name from the registry.
   const project = dirname(dirname(root));
   const isInProject = `${folder}${sep}`.startsWith(`${project}${sep}`);
   if (isInProject && existsSync(join(project, "node_modules", ".bin", "slipway"))) return "npx slipway";

@@ -1,5 +1,5 @@
-// Converts Slipway's sources to JavaScript, because Node does not strip types under node_modules. Each file keeps its place and its line
-// numbers, so paths that are relative to `import.meta` and stack traces are the same as in a clone.
+// Converts Slipway's sources to JavaScript, because Node does not strip types under node_modules. Each file keeps its path
+// and its line numbers, so stack traces and paths relative to `import.meta` are the same as in a clone.
 
 import { readFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
@@ -15,13 +15,13 @@ export const SLIPWAY = join(ROOT, "apps/slipway");
 
 /** The only unpublished module that Slipway imports on Node. It is bundled into one file. */
 const UI_TEXT = { specifier: "@holdfast/ui/text", path: "src/ui-text.js" };
-/** A program that Slipway starts or copies by its path. */
+/** Matches a program that Slipway starts or copies by its path. */
 const PROGRAM_URL = /(?<=new URL\(")[\w-]+\.ts(?=", import\.meta\.url\))/g;
 
-/** Returns the files that `src/main.ts` imports or starts, directly or not, by their paths in the package. */
+/** Returns the files that `src/main.ts` imports or starts, directly or indirectly, keyed by their paths in the package. */
 export async function compileSources(): Promise<Map<string, string>> {
   const files = new Map([[UI_TEXT.path, await bundle(UI_TEXT.specifier)]]);
-  // Iterating a Set also visits the paths that are added meanwhile.
+  // Iterating over a Set also visits the paths that are added during the iteration.
   const sources = new Set(["src/main.ts"]);
   for (const source of sources) {
     const folder = posix.dirname(source);
@@ -35,7 +35,7 @@ export async function compileSources(): Promise<Map<string, string>> {
     const path = asJavaScript(source);
     let text = stripTypeScriptTypes(readFileSync(join(SLIPWAY, source), "utf8"));
     const imports = readSource(path, text).syntax?.imports ?? [];
-    // From the end, so that a replacement does not move the remaining offsets.
+    // Work backward, so that a replacement does not shift the remaining offsets.
     for (const { specifier, offset } of imports.toSorted((a, b) => b.offset - a.offset))
       text = text.slice(0, offset) + text.slice(offset).replace(specifier, rewrite);
     files.set(path, text.replaceAll(PROGRAM_URL, rewrite));
