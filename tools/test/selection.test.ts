@@ -22,7 +22,7 @@ test("every source file and long test has an area, and every area has a long tes
     );
 });
 
-test("every path in the table of areas exists", () => {
+test("every path in the area table exists", () => {
   for (const prefix of [...ALWAYS, ...AREAS.flatMap(({ paths, dependsOn }) => [...paths, ...dependsOn])])
     assert.ok(
       files.some((path) => path.startsWith(prefix)),
@@ -36,7 +36,7 @@ test("the packed product is tested with every selection", () => {
   assert.equal(isInAreas(path, []), true);
 });
 
-test("a change in one area runs that area within the budget, whatever came before", () => {
+test("a change in one area runs that area within the budget, regardless of earlier commits", () => {
   for (const area of AREAS) {
     for (const rotation of rotations) {
       const selection = selectAreas({ changes: [[area.paths[0]], everyArea], rotation });
@@ -46,14 +46,14 @@ test("a change in one area runs that area within the budget, whatever came befor
   }
 });
 
-test("a change of the shared UI package runs the tests of the console and of Slipway", () => {
+test("a change to the shared UI package runs the console and Slipway tests", () => {
   for (const rotation of rotations) {
     const { selected } = selectAreas({ changes: [["packages/ui/src/layout/shell.tsx"]], rotation });
     assert.deepEqual(namesOf(selected.keys()).slice(0, 2), ["console", "slipway"]);
   }
 });
 
-test("the rotation reaches every area and every shard, also in a busy repository", () => {
+test("the rotation reaches every area and every shard, even in a busy repository", () => {
   const reached = new Set();
   for (const rotation of rotations) {
     const { selected, shard } = selectAreas({ changes: [["README.md"], everyArea], rotation });
@@ -62,7 +62,7 @@ test("the rotation reaches every area and every shard, also in a busy repository
   assert.equal(reached.size, AREAS.length * 5);
 });
 
-test("dependent areas come before earlier commits, and those before further rotation", () => {
+test("dependent areas take priority over earlier commits, which take priority over further rotation", () => {
   const area = (name, dependsOn = []) => ({ name, minutes: 5, paths: [`${name}/`], dependsOn });
   const areas = [area("a"), area("b"), area("c"), area("d", ["c/"]), area("e"), area("f")];
   const selection = selectAreas({ changes: [["c/x"], ["f/x"], ["e/x"]], rotation: 0 }, areas);
@@ -71,7 +71,7 @@ test("dependent areas come before earlier commits, and those before further rota
   assert.match(describeSelection(selection), /over the time budget: npm run test:long -- --area e$/);
 });
 
-test("a commit that changes everything stays within the limit, and names what it omits", () => {
+test("a commit that changes everything stays within the limit, and the omitted areas are listed", () => {
   const selection = selectAreas({ changes: [everyArea], rotation: 0 });
   assert.ok(minutesOf(selection) > BUDGET_MINUTES);
   assert.ok(minutesOf(selection) <= LIMIT_MINUTES + BUDGET_MINUTES / 2);

@@ -1,5 +1,5 @@
-// The checks that read sources without running them. Each counts as one test, and each knows how many files it must
-// have seen: a tool that silently looks at nothing would otherwise be the fastest way to a green run.
+// Runs the static checks. Each counts as one test, and each verifies how many files it covered, so that a tool that silently
+// checks nothing cannot pass.
 
 import { existsSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -9,7 +9,7 @@ import { checkFailed, checkPassed, checkSkipped, type PhaseReport } from "./phas
 import { runNode } from "./run-command.ts";
 import { distinctErrors } from "./type-errors.ts";
 
-/** Ends a tool that hangs. The longest takes a quarter of a minute, and many times that on a busy machine. */
+/** The timeout for a hung tool. The slowest takes 15 seconds, and many times that on a busy machine. */
 const CHECK_TIMEOUT_MS = 900_000;
 const PROJECTS_AT_ONCE = 2;
 
@@ -49,12 +49,12 @@ export async function checkTypes(): Promise<PhaseReport> {
   return failures.length > 0 ? checkFailed(extent, failures.join("\n")) : checkPassed(extent);
 }
 
-/** Tests need no annotations, but for those of the types themselves. */
+/** Tests are not type-checked, except for the tests of the types themselves. */
 function isUncheckedTest(path: string): boolean {
   return isTestFile(path) && !path.endsWith(".types.test.ts");
 }
 
-/** The root tsconfig.json is for editors and the linter, and the base is not a project. */
+/** Excludes the root tsconfig.json, which is for editors and the linter, and the base config, which is not a project. */
 function isTypesProject(path: string): boolean {
   const file = path.slice(path.lastIndexOf("/") + 1);
   return /^tsconfig(\.\w+)?\.json$/.test(file) && path !== "tsconfig.base.json" && path !== "tsconfig.json";
@@ -85,7 +85,7 @@ interface Finished {
   readonly output: string;
 }
 
-/** Believes a green tool only when it says how many files it looked at, and that this was not none. */
+/** Converts a tool's result to a report. A successful exit passes only if the tool reports a nonzero file count. */
 function judge({ exitCode, output }: Finished, options: { notes: boolean } = { notes: false }): PhaseReport {
   const files = Number(/ on (\d+) files/.exec(output)?.[1] ?? 0);
   const extent = `${files} files`;
@@ -94,7 +94,10 @@ function judge({ exitCode, output }: Finished, options: { notes: boolean } = { n
   return checkPassed(extent, options.notes ? output.trimEnd() : undefined);
 }
 
-/** npm passes over an optional package it cannot get, so only on Linux, where CI runs, is a missing one a failure. */
+/**
+ * Returns false if a tool's native package is missing, because npm skips optional packages that it cannot fetch. Always true
+ * on Linux, where CI runs, so that a missing package fails the check there.
+ */
 function hasNativePart(scope: string): boolean {
   if (process.platform === "linux") return true;
   const folder = join(ROOT, "node_modules", scope);

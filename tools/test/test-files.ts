@@ -1,10 +1,10 @@
-// Runs *.test.ts files with node:test. Unit tests of one workspace share processes, which is two orders of magnitude
-// faster than a process per file and fails when a test leaks state into the next. Every other file has its own process,
-// and its suffix determines when it runs:
+// Runs *.test.ts files with node:test. The unit tests of a workspace share processes, which is two orders of magnitude
+// faster than one process per file and exposes tests that leak state. Every other file has its own process, and its suffix
+// determines when it runs:
 //
 //   *.process.test.ts   with `npm test`
-//   *.long.test.ts      with `npm run test:long`: what takes more than about five seconds, or needs a program in another language
-//   *.build.test.ts     before those: builds such a program
+//   *.long.test.ts      with `npm run test:long`: tests that take over about five seconds or need a program in another language
+//   *.build.test.ts     before the long tests: builds such a program
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,30 +16,33 @@ import type { FinishedTest, TestLine } from "./event-reporter.ts";
 import type { PhaseReport, ProcessTime } from "./phase.ts";
 import { type CommandOutcome, runNode } from "./run-command.ts";
 
-/** Ends what hangs. On a busy machine the longest file takes ten minutes. */
+/** The timeout for a test file. On a busy machine, the slowest file takes ten minutes. */
 const FILE_TIMEOUT_MS = 3_600_000;
-/** Ends a unit or process test that hangs. On a busy machine the longest takes some minutes. */
+/** The timeout for a unit or process test. On a busy machine, the slowest takes a few minutes. */
 const QUICK_TEST_TIMEOUT_MS = 600_000;
-/** Ends the process of a unit test that blocks the event loop, which its own limit cannot. */
+/**
+ * The time after which a process is killed if a unit test blocks the event loop, which prevents the test's own timeout from
+ * firing.
+ */
 const BLOCKED_MS_MAX = 660_000;
 /**
- * Ends the process when all its unit tests are over, and a timer, socket or child process is still open. Before that, forty servers may
- * have to close one after the other.
+ * The time after which a process is killed if its unit tests have finished but a timer, socket or child process is still
+ * open. It allows for 40 servers to close one after another.
  */
 const OPEN_MS_MAX = 300_000;
 /**
- * Concurrent test processes, chosen for two cores. Quick tests often wait for a disk or a child process, so a third process keeps both
- * cores busy. A build uses all cores, and Maven does not support concurrent downloads.
+ * The number of concurrent test processes, tuned for two cores. Quick tests often wait for a disk or a child process, so a
+ * third process keeps both cores busy. A build uses all cores, and Maven does not support concurrent downloads.
  */
 const CONCURRENCY: Readonly<Record<TestFileKind, number>> = { unit: 3, process: 3, long: 2, build: 1 };
-/** A workspace with more unit test files is split, so that no single process determines the duration of the phase. */
+/** A workspace with more unit test files than this is split, so that no single process determines the duration of the phase. */
 const UNIT_FILES_MAX = 80;
 /**
  * node:test tracks every promise, which makes garbage collection expensive. A larger young generation needs fewer collections, and
  * helper threads only add overhead while all cores are busy.
  */
 const UNIT_V8_FLAGS = ["--min-semi-space-size=32", "--single-threaded-gc"];
-/** How a line begins that is shown although nothing failed. */
+/** The prefix of output lines that are shown even if nothing failed. */
 const NOT_TRIED = "NOT TRIED: ";
 
 const OWN_PROCESS = ["process", "long", "build"] as const;
@@ -61,7 +64,7 @@ export async function runTestFiles(
   };
   await Promise.all(Array.from({ length: CONCURRENCY[kind] }, work));
 
-  // Several files may lack the same.
+  // Deduplicate, because several files may report the same missing requirement.
   const notTried = [...new Set(results.flatMap((result) => result.notTried))];
   return {
     passed: results.reduce((sum, result) => sum + result.passed, 0),
@@ -100,12 +103,12 @@ interface RunResult extends ProcessTime {
   readonly skipped: number;
   readonly failures: readonly string[];
   readonly tests: readonly FinishedTest[];
-  /** Lines by which test files say what they cannot try on this machine, and what would help. */
+  /** The lines in which test files report what they could not test on this machine, and how to enable it. */
   readonly notTried: readonly string[];
 }
 
 type TestOutcome = CommandOutcome & {
-  /** The tests that had begun and were not over when the process ended. */
+  /** The tests that were still running when the process exited. */
   readonly running: readonly string[];
 };
 
@@ -116,7 +119,7 @@ function nameOf(files: readonly string[]): string {
   return files.length === 1 ? first : `${first} and ${files.length - 1} more`;
 }
 
-/** Runs the files in one child without isolation between them. */
+/** Runs the files in one child process, without isolation between them. */
 async function runTogether(files: readonly string[]): Promise<RunResult> {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-test-"));
   const events = join(folder, "events.jsonl");
@@ -140,10 +143,10 @@ async function runTogether(files: readonly string[]): Promise<RunResult> {
   }
 }
 
-/** For a Node that writes what happens to `events`. */
+/** Returns the Node arguments that run the files and write the test events to `events`. */
 export function testArguments(files: readonly string[], events: string, testTimeoutMs: number): string[] {
   const preloaded = ["tools/test/running-tests.ts", "packages/testkit/src/loopback-only.ts"];
-  // Loading fast-check takes longer than most of the other tests' processes need to start.
+  // Preload fast-check only where it is used. Loading it takes longer than starting most of the other test processes.
   if (files.every((path) => kindOf(path) === "unit" || kindOf(path) === "long"))
     preloaded.push("tools/test/seeded-properties.ts");
   return [
@@ -158,16 +161,16 @@ export function testArguments(files: readonly string[], events: string, testTime
   ];
 }
 
-/** What `running-tests.ts` wrote last. */
+/** Returns the names that `running-tests.ts` last wrote. */
 export function runningTests(events: string): readonly string[] {
   const path = `${events}.running`;
   return existsSync(path) ? readFileSync(path, "utf8").split("\n").filter(Boolean) : [];
 }
 
-/** Whether no test has begun or ended for too long. */
+/** Returns true if no test has started or finished for too long. */
 function hangs(events: string): boolean {
   const file = statSync(`${events}.running`, { throwIfNoEntry: false });
-  // The file is empty until the first test begins.
+  // The file is empty until the first test starts.
   if (file === undefined || file.size === 0) return false;
   return Date.now() - file.mtimeMs > (runningTests(events).length === 0 ? OPEN_MS_MAX : BLOCKED_MS_MAX);
 }
@@ -181,7 +184,7 @@ function readEvents(path: string): readonly TestLine[] {
   }
   const lines: TestLine[] = [];
   for (const line of text.split("\n")) {
-    // Only a child that was killed leaves a last line without its end.
+    // Skip an incomplete last line, which a killed child can leave behind.
     if (line.endsWith("}")) lines.push(JSON.parse(line) as TestLine);
   }
   return lines;
@@ -214,13 +217,13 @@ function summarize(files: readonly string[], lines: readonly TestLine[], outcome
   return { passed, skipped, failures, tests, notTried };
 }
 
-/** Puts what the process printed behind its last failure instead of counting it as one more. */
+/** Appends the process's output to its last failure, so that the output is not counted as another failure. */
 function attach(failures: string[], output: string): string[] {
   const last = failures.pop() ?? "";
   return [`${last}\n--- output of the process ---\n${output.trimEnd()}`];
 }
 
-/** Describes why the process ended badly although no test failed, and repeats its output. */
+/** Describes why the process ended abnormally although no test failed, and includes its output. */
 function describeBadEnd(files: readonly string[], lines: readonly TestLine[], outcome: TestOutcome): string {
   const diagnostics = lines.flatMap((line) => (line.kind === "diagnostic" ? [line.message] : []));
   const end = outcome.timedOut

@@ -14,7 +14,7 @@ test("an error that several projects report is printed once, with its explanatio
   assert.deepEqual(distinctErrors(reports), [shared("1 | 2"), own]);
 });
 
-test("a failure without a place names its project", () => {
+test("a failure without a source location names its project", () => {
   const reports = new Map([
     ["one", "error TS18003: No inputs were found."],
     ["two", ""],

@@ -1,11 +1,13 @@
-// Each project compiles the sources of the packages that it imports, so several of them report the same error.
+// Deduplicates type errors. Each project compiles the sources of the packages that it imports, so several projects can
+// report the same error.
 
-/** `reports`: what the compiler printed, by project. Returns each error once, with the indented lines that explain it. */
+/** Returns each error once, with its indented explanation. `reports` maps each project to the compiler's output. */
 export function distinctErrors(reports: ReadonlyMap<string, string>): string[] {
   const byPlace = new Map<string, string>();
   for (const [project, report] of reports) {
     for (const error of report.trimEnd().split(/\n(?=\S)/)) {
-      // Projects word one error differently: the members of a union come in the order in which the compiler met them.
+      // Deduplicate by location and code. The wording can differ between projects, because union members are listed in the
+      // order in which the compiler encountered them.
       const place = /^\S+\(\d+,\d+\): error TS\d+/.exec(error)?.[0];
       const text =
         place === undefined ? `${project}: ${error || "the compiler ended without a word"}` : error;

@@ -1,5 +1,5 @@
-// Repository checks that no linter has: allowed imports, what the core may not use, and the length of files and functions.
-// One pass over all files. Every rule reports how many of them it checked.
+// Repository checks that the linter does not provide: allowed imports, APIs forbidden in the core, and file and function
+// length. All files are read in one pass. Every rule reports how many files it checked.
 //
 //   node tools/tidy/main.ts
 

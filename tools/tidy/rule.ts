@@ -1,6 +1,6 @@
 import type { Finding, SourceFile } from "./source-file.ts";
 
-/** One check. It is given only the files it applies to, and it is an error if there is none. */
+/** A check. It receives only the files that it applies to. A rule that applies to no file is an error. */
 export interface Rule {
   readonly name: string;
   applies(file: SourceFile): boolean;

@@ -2,14 +2,14 @@ import { type Comment, type Node, parseSync, type Program, visitorKeys } from "o
 
 import { isTestFile } from "../source-files.ts";
 
-/** One file of the repository, read and parsed once for all rules. */
+/** A file in the repository, read and parsed once for all rules. */
 export interface SourceFile {
-  /** Relative to the repository's root, with forward slashes. */
+  /** The path relative to the repository root, with forward slashes. */
   readonly path: string;
   readonly text: string;
-  /** Where it belongs: "packages/engine", "apps/slipway", "tools". */
+  /** The file's workspace, such as "packages/engine", "apps/slipway" or "tools". */
   readonly workspace: string;
-  /** Whether it exists for tests alone. Such files may do more than sources; see rules/test-files.ts. */
+  /** True for a test-only file, to which fewer restrictions apply. See rules/test-files.ts. */
   readonly isTest: boolean;
   /** Undefined for a file that is not TypeScript or JavaScript. */
   readonly syntax: Syntax | undefined;
@@ -18,7 +18,7 @@ export interface SourceFile {
 export interface Syntax {
   readonly program: Program;
   readonly comments: readonly Comment[];
-  /** Everything this file names in an import or a re-export: values and types, static and dynamic. */
+  /** All modules that the file imports or re-exports, including type-only and dynamic imports. */
   readonly imports: readonly ImportedModule[];
 }
 
@@ -30,7 +30,7 @@ export interface ImportedModule {
 export interface Finding {
   readonly path: string;
   readonly line: number;
-  /** What to write instead, not only what is wrong. */
+  /** Describes the fix as well as the problem. */
   readonly message: string;
 }
 
@@ -48,7 +48,7 @@ export function findingAt(file: SourceFile, offset: number, message: string): Fi
   return { path: file.path, line: lineAt(file.text, offset), message };
 }
 
-/** Calls back for every node, parents before children. */
+/** Calls `visit` for every node, parents before children. */
 export function walk(root: Node, visit: (node: Node, parent: Node | undefined) => void): void {
   const step = (node: Node, parent: Node | undefined): void => {
     visit(node, parent);
@@ -62,7 +62,7 @@ export function walk(root: Node, visit: (node: Node, parent: Node | undefined) =
   step(root, undefined);
 }
 
-/** The line, counted from one, on which the character at `offset` stands. */
+/** Returns the 1-based line number of the character at `offset`. */
 export function lineAt(text: string, offset: number): number {
   let line = 1;
   for (let at = text.indexOf("\n"); at !== -1 && at < offset; at = text.indexOf("\n", at + 1)) line += 1;

@@ -19,7 +19,7 @@ import { starExports } from "./rules/star-exports.ts";
 import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
 import { readSource } from "./source-file.ts";
 
-/** A small repository: paths and what is written there. */
+/** A small repository, as a map from paths to file contents. */
 type Sources = Readonly<Record<string, string>>;
 
 function check(rule: Rule, sources: Sources): readonly string[] {
@@ -38,7 +38,7 @@ function rejects(rule: Rule, sources: Sources, ...places: readonly string[]): vo
 const ENGINE = "packages/engine/src/apply.ts";
 
 describe("tidy", () => {
-  it("fails when a rule has nothing to look at", () => {
+  it("fails when a rule applies to no file", () => {
     assert.throws(() => check(determinism, { "apps/slipway/src/main.ts": "" }), /applies to no file/);
   });
 
@@ -48,14 +48,14 @@ describe("tidy", () => {
 });
 
 describe("import-arrows", () => {
-  it("accepts arrows of the table", () => {
+  it("accepts imports that the table allows", () => {
     accepts(importArrows, {
       [ENGINE]: 'import { a } from "@holdfast/protocol";\nimport { b } from "./records/b.ts";',
       "apps/slipway/src/main.ts": 'import { serve } from "@holdfast/server/testing";\nimport "node:fs";',
     });
   });
 
-  it("rejects arrows that point the wrong way, in every kind of import", () => {
+  it("rejects imports in the wrong direction, in every import syntax", () => {
     rejects(
       importArrows,
       {
@@ -71,7 +71,7 @@ describe("import-arrows", () => {
     );
   });
 
-  it("lets the server's tests use the SDK and the client, but not its sources", () => {
+  it("lets the server's tests import the SDK and the client, but does not let its sources", () => {
     const text = 'import { service } from "@holdfast/sdk";';
     accepts(importArrows, {
       "packages/server/src/a.test.ts": text,
@@ -81,7 +81,7 @@ describe("import-arrows", () => {
     rejects(importArrows, { "packages/server/src/a.ts": text }, "packages/server/src/a.ts:1");
   });
 
-  it("lets tests and demos import an app's test servers, but not the product", () => {
+  it("lets tests and demos import an app's test servers, but does not let the product", () => {
     const text = 'import { S3Server } from "../test-servers/s3-server.ts";';
     accepts(importArrows, { "apps/slipway/src/a.test.ts": text, "apps/slipway/demos/b.ts": text });
     rejects(importArrows, { "apps/slipway/src/a.ts": text }, "apps/slipway/src/a.ts:1");
@@ -114,13 +114,13 @@ describe("import-arrows", () => {
     rejects(importArrows, { [test]: fixture }, `${test}:1`);
   });
 
-  it("rejects imports of an app in packages, also in their tests", () => {
+  it("rejects imports of an app from packages, including their tests", () => {
     const text = 'import "@holdfast/slipway";\nimport "../../../apps/slipway/test-servers/s3-server.ts";';
     for (const path of ["packages/server/src/a.ts", "packages/server/src/a.test.ts", "packages/ui/src/a.ts"])
       rejects(importArrows, { [path]: text }, `${path}:1`, `${path}:2`);
   });
 
-  it("lets tests use the testkit, and no source that users get", () => {
+  it("lets tests import the testkit, but does not let published sources", () => {
     const text = 'import { until } from "@holdfast/testkit";';
     accepts(importArrows, { "packages/sdk/src/a.test.ts": text, "bench/src/main.ts": text });
     rejects(importArrows, { "packages/sdk/src/a.ts": text }, "packages/sdk/src/a.ts:1");
@@ -131,7 +131,7 @@ describe("import-arrows", () => {
     rejects(importArrows, { [ENGINE]: text }, `${ENGINE}:1`);
   });
 
-  it("lets tests and harnesses import what other packages have for tests, along the arrows", () => {
+  it("lets tests and harnesses import the test helpers of packages that they may depend on", () => {
     const text = 'import { World } from "../../engine/src/testing/world.ts";';
     accepts(importArrows, {
       "packages/simulator/src/a.ts": text,
@@ -141,19 +141,19 @@ describe("import-arrows", () => {
     rejects(importArrows, { "packages/client/src/a.test.ts": text }, "packages/client/src/a.test.ts:1");
   });
 
-  it("accepts a shared file where the table has it, and rejects it elsewhere", () => {
+  it("accepts a shared file in the listed workspaces and rejects it elsewhere", () => {
     const text = 'import { isCurrent } from "../../packages/cli/bin/current-build.mjs";';
     accepts(importArrows, { "tools/package/main.ts": text });
     rejects(importArrows, { "bench/src/main.ts": text }, "bench/src/main.ts:1");
   });
 
-  it("rejects outside packages in the core, except in its tests", () => {
+  it("rejects external packages in the core, except in its tests", () => {
     const text = 'import fc from "fast-check";';
     rejects(importArrows, { [ENGINE]: text }, `${ENGINE}:1`);
     accepts(importArrows, { "packages/engine/src/apply.test.ts": text });
   });
 
-  it("rejects a new workspace until the table knows it", () => {
+  it("rejects a new workspace until it is added to the table", () => {
     const text = 'import { a } from "@holdfast/protocol";';
     rejects(importArrows, { "packages/novel/src/a.ts": text }, "packages/novel/src/a.ts:1");
   });
@@ -165,7 +165,7 @@ describe("declared-imports", () => {
     "packages/server/package.json": '{"dependencies": {"@holdfast/engine": "1", "ws": "1"}}',
   };
 
-  it("accepts what the package itself declares, and in tests what the root declares", () => {
+  it("accepts the package's own dependencies, and the root's dependencies in tests", () => {
     accepts(declaredImports, {
       ...manifests,
       "packages/server/src/a.ts":
@@ -174,7 +174,7 @@ describe("declared-imports", () => {
     });
   });
 
-  it("accepts what the nearest package.json of a folder declares, below it and nowhere else", () => {
+  it("accepts the dependencies of a nested package.json only within its directory", () => {
     const peers = {
       ...manifests,
       "bench/package.json": "{}",
@@ -184,7 +184,7 @@ describe("declared-imports", () => {
     rejects(declaredImports, { ...peers, "bench/src/a.ts": 'import "ws";' }, "bench/src/a.ts:1");
   });
 
-  it("rejects what only hoisting makes available", () => {
+  it("rejects packages that are available only through hoisting", () => {
     const text = 'import "@holdfast/protocol";\nimport "fast-check";';
     const path = "packages/server/src/a.ts";
     rejects(declaredImports, { ...manifests, [path]: text }, `${path}:1`, `${path}:2`);
@@ -194,7 +194,7 @@ describe("declared-imports", () => {
 describe("file-comments", () => {
   const imports = ['import { a } from "./a.ts";', 'import { b } from "./b.ts";'];
 
-  it("accepts a comment at the top, and what stands beside or above an import below it", () => {
+  it("accepts a header comment, and other comments next to or above later imports", () => {
     accepts(fileComments, {
       "tools/a.ts": ["/** What it is. */", ...imports].join("\n"),
       "tools/b.ts": ["// What it is.", imports[0], "// Loaded for its effects.", imports[1]].join("\n"),
@@ -204,14 +204,14 @@ describe("file-comments", () => {
     });
   });
 
-  it("rejects one that stands above a later import instead", () => {
+  it("rejects a header comment that is above a later import", () => {
     const text = [imports[0], "/** What the file is. */", imports[1]].join("\n");
     rejects(fileComments, { "tools/a.ts": text }, "tools/a.ts:2");
   });
 });
 
 describe("folder-levels", () => {
-  it("accepts imports of what stands below, of entry points, and of tests", () => {
+  it("accepts imports from lower layers, and any import in entry points and tests", () => {
     accepts(folderLevels, {
       "packages/server/src/invoker/restate/a.ts":
         'import "../wire.ts";\nimport "../../partition/processor.ts";',
@@ -221,7 +221,7 @@ describe("folder-levels", () => {
     });
   });
 
-  it("rejects imports of what stands above, and folders without a level", () => {
+  it("rejects imports from higher layers, and directories without a layer", () => {
     rejects(
       folderLevels,
       {
@@ -236,13 +236,13 @@ describe("folder-levels", () => {
     );
   });
 
-  it("are what docs/architecture.md shows", () => {
+  it("match the tables in docs/architecture.md", () => {
     assertGenerated("docs/architecture.md", levelsDocument(), "levels");
   });
 });
 
 describe("import-cycles", () => {
-  it("accepts two ways to the same file", () => {
+  it("accepts two import paths to the same file", () => {
     accepts(importCycles, {
       "tools/a.ts": 'import "./b.ts";\nimport "./c.ts";',
       "tools/b.ts": 'import "./c.ts";',
@@ -267,7 +267,7 @@ describe("import-cycles", () => {
 describe("test-files", () => {
   const text = 'import { fake } from "./testing/fake.ts";\nexport { suite } from "./log.contract.ts";';
 
-  it("accepts what tests import from each other", () => {
+  it("accepts imports between test files", () => {
     accepts(testFiles, {
       "packages/server/src/log.ts": 'import "./testing.ts";',
       "packages/server/src/log.test.ts": text,
@@ -281,12 +281,12 @@ describe("test-files", () => {
     rejects(contracts, { [path]: "export const harness = 1;" }, `${path}:1`);
   });
 
-  it("rejects an entry point of a package", () => {
+  it("rejects a test file as an entry point of a package", () => {
     const text = '{"exports": {\n"./testing": "./src/testing.ts",\n"./harness": "./src/testing/harness.ts"}}';
     rejects(testFiles, { "packages/server/package.json": text }, "packages/server/package.json:3");
   });
 
-  it("rejects what a source imports from them", () => {
+  it("rejects imports of test files from product sources", () => {
     rejects(
       testFiles,
       { "packages/server/src/log.ts": text },
@@ -316,19 +316,19 @@ describe("determinism", () => {
     it(`rejects ${text}`, () => rejects(determinism, { [ENGINE]: text }, `${ENGINE}:1`));
   }
 
-  it("accepts dates made of data, and words that only look alike", () => {
+  it("accepts dates constructed from data, and names that only resemble forbidden ones", () => {
     const text = "new Date(5); clock.now(); x.Intl; ({ Intl: 1 }); Math.max(1, 2); x.constructor;";
     accepts(determinism, { [ENGINE]: text });
   });
 
-  it("does not hold outside of the core, nor in its tests", () => {
+  it("does not apply outside the core or in its tests", () => {
     accepts(determinism, { [ENGINE]: "", "packages/engine/src/apply.test.ts": "Date.now();" });
     accepts(determinism, { [ENGINE]: "", "packages/server/src/clock.ts": "Date.now();" });
   });
 });
 
 describe("file-names", () => {
-  it("accepts names that say what is inside", () => {
+  it("accepts descriptive names", () => {
     accepts(fileNames, { "packages/sdk/src/retry-policy.ts": "", "packages/sdk/src/wire-types.ts": "" });
   });
 
@@ -343,7 +343,7 @@ describe("file-names", () => {
 });
 
 describe("shared-hooks", () => {
-  it("rejects a hook outside of a suite, where files share a process", () => {
+  it("rejects a top-level hook in files that share a process", () => {
     const text = 'describe("a", () => {\n  beforeEach(a);\n});\nafterEach(b);';
     rejects(sharedHooks, { "tools/a.test.ts": text, "tools/a.process.test.ts": text }, "tools/a.test.ts:4");
   });
@@ -353,20 +353,20 @@ describe("star-exports", () => {
   it("accepts named exports", () =>
     accepts(starExports, { "tools/a.ts": 'export { a, type B } from "./b.ts";' }));
 
-  it("rejects all-exports", () => {
+  it("rejects wildcard exports", () => {
     const text = 'export * from "./b.ts";\nexport * as c from "./c.ts";\nexport type * from "./d.ts";';
     rejects(starExports, { "tools/a.ts": text }, "tools/a.ts:1", "tools/a.ts:2", "tools/a.ts:3");
   });
 });
 
 describe("empty-catches", () => {
-  it("accepts a handled error and a reason", () => {
+  it("accepts a handled error and an explanatory comment", () => {
     accepts(emptyCatches, {
       "tools/a.ts": "try { a(); } catch { b(); }\ntry { a(); } catch {\n  // Gone already.\n}",
     });
   });
 
-  it("rejects silence", () =>
+  it("rejects an empty block without a comment", () =>
     rejects(emptyCatches, { "tools/a.ts": "try { a(); } catch {}" }, "tools/a.ts:1"));
 });
 
@@ -377,7 +377,7 @@ describe("lock-hosts", () => {
     accepts(lockHosts, { "package-lock.json": text });
   });
 
-  it("rejects addresses", () => {
+  it("rejects registry URLs", () => {
     const text = '{\n"resolved": "https://registry.example/a.tgz"}';
     rejects(lockHosts, { "package-lock.json": text }, "package-lock.json:2");
   });
@@ -428,7 +428,7 @@ describe("page-paths", () => {
   const rule = pagePaths(["README.md", "docs/http.md", "docs/cpu.svg", "packages/sdk/src/context.ts"]);
   const http = "# HTTP\n## The `admin` API\n";
 
-  it("accepts files, folders, headings and addresses, and anything in an example", () => {
+  it("accepts existing files, directories and headings, URLs, and anything in a code block", () => {
     accepts(rule, {
       "README.md": "[a](docs) [b](docs/http.md#the-admin-api) ![c](docs/cpu.svg) [d](https://a.example/b)",
       "docs/http.md": `${http}[e](#http) \`sdk/src/context\` \`packages/sdk/src/\`\n\`\`\`md\n[f](gone.md)\n\`\`\`\n`,
@@ -477,7 +477,7 @@ describe("sizes", () => {
     rejects(sizes({ ...listed, functions: {} }), sources, "tools/long.ts:2");
   });
 
-  it("wants an exception lowered or removed when the code has shrunk", () => {
+  it("requires an exception to be lowered or removed when the code has shrunk", () => {
     rejects(sizes({ ...none, files: { [path]: 700 } }), file(650), "tools/tidy/ratchet.json:1");
     rejects(sizes({ ...none, files: { [path]: 610 } }), file(500), "tools/tidy/ratchet.json:1");
     rejects(sizes({ ...none, functions: { "tools/gone.ts#run": 80 } }), file(1), "tools/tidy/ratchet.json:1");

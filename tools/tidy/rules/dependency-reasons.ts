@@ -5,10 +5,10 @@ const REASONS_PATH = "docs/dependencies.md";
 
 const OWN_SCOPE = "@holdfast/";
 const KINDS = ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"];
-/** A row of a table that begins with a package's name. */
+/** Matches a table row that starts with a package name. */
 const ROW = /^\| `([^`]+)` \|/gm;
 
-/** A dependency is added with its reason, which is removed with it. */
+/** Requires a documented reason for every dependency, and rejects reasons for dependencies that were removed. */
 export const dependencyReasons: Rule = {
   name: "dependency-reasons",
   applies: (file) => isManifest(file) || file.path === REASONS_PATH,

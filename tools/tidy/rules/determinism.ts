@@ -1,5 +1,6 @@
-// The core must compute the same from the same records on any machine, any day and any Node. The compiler already
-// takes Node and the DOM away from it; this rule takes away what ECMAScript itself offers.
+// The core must compute the same result from the same records on any machine, at any time and on any Node version. The
+// compiler settings already exclude the Node and DOM APIs. This rule forbids the nondeterministic parts of ECMAScript
+// itself.
 
 import type { Node } from "oxc-parser";
 
@@ -80,7 +81,7 @@ function memberName(node: Node & { type: "MemberExpression" }): string | undefin
   return property.type === "Literal" && typeof property.value === "string" ? property.value : undefined;
 }
 
-/** False for `x.Intl` and `{ Intl: 1 }`, where the word is only a name. */
+/** Returns false for `x.Intl` and `{ Intl: 1 }`, where the identifier is only a property name. */
 function isReference(node: Node, parent: Node | undefined): boolean {
   if (parent?.type === "MemberExpression") return parent.computed || parent.object === node;
   return !(parent?.type === "Property" && parent.key === node && !parent.computed && !parent.shorthand);

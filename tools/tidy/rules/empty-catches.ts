@@ -1,7 +1,7 @@
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, walk } from "../source-file.ts";
 
-/** Ignoring an error is a decision, and a decision has a reason. */
+/** Requires a comment in every empty catch block that explains why the error can be ignored. */
 export const emptyCatches: Rule = {
   name: "empty-catches",
   applies: (file) => file.syntax !== undefined,

@@ -1,5 +1,5 @@
-// A file's first comment says what the file is for. The formatter sorts imports together with the comments above them, so an
-// import that comes to stand first leaves that comment in the middle of the list.
+// Checks that a file's header comment is at the top. The formatter moves comments together with the import below them, so
+// sorting the imports can leave the header in the middle of the list.
 
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, type SourceFile } from "../source-file.ts";

@@ -1,7 +1,7 @@
 import type { Rule } from "../rule.ts";
 import { findingAt } from "../source-file.ts";
 
-/** Names under which anything may be dumped. A file is named for the one thing it exports. */
+/** Catch-all names, which invite unrelated code. A file should be named after what it exports. */
 const BANNED = new Set(["util", "utils", "helper", "helpers", "common", "misc", "types", "manager"]);
 const BANNED_ENDING = /-(utils?|helpers?|misc|manager)$/;
 

@@ -1,15 +1,18 @@
-// The layers inside packages. A folder imports only from those below it, so that it can be read without those above it.
-// docs/architecture.md shows the same tables.
+// Enforces the layers inside packages. A directory may import only from lower layers, so it can be understood without the
+// higher ones. docs/architecture.md shows the same tables.
 
 import { posix } from "node:path";
 
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, type ImportedModule, type SourceFile } from "../source-file.ts";
 
-/** Folder, or single file, with what is in it. */
+/** The name of a directory or single file, and a description of its contents. */
 type Level = readonly [name: string, contents: string];
 
-/** By package, the top layer first. Files beside the folders that have no line here are entry points: they import every layer. */
+/**
+ * The layers of each package, from top to bottom. Unlisted files directly under src are entry points, which may import any
+ * layer.
+ */
 export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
   "packages/server": [
     ["embedded", "`Holdfast.open` and `createTestEngine`: the engine inside a program"],
@@ -184,7 +187,7 @@ export const folderLevels: Rule = {
 function judge(file: SourceFile, { specifier, offset }: ImportedModule): Finding | undefined {
   const levels = (LEVELS[file.workspace] ?? []).map(([name]) => name);
   const from = levelOf(file, file.path);
-  // An entry point, or a file outside of src.
+  // Skip package imports and files outside src.
   if (!specifier.startsWith(".") || from === undefined) return undefined;
   const to = levelOf(file, posix.join(posix.dirname(file.path), specifier));
   if (to === undefined || to === from) return undefined;
@@ -196,13 +199,13 @@ function judge(file: SourceFile, { specifier, offset }: ImportedModule): Finding
   return findingAt(file, offset, `${from} stands below ${to}: move what both need down`);
 }
 
-/** The folder right below src, or the file itself when it lies there. */
+/** Returns the top-level directory under src, or the file name if the file is directly in src. */
 function levelOf({ workspace }: SourceFile, path: string): string | undefined {
   const source = `${workspace}/src/`;
   return path.startsWith(source) ? path.slice(source.length).split("/", 1)[0] : undefined;
 }
 
-/** The tables as docs/architecture.md has them. */
+/** Renders the tables for docs/architecture.md. */
 export function levelsDocument(): string {
   return Object.entries(LEVELS)
     .map(([workspace, levels]) => {

@@ -1,5 +1,5 @@
-// Checks which parts of the repository may import which others. npm hoists all workspaces into one folder, so an undeclared
-// import compiles and runs. Only this rule finds it.
+// Checks which parts of the repository may import which others. npm hoists all workspaces into one directory, so an
+// undeclared import still compiles and runs. Only this rule detects it.
 
 import { posix } from "node:path";
 
@@ -8,7 +8,7 @@ import { isHarness } from "../../source-files.ts";
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, type ImportedModule, type SourceFile } from "../source-file.ts";
 
-/** What a workspace's sources may import, by folder. Apps have a stricter rule: see `judgeApp`. */
+/** The workspaces that each workspace's sources may import. Apps have a stricter rule. See `judgeApp`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/protocol": [],
   "packages/engine": ["protocol"],
@@ -31,10 +31,10 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   tools: [],
 };
 
-/** What all tests may import. */
+/** The workspace that all tests may import. */
 const FOR_TESTS = "testkit";
 
-/** What tests may import beyond that: both ends of a conversation, to hold them against each other. */
+/** Additional workspaces that tests may import, so that they can test both sides of a protocol against each other. */
 const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   "packages/storage": ["server", "sdk"],
   "packages/server": ["sdk"],
@@ -44,23 +44,23 @@ const TEST_ARROWS: Readonly<Record<string, readonly string[]>> = {
   tools: ["sdk"],
 };
 
-/** Files of no workspace that some may import by their path. */
+/** Files that the listed workspaces may import by path. */
 const SHARED_FILES: Readonly<Record<string, readonly string[]>> = {
   "packages/cli/bin/current-build.mjs": ["tools"],
 };
 
-/** Folders of an app that only a clone of the repository contains. */
+/** The directories of an app that exist only in a clone of the repository. */
 const NOT_SHIPPED = /^apps\/[\w-]+\/(demos|test-servers)\//;
 
-/** What an app may import in addition to the published entry points. */
+/** The modules that an app may import in addition to the published entry points. */
 const SHARED_UI = ["@holdfast/ui", "@holdfast/ui/text"];
-/** What an app's tests and demos may import in addition. */
+/** The additional modules that an app's tests and demos may import. */
 const APP_TEST_TOOLS = /^@holdfast\/testkit(\/|$)|^@holdfast\/simulator\/random$/;
 /** The only files of another workspace that an app's tests may import by path. */
 const UI_TEST_TOOLS = "packages/ui/src/testing/";
 
 const SCOPE = "@holdfast/";
-/** Packages that must run anywhere and stay explainable: they depend on nothing from outside. */
+/** Packages that must stay portable and easy to understand, so they have no external dependencies. */
 const WITHOUT_DEPENDENCIES = new Set(["packages/protocol", "packages/engine"]);
 
 export const importArrows: Rule = {
@@ -93,7 +93,7 @@ function judgeRelative(file: SourceFile, specifier: string): string | undefined 
   if (target.startsWith(`${file.workspace}/`)) return undefined;
   if (SHARED_FILES[target]?.includes(file.workspace) === true) return undefined;
   if (isApp(file) && file.isTest && target.startsWith(UI_TEST_TOOLS)) return undefined;
-  // What is in a folder testing/, and a suite for several implementations, has no package name, since packages do not export it.
+  // Packages do not export `testing/` directories or contract suites, so these are imported by path.
   const [, owner] =
     /^packages\/([\w-]+)\/src\/(?:.+\/)?(?:testing\/|[\w-]+\.contract\.ts$)/.exec(target) ?? [];
   if (owner !== undefined && !isApp(file) && (file.isTest || isHarness(file.path)))
@@ -105,7 +105,7 @@ function isApp({ workspace }: SourceFile): boolean {
   return workspace.startsWith("apps/");
 }
 
-/** An app is a user of Holdfast, so it has only what the published package has. Subpaths such as `/internals` are not published. */
+/** An app is a user of Holdfast, so it may import only the published API. Subpaths such as `/internals` are not published. */
 function judgeApp(file: SourceFile, specifier: string): string | undefined {
   const allowed = [...INSTALLED_NAMES.keys(), ...SHARED_UI];
   const isForTests = file.isTest || NOT_SHIPPED.test(file.path);
@@ -120,7 +120,7 @@ function judgeWorkspace(file: SourceFile, target: string): string | undefined {
   if (allowed === undefined)
     return `${from} has no row in the table of tools/tidy/rules/import-arrows.ts: add one`;
 
-  // A package may use its own public entry from its tests, as its users do.
+  // A package's tests may import its own public entry point, as its users do.
   const own = file.isTest && file.workspace === `packages/${name}`;
   const forTests = file.isTest ? [FOR_TESTS, ...(TEST_ARROWS[from] ?? [])] : [];
   if (own || allowed.includes(name) || forTests.includes(name)) return undefined;
@@ -148,7 +148,7 @@ function undeclared(file: SourceFile, own: ReadonlySet<string>, atRoot: Readonly
       .split("/")
       .slice(0, specifier.startsWith("@") ? 2 : 1)
       .join("/");
-    // Test-only arrows between workspaces stay undeclared: npm would have to order packages in a circle.
+    // Test-only imports between workspaces are not declared, because they would create dependency cycles for npm.
     const forTest = borrows && (atRoot.has(name) || name.startsWith(SCOPE));
     if (own.has(name) || forTest) continue;
     findings.push(findingAt(file, offset, `declare "${name}" in ${file.workspace}/package.json`));
@@ -156,7 +156,10 @@ function undeclared(file: SourceFile, own: ReadonlySet<string>, atRoot: Readonly
   return findings;
 }
 
-/** A folder of a workspace may have a package.json of its own, as bench/peers has: it counts for what lies below it. */
+/**
+ * Returns the dependencies in the nearest package.json. A subdirectory such as bench/peers may have its own, which applies
+ * to the files under it.
+ */
 function nearestManifest(
   file: SourceFile,
   manifests: ReadonlyMap<string, ReadonlySet<string>>,
@@ -168,7 +171,7 @@ function nearestManifest(
   return manifests.get(file.workspace) ?? new Set();
 }
 
-/** The names each package.json declares, by its folder; the root's is under "". */
+/** Returns the dependency names in each package.json, keyed by directory. The root's key is "". */
 function readManifests(files: readonly SourceFile[]): Map<string, ReadonlySet<string>> {
   const manifests = new Map<string, ReadonlySet<string>>();
   for (const file of files) {

@@ -1,5 +1,5 @@
-// No file may import itself through others. Type imports count too: readers have to follow those as well.
-// oxlint's import/no-cycle does not replace this rule: it ignores `import()`, both as an expression and as a type.
+// Forbids import cycles. Type imports count too, because readers also have to follow them. oxlint's import/no-cycle does not
+// replace this rule, because it ignores `import()` both as an expression and as a type.
 
 import { posix } from "node:path";
 
@@ -18,7 +18,7 @@ export const importCycles: Rule = {
   },
 };
 
-/** Follows imports depth first. A file is settled when everything behind it has been followed. */
+/** Follows imports depth-first. A file is settled once all of its transitive imports have been visited. */
 function cyclesFrom(
   file: SourceFile,
   byPath: ReadonlyMap<string, SourceFile>,

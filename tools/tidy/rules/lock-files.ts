@@ -4,7 +4,7 @@ import { type Finding, findingAt } from "../source-file.ts";
 const LOCK_FILE = /(^|\/)(package-lock\.json|npm-shrinkwrap\.json|pnpm-lock\.yaml|yarn\.lock)$/;
 const HOST = /\b(resolved|tarball)"?:?\s*"?https?:/g;
 
-/** A lock file pins contents by hash; the address they came from is each reader's own business. */
+/** Forbids registry URLs in lock files. Hashes pin the contents, and each user may use a different registry. */
 export const lockHosts: Rule = {
   name: "lock-hosts",
   applies: (file) => LOCK_FILE.test(file.path),
@@ -20,7 +20,10 @@ export const lockHosts: Rule = {
     }),
 };
 
-/** `npm ci` refuses a lock file in which a platform's optional package is missing, also on other platforms. */
+/**
+ * Requires an entry for every platform's optional package. `npm ci` rejects a lock file that lacks one, even on other
+ * platforms.
+ */
 export const lockPlatforms: Rule = {
   name: "lock-platforms",
   applies: (file) => file.path === "package-lock.json",

@@ -1,4 +1,5 @@
-// Pages name what exists: relative links lead to a file, a folder or a heading, and some path begins with each one in code quotes.
+// Checks the references in Markdown files. A relative link must point to an existing file, directory or heading. A path in
+// backticks must be a prefix of an existing path.
 
 import { posix } from "node:path";
 
@@ -10,7 +11,7 @@ const QUOTED_PATH =
   /`((?:apps|bench|fault-tests|docs|examples|fuzz|interop|packages|tools|\w+\/src)\/[\w./-]*)`/g;
 const CODE_BLOCK = /^ *```.*?^ *```/gms;
 
-/** `paths` are all files of the repository, also those that no rule reads. */
+/** `paths` lists all files in the repository, including those that no rule reads. */
 export function pagePaths(paths: readonly string[]): Rule {
   const begins = (start: string): boolean => paths.some((path) => path.startsWith(start));
   const exists = (path: string): boolean => paths.includes(path) || begins(path.replace(/\/?$/, "/"));
@@ -38,7 +39,7 @@ export function pagePaths(paths: readonly string[]): Rule {
   };
 }
 
-/** The names that GitHub gives to headings. */
+/** Returns the anchors that GitHub generates for the headings. */
 function headingsOf({ text }: SourceFile): ReadonlySet<string> {
   const titles = withoutCodeBlocks(text).matchAll(/^#+ (.+)$/gm);
   return new Set(
@@ -51,7 +52,7 @@ function headingsOf({ text }: SourceFile): ReadonlySet<string> {
   );
 }
 
-/** Keeps the length, so that offsets stay right. */
+/** Blanks out code blocks. The length is preserved so that offsets stay valid. */
 function withoutCodeBlocks(text: string): string {
   return text.replaceAll(CODE_BLOCK, (block) => block.replaceAll(/[^\n]/g, " "));
 }

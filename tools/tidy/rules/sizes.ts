@@ -1,5 +1,5 @@
-// Files of at most 600 lines and functions of at most 70. What was longer when it was written down in ratchet.json
-// may stay, may shrink, and may not grow.
+// Limits files to 600 lines and functions to 70. The exceptions in ratchet.json may stay the same or shrink, but must not
+// grow.
 
 import type { Node } from "oxc-parser";
 
@@ -8,10 +8,10 @@ import { type Finding, lineAt, type SourceFile, walk } from "../source-file.ts";
 
 export const FILE_LINES_MAX = 600;
 export const FUNCTION_LINES_MAX = 70;
-/** How far an exception may lie above what it excepts before it has to be tightened. */
+/** How far an exception may exceed the actual size before it must be lowered. */
 const RATCHET_SLACK_LINES = 20;
 
-/** Accepted exceptions: lines by file path, and by `path#function`. */
+/** The allowed exceptions: line counts keyed by file path and by `path#function`. */
 export interface Ratchet {
   readonly files: Readonly<Record<string, number>>;
   readonly functions: Readonly<Record<string, number>>;
@@ -31,7 +31,7 @@ export function sizes(ratchet: Ratchet): Rule {
     applies: (file) => file.syntax !== undefined,
     check: (files) => [
       ...judge(fileSizes(files), FILE_LINES_MAX, ratchet.files, "file"),
-      // A suite's outermost callback spans all of its tests, so the limit on functions means nothing there.
+      // A suite's outermost callback spans all of its tests, so the function limit does not apply to test files.
       ...judge(
         functionSizes(files.filter((file) => !file.isTest)),
         FUNCTION_LINES_MAX,

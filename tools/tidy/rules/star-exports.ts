@@ -1,10 +1,10 @@
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, walk } from "../source-file.ts";
 
-/** Lists the names that the SDK's two entry points share. */
+/** The file that lists the names shared by the SDK's two entry points. */
 const SHARED_LIST = "/portable-exports.ts";
 
-/** A public interface is written down name by name, so that it grows only on purpose. */
+/** Forbids `export *`. A public API lists its names explicitly, so that it cannot grow by accident. */
 export const starExports: Rule = {
   name: "star-exports",
   applies: (file) => file.syntax !== undefined,

@@ -1,5 +1,6 @@
-// What exists for tests alone (isTestFile says what does) must not reach users: no source imports it, and no package.json
-// names it. Harnesses may import it. A suite that several implementations pass is a `.contract.ts`, and nothing else is.
+// Keeps test-only files (see `isTestFile`) out of the product. No product source may import them, and no package.json may
+// reference them. Harnesses may import them. The `.contract.ts` suffix is reserved for suites that several implementations
+// share.
 
 import { posix } from "node:path";
 
@@ -23,7 +24,10 @@ function imported(file: SourceFile): Finding[] {
     );
 }
 
-/** Entry points, commands and imports by another name. Patterns that leave files out of a package begin with "!". */
+/**
+ * Checks the entry points, commands and import aliases in a package.json. Exclusion patterns start with "!" and are not
+ * matched.
+ */
 function named(file: SourceFile): Finding[] {
   return [...file.text.matchAll(/"(\.\/[^"]+)"(?!\s*:)/g)]
     .filter(([, path = ""]) => isTestFile(pathFrom(file, path)))
@@ -45,7 +49,10 @@ function pathFrom(file: SourceFile, specifier: string): string {
   return posix.join(posix.dirname(file.path), specifier);
 }
 
-/** The unit tests of a workspace share a process. There, such a hook runs for the tests of all files. */
+/**
+ * Forbids top-level `beforeEach` and `afterEach` in unit tests. They share a process, so such a hook would run for the tests
+ * of all files.
+ */
 export const sharedHooks: Rule = {
   name: "shared-hooks",
   applies: (file) => /(?<!\.(process|long|build))\.test\.ts$/.test(file.path),
