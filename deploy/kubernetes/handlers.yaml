@@ -1,5 +1,5 @@
-# Version 1 of the handlers, at an address of its own. The next version is a copy of this file with "orders-v2" everywhere: it runs beside
-# this one until `holdfast deployments list` shows this one as drained. To register a version:
+# Version 1 of the handlers, at its own address. To deploy the next version, copy this file and replace "orders-v1" with "orders-v2". Run
+# both until `holdfast deployments list` shows the old one as drained. To register a version:
 #   kubectl exec holdfast-0 -- holdfast deployments register http://orders-v1:9080
 apiVersion: v1
 kind: Service
@@ -22,8 +22,8 @@ spec:
     metadata:
       labels: { app: orders-v1 }
     spec:
-      # Longer than `drainTimeout` of `serve`, in which running attempts end or suspend. The program has to close its endpoint on SIGTERM:
-      # docs/replicas.md.
+      # Must be longer than the `drainTimeout` of `serve`, during which running attempts finish or suspend. The program must close its
+      # endpoint on SIGTERM. See docs/replicas.md.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       securityContext:

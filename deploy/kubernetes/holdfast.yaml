@@ -1,4 +1,4 @@
-# One server with its volume. docs/packaging.md says how the image is made. Before the first `kubectl apply`:
+# A single server with a persistent volume. docs/packaging.md explains how to build the image. Before the first `kubectl apply`, run:
 #   kubectl create secret generic holdfast --from-literal=admin-token="$(openssl rand -hex 32)"
 apiVersion: v1
 kind: Service
@@ -16,7 +16,7 @@ metadata:
   name: holdfast
 spec:
   serviceName: holdfast
-  # Two servers cannot share data. A StatefulSet starts the next pod only when the last one is gone.
+  # Two servers cannot share a data directory. A StatefulSet starts a new pod only after the previous one has terminated.
   replicas: 1
   selector:
     matchLabels: { app: holdfast }
@@ -24,7 +24,7 @@ spec:
     metadata:
       labels: { app: holdfast }
     spec:
-      # A clean stop takes a second or two. After a kill nothing is lost either.
+      # A graceful shutdown takes one or two seconds. No data is lost if the server is killed instead.
       terminationGracePeriodSeconds: 60
       automountServiceAccountToken: false
       securityContext:
@@ -41,21 +41,21 @@ spec:
             - name: HOLDFAST_ADMIN_TOKEN
               valueFrom:
                 secretKeyRef: { name: holdfast, key: admin-token }
-            # The C library keeps less of what large requests have used: about a quarter of the memory.
+            # Makes the C library retain less memory after large requests, which saves about a quarter of the memory.
             - { name: MALLOC_ARENA_MAX, value: "2" }
           ports:
             - { name: ingress, containerPort: 8080 }
             - { name: admin, containerPort: 9070 }
-          # The first start of a newer version may copy the data into its format, for minutes, before it answers at all.
+          # The first start after an upgrade may migrate the data to a new format. The server may not respond for several minutes.
           startupProbe:
             httpGet: { path: /livez, port: ingress }
             periodSeconds: 5
             failureThreshold: 720
-          # Fails while it reads its data, and while the disk is full. Then callers are kept away, and the pod stays.
+          # Fails while the server loads its data and while the disk is full. The pod then receives no traffic but is not restarted.
           readinessProbe:
             httpGet: { path: /readyz, port: ingress }
             periodSeconds: 5
-          # Only fails if a restart helps.
+          # Fails only if a restart would help.
           livenessProbe:
             httpGet: { path: /livez, port: ingress }
             periodSeconds: 10
@@ -78,7 +78,7 @@ spec:
     - metadata:
         name: data
       spec:
-        # A disk of the node or a block device. Locks and syncs of network file systems are not as reliable.
+        # Use a local disk or a block device. Locks and syncs are less reliable on network file systems.
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 40Gi }

@@ -1,5 +1,5 @@
-# Slipway in a cluster, with the namespace "apps" as its region "here": docs/slipway/kubernetes.md. Put in your own image, addresses and host
-# names, which are those with "example". The pod waits until you have made its secret:
+# Runs Slipway in a cluster, with the namespace "apps" as its region "here". See docs/slipway/kubernetes.md. Replace the image, addresses
+# and host names that contain "example". The pod waits until you create its secret:
 #   kubectl -n slipway create secret generic slipway --from-file=mysql-password --from-file=s3-credentials --from-file=registry-logins.json
 apiVersion: v1
 kind: Namespace
@@ -14,7 +14,7 @@ metadata:
   namespace: slipway
   labels: { slipway: rights }
 ---
-# It holds only in the namespaces that bind it. A cluster in which Slipway does not run needs no more than `apply --selector slipway=rights`.
+# This role applies only in the namespaces that bind it. If Slipway runs outside the cluster, `apply --selector slipway=rights` is enough.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -30,15 +30,15 @@ rules:
       verbs: [list, watch, create, patch, delete],
     }
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list, watch, create, patch, delete] }
-  # To see whether an application's patch may name them.
+  # Used to check whether an application's patch may reference these resources.
   - {
       apiGroups: [""],
       resources: [secrets, configmaps, serviceaccounts, persistentvolumeclaims],
       verbs: [get],
     }
-  # Optional: to quote the result of a failed probe, and to detect every eviction of a release command.
+  # Optional. Used to report the result of a failed probe, and to detect every eviction of a release command.
   - { apiGroups: [""], resources: [events], verbs: [list] }
-  # For `slipway logs` and `slipway run`.
+  # Used by `slipway logs` and `slipway run`.
   - { apiGroups: [""], resources: [pods/log], verbs: [get] }
   - { apiGroups: [""], resources: [pods/attach], verbs: [get, create] }
 ---
@@ -62,7 +62,7 @@ metadata:
   name: slipway
   namespace: slipway
 data:
-  # "trustProxies" are the addresses of the Ingress' pods.
+  # Set "trustProxies" to the addresses of the Ingress controller's pods.
   config.json: |
     {
       "kubernetes": { "here": { "namespace": "apps" } },
@@ -86,7 +86,8 @@ spec:
     - { name: edge, port: 80, targetPort: edge }
     - { name: control, port: 7070 }
 ---
-# The edge tells the applications apart, so no deployment or switch changes this. `slipway domain add shop.apps.example` gives one a name.
+# The edge proxy routes requests to applications, so deployments and traffic switches never change this Ingress. To give an application a
+# host name, run `slipway domain add shop.apps.example`.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -106,7 +107,7 @@ metadata:
   namespace: slipway
 spec:
   serviceName: slipway
-  # Two Slipways cannot share data. A StatefulSet starts the next pod only when the last one is gone.
+  # Two Slipway instances cannot share a data directory. A StatefulSet starts a new pod only after the previous one has terminated.
   replicas: 1
   selector:
     matchLabels: { app: slipway }
@@ -115,11 +116,11 @@ spec:
       labels: { app: slipway }
     spec:
       serviceAccountName: slipway
-      # Longer than the half minute that the edge gives to requests that are under way.
+      # Longer than the 30 seconds that the edge proxy allows for in-flight requests.
       terminationGracePeriodSeconds: 60
-      # Kubernetes would make variables such as SLIPWAY_PORT for the service, among those that are Slipway's settings.
+      # Otherwise Kubernetes would set service variables such as SLIPWAY_PORT, which collide with Slipway's settings.
       enableServiceLinks: false
-      # Then the pod's first process collects those that have ended without a parent. Node does not.
+      # Lets the pod's init process reap orphaned processes, which Node does not do.
       shareProcessNamespace: true
       securityContext:
         runAsNonRoot: true
@@ -136,7 +137,7 @@ spec:
           ports:
             - { name: edge, containerPort: 8000 }
             - { name: control, containerPort: 7070 }
-          # Visitors come as soon as the edge listens, and also while the database or the store is away.
+          # The pod receives traffic as soon as the edge proxy listens, even while the database or the store is unavailable.
           readinessProbe:
             tcpSocket: { port: edge }
             periodSeconds: 1
@@ -160,8 +161,8 @@ spec:
     - metadata:
         name: data
       spec:
-        # The engine's log and the key of the secrets. A block device that can follow the pod: locks and syncs of network file systems
-        # are not as reliable.
+        # Holds the engine's log and the encryption key for secrets. Use a block device that can move with the pod. Locks and syncs are less
+        # reliable on network file systems.
         accessModes: [ReadWriteOnce]
         resources:
           requests: { storage: 20Gi }

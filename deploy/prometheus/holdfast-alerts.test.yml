@@ -17,7 +17,7 @@ tests:
       - { series: 'holdfast_ended_invocations_total{instance="a",outcome="failed"}', values: "0+1x60" }
       - { series: 'holdfast_ingress_refused_requests_total{instance="a",error="overloaded"}', values: "3x60" }
       - { series: 'holdfast_oldest_waiting_seconds{instance="a",reason="event"}', values: "1000000x60" }
-      # Another server takes over after half an hour, and the one before is away for two minutes.
+      # Another server takes over after 30 minutes, and the previous leader is down for two minutes.
       - { series: 'holdfast_cluster_leading{job="holdfast",instance="a"}', values: "1x29 _x2 0x29" }
       - { series: 'holdfast_cluster_leading{job="holdfast",instance="b"}', values: "0x29 1x31" }
       - { series: 'holdfast_cluster_servers{job="holdfast",instance="a"}', values: "2x29" }

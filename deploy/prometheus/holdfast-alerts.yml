@@ -1,5 +1,5 @@
-# Alerts for Holdfast. Every metric has a line in docs/metrics.md that says what to do.
-# `severity`: with `page`, callers notice or soon will; `ticket` can wait for the morning.
+# Alerts for Holdfast. docs/metrics.md describes each metric and what to do about it.
+# `severity` is `page` if callers are affected or soon will be, and `ticket` if the problem can wait until morning.
 groups:
   - name: holdfast
     rules:
@@ -54,8 +54,8 @@ groups:
           summary: "Writes of {{ $labels.instance }} take {{ $value | humanizeDuration }} until they are durable"
           action: "Every call waits for that. See what else uses the disk."
 
-      # Handlers that fail or that nobody serves, queues that stand, deadlocks, hung steps, forgotten runs and sends (docs/on-call.md).
-      # The server has waited already. Its own problems have rules of their own, which also hold for servers that follow.
+      # Covers failing or unavailable handlers, blocked queues, deadlocks, hung steps, and forgotten runs and sends (docs/on-call.md). The
+      # server has already applied its own delay. Problems of the server itself have separate rules, which also apply to followers.
       - alert: HoldfastIncident
         expr: holdfast_incident{severity="page", kind!~"server|disk"}
         labels: { severity: page }
@@ -74,7 +74,8 @@ groups:
             {{ $labels.kind }}, and {{ $value }} invocations are hit
           action: "{{ $labels.page }} says who is hit, and has the way out. So does holdfast incidents."
 
-      # The next four, and the queues of keys in the fifth, are for metrics without incidents: engine.metrics() inside a program.
+      # The next four rules, and the key queues in the fifth, apply only to metrics without incidents, such as those from an embedded
+      # engine.metrics().
       - alert: HoldfastHandlersUnreachable
         expr: holdfast_blocked_invocations > 0 unless on (instance) holdfast_incidents
         for: 5m
@@ -166,7 +167,7 @@ groups:
           summary: "{{ $labels.instance }} does not start the work that waits in its outbox"
           action: "holdfast health says why. Nothing is lost: the rows wait in the table."
 
-      # Only servers that share a log have these two.
+      # These two alerts apply only to servers that share a log.
       - alert: HoldfastNobodyLeads
         expr: sum by (job) (holdfast_cluster_leading) == 0
         for: 1m
@@ -175,7 +176,8 @@ groups:
           summary: "No server of {{ $labels.job }} leads, so nothing is accepted"
           action: "The end of each server's log says why it does not: the shared log cannot be reached, for example."
 
-      # By the time, not by the counter: times are missed when a server starts, before Prometheus has seen its counter.
+      # Uses the timestamp instead of the counter, because occurrences are missed at server startup, before Prometheus has scraped the
+      # counter.
       - alert: HoldfastScheduleMissed
         expr: holdfast_schedule_missed_time_seconds > 0 and time() - holdfast_schedule_missed_time_seconds < 3600
         labels: { severity: ticket }
@@ -191,7 +193,7 @@ groups:
           summary: "{{ $labels.instance }} is the only server left of its cluster"
           action: "Nobody takes over when it dies. Start another one with the same --log; holdfast cluster shows those that follow."
 
-      # A limit, a budget, a certificate or a disk that will soon be a problem of callers, or a clock that was set back.
+      # A limit, budget, certificate or disk that will soon affect callers, or a clock that was set back.
       - alert: HoldfastProblem
         expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|version-unserved"} > 0
         for: 10m

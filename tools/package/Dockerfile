@@ -1,27 +1,27 @@
-# Images of what `npm run package` has put into dist/. docs/packaging.md says how they are made and run.
+# Images for the executable that `npm run package` builds in dist/. docs/packaging.md explains how to build and run them.
 
 FROM debian:12-slim AS program
 COPY holdfast /usr/local/bin/holdfast
 EXPOSE 8080 9070
-# Before its first answer it may copy a large store into a new format. Who restarts it meanwhile makes it begin again.
+# Before the server first responds, it may migrate a large store to a new format. A restart during that time starts the migration over.
 HEALTHCHECK --start-period=1h CMD ["holdfast", "health", "--live"]
 ENTRYPOINT ["holdfast"]
 CMD ["serve"]
 
-# For test harnesses of Restate's SDKs (docs/test-harnesses.md): anybody who reaches it may do everything with it.
+# The image for the test harnesses of Restate's SDKs (docs/test-harnesses.md). Anyone who can reach it has full access.
 FROM program AS testing
-# They may mount a tmpfs here. It belongs to root then, and has the mode of what it covers.
+# A harness may mount a tmpfs here. The mount is owned by root and inherits the mode of this directory.
 RUN install --directory --mode=1777 /restate-data
 ENV HOLDFAST_RESTATE_ENVIRONMENT=on
 ENV HOLDFAST_ADMIN_OPEN=on
 ENV HOLDFAST_ADMIN_HTTP2=on
-# Said in their words, so that they can say something else.
+# These use Restate's variable names, so that a harness can override them.
 ENV RESTATE_BASE_DIR=/restate-data/holdfast
 ENV RESTATE_INGRESS__BIND_ADDRESS=0.0.0.0:8080
 ENV RESTATE_ADMIN__BIND_ADDRESS=0.0.0.0:9070
 USER 65532:65532
 
-# The last is what is built when none is named. It does not start without HOLDFAST_ADMIN_TOKEN.
+# The last stage is the default build target. This image does not start without HOLDFAST_ADMIN_TOKEN.
 FROM program AS server
 RUN install --directory --mode=0700 --owner=65532 --group=65532 /data
 ENV HOLDFAST_DATA=/data

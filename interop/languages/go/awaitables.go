@@ -7,9 +7,9 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// What the commands of the interpreter wait for, and how they combine it.
+// The awaitables of the interpreter's commands, and their combinators.
 
-// The fields of all; which of them are there goes by the type.
+// The union of the fields of all awaitables. Type determines which are set.
 type awaitable struct {
 	Type          string `json:"type"`
 	AwakeableKey  string `json:"awakeableKey,omitempty"`
@@ -19,7 +19,7 @@ type awaitable struct {
 	Reason        string `json:"reason,omitempty"`
 }
 
-// Something under way, and how to get what came of it.
+// A pending operation and a function that returns its outcome.
 type started struct {
 	future  restate.Future
 	outcome func() (string, restate.TerminalError)
@@ -48,7 +48,7 @@ func (awaitable awaitable) start(ctx restate.ObjectContext) (started, error) {
 	return started{}, restate.TerminalErrorf("%s is nothing to wait for", awaitable.Type)
 }
 
-// All that was started with one command, in the command's order.
+// The operations that one command started, in the command's order.
 type batch []started
 
 func startAll(ctx restate.ObjectContext, awaitables []awaitable) (batch, error) {
@@ -142,7 +142,7 @@ func allCompleted(ctx restate.ObjectContext, awaitables []awaitable) (string, er
 	}), nil
 }
 
-// Of what is completed, all.
+// Formats the outcomes of all operations and joins them.
 func (all batch) join(show func(value string, failure restate.TerminalError) string) string {
 	texts := []string{}
 	for _, one := range all {

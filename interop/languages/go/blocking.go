@@ -6,7 +6,7 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// What waits until it is killed, cancelled or woken, and where it leaves what wakes it.
+// Handlers that block until they are killed, cancelled or woken, and the object that holds their awakeables.
 
 const heldState = "id"
 
@@ -60,7 +60,7 @@ func callSingleton(ctx restate.ObjectContext, _ restate.Void) (restate.Void, err
 		Request(restate.Void{})
 }
 
-// Does nothing, but only when nothing else has the object.
+// Does nothing, but returns only once the object's lock is free.
 func answerWhenFree(restate.ObjectContext, restate.Void) (restate.Void, error) {
 	return restate.Void{}, nil
 }
@@ -68,7 +68,7 @@ func answerWhenFree(restate.ObjectContext, restate.Void) (restate.Void, error) {
 const (
 	cancelledState              = "canceled"
 	cancelledCode  restate.Code = 409
-	// Longer than any test.
+	// Longer than any test runs.
 	farTooLong = 1024 * 24 * time.Hour
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/restatedev/sdk-go/ingress"
 )
 
-// The SDK's client of the ingress: a line of JSON for each thing it does with the services of this program.
+// Exercises the SDK's ingress client against this program's services, and prints one line of JSON per case.
 
 type clientCase struct {
 	name string
@@ -24,7 +24,7 @@ type clientLine struct {
 	Result any    `json:"result"`
 }
 
-// Each has keys and idempotency keys of its own.
+// Each case uses its own keys and idempotency keys.
 var clientCases = []clientCase{
 	{"call", callService},
 	{"headers", callWithHeaders},
@@ -84,7 +84,7 @@ func sendAndAttach(ctx context.Context, client *ingress.Client) (any, error) {
 	return []any{sent.Status(), results}, err
 }
 
-// What is for tomorrow has not ended when it is looked at.
+// Sends a call that is delayed until tomorrow, so its output is not ready when it is read.
 func sendLater(ctx context.Context, client *ingress.Client) (any, error) {
 	echo := ingress.Service[string, string](client, "TestUtilsService", "echo")
 	tomorrow, err := echo.Send(ctx, "tomorrow", restate.WithDelay(24*time.Hour))
@@ -204,7 +204,7 @@ func callInScope(ctx context.Context, client *ingress.Client) (any, error) {
 	return []any{answer, failureOf(withoutScope)}, nil
 }
 
-// What comes of waiting for it, and of looking when it has ended.
+// Returns the result of attaching to an invocation, and then of reading its output.
 func attachThenOutput[Output any](ctx context.Context, handle ingress.InvocationHandle[Output]) ([]Output, error) {
 	attached, err := handle.Attach(ctx)
 	if err != nil {
@@ -214,13 +214,13 @@ func attachThenOutput[Output any](ctx context.Context, handle ingress.Invocation
 	return []Output{attached, output}, err
 }
 
-// What the client says of a failure.
+// A failure as reported by the client.
 type clientFailure struct {
 	Kind string `json:"kind"`
 	Code int    `json:"code"`
-	// Of a handler's failure. How the ingress says its own is its own matter.
+	// Set only for a handler's failure. The wording of the ingress's own errors is not compared.
 	Message string `json:"message,omitempty"`
-	// As whoever calls from a handler would see it.
+	// Whether a calling handler would see the failure as terminal.
 	IsTerminal bool `json:"isTerminal"`
 }
 

@@ -8,7 +8,7 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// What fails, for ever or for a while.
+// Handlers that fail permanently or temporarily.
 
 type failure struct {
 	ErrorMessage string            `json:"errorMessage"`
@@ -19,7 +19,7 @@ func (failure failure) terminal() restate.TerminalError {
 	return restate.ToTerminalError(errors.New(failure.ErrorMessage), restate.WithMetadataMap(failure.Metadata))
 }
 
-// The attempt at which a handler that fails for a while succeeds.
+// The attempt in which a temporarily failing handler succeeds.
 const successfulAttempt = 4
 
 func failing() restate.ServiceDefinition {
@@ -78,7 +78,7 @@ func failAfter(ctx restate.ObjectContext, attempts uint) (int, error) {
 	return restate.Run(ctx, func(ctx restate.RunContext) (int, error) { return timesTried(ctx, "step") })
 }
 
-// How steps are tried again.
+// The retry options for steps.
 var (
 	soon     = restate.WithInitialRetryInterval(5 * time.Millisecond)
 	steadily = restate.WithRetryIntervalFactor(1)

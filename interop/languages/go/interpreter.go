@@ -7,11 +7,11 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// An object that does what a list of commands says.
+// An object that executes a list of commands.
 
 const resultsState = "results"
 
-// The fields of all commands; which of them are there goes by the type.
+// The union of the fields of all commands. Type determines which are set.
 type command struct {
 	Type          string      `json:"type"`
 	Commands      []awaitable `json:"commands,omitempty"`
@@ -114,7 +114,7 @@ func (command command) awaitAwakeable(ctx restate.ObjectContext) (string, error)
 
 func awakeableState(key string) string { return "awk-" + key }
 
-// An awakeable that is found by its key from now on.
+// Creates an awakeable and stores its id under the given key.
 func createAwakeable(ctx restate.ObjectContext, key string) restate.AwakeableFuture[string] {
 	awakeable := restate.Awakeable[string](ctx)
 	restate.Set(ctx, awakeableState(key), awakeable.Id())

@@ -9,10 +9,10 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// The folder with the ledger and the gates.
+// Returns the directory that contains the ledger and the gates.
 func folder() string { return os.Args[2] }
 
-// Writes what a step did to the ledger, in one write to the system.
+// Appends a line to the ledger with a single write.
 func note(what string) error {
 	ledger, err := os.OpenFile(filepath.Join(folder(), "ledger"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -23,7 +23,7 @@ func note(what string) error {
 	return err
 }
 
-// Waits until the test makes the file.
+// Waits until the test creates the gate's file.
 func pass(gate string) {
 	for {
 		if _, err := os.Stat(filepath.Join(folder(), gate)); err == nil {
@@ -33,7 +33,7 @@ func pass(gate string) {
 	}
 }
 
-// Says in the ledger that an invocation tries something. Returns how often it has, in this process and in those before.
+// Records an attempt in the ledger. Returns the total number of attempts, including those in earlier processes.
 func tried(ctx restate.RunContext, what string) (int, error) {
 	if err := note(attemptOf(ctx, what)); err != nil {
 		return 0, err

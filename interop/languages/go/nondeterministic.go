@@ -6,10 +6,10 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// Handlers that do one thing at one attempt and another at the next, which no engine can go along with.
+// Handlers that behave differently from one attempt to the next, which any engine must reject.
 
 func nonDeterministic() restate.ServiceDefinition {
-	// The first that goes wrong ends it.
+	// The first failed attempt kills the invocation.
 	once := restate.WithInvocationRetryPolicy(restate.WithMaxRetryAttempts(1), restate.KillOnMaxAttempts())
 	return restate.NewObject("NonDeterministic", once).
 		Handler("eitherSleepOrCall", restate.NewObjectHandler(
@@ -24,7 +24,7 @@ func nonDeterministic() restate.ServiceDefinition {
 
 type deed func(ctx restate.ObjectContext) error
 
-// Does the one at odd attempts, the other at even ones. What comes after that shows whether anybody noticed.
+// Runs odd in odd attempts and even in even ones. The increment that follows shows whether the mismatch was detected.
 func alternating(odd, even deed) restate.ObjectHandlerFn[restate.Void, restate.Void] {
 	return func(ctx restate.ObjectContext, _ restate.Void) (restate.Void, error) {
 		attempt, err := tried(ctx, "call")

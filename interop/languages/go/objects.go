@@ -4,7 +4,7 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// The objects of the suite that keep something: a number, a list, entries.
+// The stateful objects of the suite: a counter, a list and a map.
 
 const counterState = "counter"
 
@@ -63,7 +63,7 @@ func listObject() restate.ServiceDefinition {
 			}))
 }
 
-// The list in a state, which is empty and not null if there is none.
+// Returns the list stored under a state key, or an empty, non-nil list if there is none.
 func stringsIn(ctx restate.ObjectSharedContext, state string) ([]string, error) {
 	values, err := restate.Get[[]string](ctx, state)
 	if values == nil {

@@ -1,4 +1,4 @@
-// The program of ../README.md in Restate's SDK for Go.
+// The test program described in ../README.md, written with Restate's Go SDK.
 package main
 
 import (
@@ -10,7 +10,8 @@ import (
 	"github.com/restatedev/sdk-go/server"
 )
 
-// As a client, of the ingress whose URL follows; or serving, on the port and with the folder that it is given.
+// With "client URL", runs as a client of that ingress. Otherwise serves the handlers, with the given port and
+// directory.
 func main() {
 	if os.Args[1] == "client" {
 		if err := useClient(os.Args[2]); err != nil {
@@ -25,7 +26,7 @@ func main() {
 	log.Fatal(endpoint.Start(context.Background(), "127.0.0.1:"+os.Args[1]))
 }
 
-// The services that Restate's own conformance suite drives. Their names are the suite's.
+// The services that Restate's conformance suite calls. The suite determines their names.
 func services() []restate.ServiceDefinition {
 	return []restate.ServiceDefinition{
 		counter(), listObject(), mapObject(),

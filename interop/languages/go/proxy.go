@@ -6,14 +6,14 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// Calls for whoever asks it to.
+// A service that makes calls on behalf of its caller.
 
 type proxyRequest struct {
 	ServiceName string `json:"serviceName"`
-	// Empty for a service.
+	// Empty if the target is a plain service.
 	VirtualObjectKey string `json:"virtualObjectKey,omitempty"`
 	HandlerName      string `json:"handlerName"`
-	// Bytes. They may be signed: what writes them in Kotlin does so.
+	// The message bytes. They may be signed, because Kotlin code writes them that way.
 	Message        []int  `json:"message"`
 	DelayMillis    int64  `json:"delayMillis,omitempty"`
 	IdempotencyKey string `json:"idempotencyKey,omitempty"`
@@ -41,7 +41,7 @@ func proxy() restate.ServiceDefinition {
 		Handler("manyCalls", restate.NewServiceHandler(callMany))
 }
 
-// All are under way before any is waited for.
+// Starts all calls before it waits for any of them.
 func callMany(ctx restate.Context, requests []manyCallRequest) (restate.Void, error) {
 	awaited := []restate.ResponseFuture[[]byte]{}
 	for _, request := range requests {
@@ -62,7 +62,7 @@ func callMany(ctx restate.Context, requests []manyCallRequest) (restate.Void, er
 	return restate.Void{}, nil
 }
 
-// Of the options, the SDK leaves out those that are empty.
+// Makes the call. The SDK omits empty options.
 
 func (request proxyRequest) call(ctx restate.Context) restate.ResponseFuture[[]byte] {
 	return request.client(ctx).RequestFuture(bytesOf(request.Message),

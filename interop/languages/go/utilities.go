@@ -4,7 +4,7 @@ import (
 	restate "github.com/restatedev/sdk-go"
 )
 
-// What the suite needs besides.
+// Utility handlers for the suite.
 
 type signalValue struct {
 	InvocationID string `json:"invocationId"`
@@ -48,7 +48,7 @@ func testUtilsService() restate.ServiceDefinition {
 			}))
 }
 
-// How many of its steps this attempt had to run.
+// Returns the number of steps that this attempt executed instead of replaying.
 func countSteps(ctx restate.Context, steps int) (int, error) {
 	ran := 0
 	for range steps {
@@ -63,7 +63,7 @@ func countSteps(ctx restate.Context, steps int) (int, error) {
 	return ran, nil
 }
 
-// Each step notes its name in the ledger, and waits for the gate of that name.
+// Each step records its name in the ledger and waits for the gate of that name.
 func gatedSteps(ctx restate.Context, steps []string) (restate.Void, error) {
 	for _, step := range steps {
 		err := restate.RunVoid(ctx, func(restate.RunContext) error {

@@ -9,7 +9,7 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <restate.version>2.4.1</restate.version>
   </properties>
-  <!-- What sdk-java-http is made of. -->
+  <!-- The components of sdk-java-http. -->
   <dependencies>
     <dependency>
       <groupId>dev.restate</groupId>
@@ -31,7 +31,7 @@
       <artifactId>sdk-request-identity</artifactId>
       <version>${restate.version}</version>
     </dependency>
-    <!-- What the SDK serves HTTP with, in its version: it does not hand it on to who compiles. -->
+    <!-- The SDK's HTTP server, in the version that the SDK uses. The SDK does not expose it at compile time. -->
     <dependency>
       <groupId>io.vertx</groupId>
       <artifactId>vertx-core</artifactId>

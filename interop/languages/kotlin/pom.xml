@@ -7,7 +7,7 @@
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <restate.version>2.4.0</restate.version>
-    <!-- That of the SDK. -->
+    <!-- The Kotlin version that the SDK uses. -->
     <kotlin.version>2.2.10</kotlin.version>
     <kotlin.language>2.2</kotlin.language>
     <kotlin.compiler.jvmTarget>17</kotlin.compiler.jvmTarget>
@@ -29,12 +29,12 @@
       <artifactId>kotlinx-coroutines-core-jvm</artifactId>
       <version>1.10.2</version>
     </dependency>
-    <!-- What the SDK serves HTTP with, in its version: it does not hand it on to who compiles. -->
+    <!-- The SDK's HTTP server, in the version that the SDK uses. The SDK does not expose it at compile time. -->
     <dependency>
       <groupId>io.vertx</groupId>
       <artifactId>vertx-core</artifactId>
       <version>4.5.18</version>
-      <!-- Named here it would count for more than the newer one that the SDK writes its manifest with. -->
+      <!-- Otherwise this version would override the newer one that the SDK needs to write its manifest. -->
       <exclusions>
         <exclusion>
           <groupId>com.fasterxml.jackson.core</groupId>
@@ -48,7 +48,7 @@
     <finalName>program</finalName>
     <sourceDirectory>src/main/kotlin</sourceDirectory>
     <plugins>
-      <!-- The SDK makes definitions and clients of services with KSP, for which Maven has no plugin. -->
+      <!-- The SDK generates service definitions and clients with KSP, which has no Maven plugin. -->
       <plugin>
         <artifactId>maven-antrun-plugin</artifactId>
         <version>3.1.0</version>

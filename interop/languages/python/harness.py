@@ -1,4 +1,7 @@
-"""Tests a service with the harness of Restate's SDK, and prints what came of it as JSON. The argument names the image of a server."""
+"""Tests a service with the test harness of Restate's SDK and prints the results as JSON.
+
+The argument is the name of the server image.
+"""
 
 import asyncio
 import json
@@ -16,7 +19,7 @@ attempts_of_broken = 0
 
 @steps.handler()
 async def two(ctx: restate.Context) -> int:
-    """Returns how often it had been begun when its last step ran."""
+    """Returns the number of the attempt in which the last step ran."""
     id = ctx.request().id
     attempts[id] = attempts.get(id, 0) + 1
     await ctx.run_typed("first", lambda: 1)
@@ -53,7 +56,7 @@ async def main():
     }
 
 
-# The harness writes to where the results go.
+# The harness logs to stdout, which is reserved for the results.
 with redirect_stdout(sys.stderr):
     results = asyncio.run(main())
 print(json.dumps(results))

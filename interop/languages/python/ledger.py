@@ -1,4 +1,4 @@
-"""The folder that the program is given, and the ledger in it of what was done."""
+"""The directory passed to the program, and the ledger in it that records executed steps."""
 
 import os
 import sys
@@ -9,7 +9,7 @@ LEDGER = FOLDER / "ledger"
 
 
 def note(what):
-    """Writes what a step did to the ledger, in one write to the system."""
+    """Appends a line to the ledger with a single write."""
     ledger = os.open(LEDGER, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     try:
         os.write(ledger, f"{what}\n".encode())
@@ -18,7 +18,9 @@ def note(what):
 
 
 def tried(ctx, what):
-    """Says that an invocation tries something. Returns how often it has, in this process and in those before."""
+    """Records an attempt in the ledger. Returns the total number of attempts, including those in
+    earlier processes.
+    """
     note(f"{ctx.request().id}:{what}")
     return times_tried(ctx, what)
 

@@ -1,4 +1,4 @@
-"""The program of ../README.md in Restate's SDK for Python."""
+"""The test program described in ../README.md, written with Restate's Python SDK."""
 
 import asyncio
 import os

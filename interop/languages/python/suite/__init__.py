@@ -1,4 +1,4 @@
-"""The services that Restate's own conformance suite drives. Their names are the suite's."""
+"""The services that Restate's conformance suite calls. The suite determines their names."""
 
 from .blocking import awakeable_holder, blocking_service, cancel_runner, kill_runner, singleton
 from .failing import failing

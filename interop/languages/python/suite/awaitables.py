@@ -1,4 +1,4 @@
-"""What the commands of the interpreter wait for, and how they combine it."""
+"""The awaitables of the interpreter's commands, and their combinators."""
 
 from datetime import timedelta
 
@@ -11,7 +11,7 @@ def awakeable_state(key):
 
 
 def create_awakeable(ctx, key):
-    """An awakeable that is found by its key from now on."""
+    """Creates an awakeable and stores its id under the given key."""
     awakeable_id, awakeable = ctx.awakeable()
     ctx.set(awakeable_state(key), awakeable_id)
     return awakeable
@@ -42,7 +42,7 @@ def start_all(ctx, commands):
 
 
 async def value_of(future):
-    """A sleep has none."""
+    """Awaits a future and returns its value, or "sleep" for a sleep, which has no value."""
     value = await future
     return "sleep" if value is None else value
 

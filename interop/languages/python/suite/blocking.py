@@ -1,4 +1,6 @@
-"""What waits until it is killed, cancelled or woken, and where it leaves what wakes it."""
+"""Handlers that block until they are killed, cancelled or woken, and the object that holds their
+awakeables.
+"""
 
 from datetime import timedelta
 
@@ -6,7 +8,7 @@ from restate import ObjectContext, VirtualObject
 from restate.exceptions import TerminalError
 
 CANCELLED_CODE = 409
-# Longer than any test.
+# Longer than any test runs.
 FAR_TOO_LONG = timedelta(days=1024)
 
 awakeable_holder = VirtualObject("AwakeableHolder")
@@ -43,7 +45,7 @@ async def recursive_call(ctx: ObjectContext) -> None:
 
 @singleton.handler("isUnlocked")
 async def is_singleton_unlocked(ctx: ObjectContext) -> None:
-    """Does nothing, but only when nothing else has the object."""
+    """Does nothing, but returns only once the object's lock is free."""
 
 
 kill_runner = VirtualObject("KillTestRunner")
@@ -76,7 +78,7 @@ async def block(ctx: ObjectContext, operation: str) -> None:
 
 @blocking_service.handler("isUnlocked")
 async def is_blocking_service_unlocked(ctx: ObjectContext) -> None:
-    """Does nothing, but only when nothing else has the object."""
+    """Does nothing, but returns only once the object's lock is free."""
 
 
 cancel_runner = VirtualObject("CancelTestRunner")

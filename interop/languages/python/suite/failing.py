@@ -1,4 +1,4 @@
-"""What fails, for ever or for a while."""
+"""Handlers that fail permanently or temporarily."""
 
 from datetime import timedelta
 
@@ -9,7 +9,7 @@ from ledger import times_tried, tried
 
 failing = VirtualObject("Failing")
 
-# The attempt at which a handler that fails for a while succeeds.
+# The attempt in which a temporarily failing handler succeeds.
 SUCCESSFUL_ATTEMPT = 4
 
 
@@ -18,7 +18,7 @@ def terminal(failure):
 
 
 def soon(max_attempts=None):
-    """How steps are tried again."""
+    """Returns the retry policy for steps."""
     interval = timedelta(milliseconds=5)
     return RunOptions(max_attempts=max_attempts, initial_retry_interval=interval, retry_interval_factor=1.0)
 

@@ -1,4 +1,4 @@
-"""Handlers that do one thing at one attempt and another at the next, which no engine can go along with."""
+"""Handlers that behave differently from one attempt to the next, which any engine must reject."""
 
 from datetime import timedelta
 
@@ -8,7 +8,7 @@ from ledger import tried
 
 from .objects import add, get_count, reset
 
-# The first that goes wrong ends it.
+# The first failed attempt kills the invocation.
 ONCE = InvocationRetryPolicy(max_attempts=1, on_max_attempts="kill")
 A_WHILE = timedelta(milliseconds=100)
 
@@ -20,7 +20,7 @@ def is_odd(ctx):
 
 
 async def go_on(ctx):
-    """What comes after it shows whether anybody noticed."""
+    """Sleeps and then increments a counter, which shows whether the mismatch was detected."""
     await ctx.sleep(A_WHILE)
     ctx.object_send(add, key=ctx.key(), arg=1)
 

@@ -1,4 +1,4 @@
-"""Objects that keep something: a number, a list, entries."""
+"""The stateful objects of the suite: a counter, a list and a map."""
 
 from restate import ObjectContext, ObjectSharedContext, VirtualObject
 from restate.exceptions import TerminalError

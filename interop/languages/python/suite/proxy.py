@@ -1,4 +1,4 @@
-"""Calls for whoever asks it to."""
+"""A service that makes calls on behalf of its caller."""
 
 from datetime import timedelta
 
@@ -8,12 +8,12 @@ proxy = Service("Proxy")
 
 
 def target(request):
-    """What calls and sends have in common."""
+    """Returns the arguments that calls and sends have in common."""
     return {
         "service": request["serviceName"],
         "key": request.get("virtualObjectKey"),
         "handler": request["handlerName"],
-        # They may be signed: what writes them in Kotlin does so.
+        # The bytes may be signed, because Kotlin code writes them that way.
         "arg": bytes(number % 256 for number in request["message"]),
         "idempotency_key": request.get("idempotencyKey"),
         "scope": request.get("scope"),
@@ -39,7 +39,7 @@ async def one_way_call(ctx: Context, request: dict) -> str:
 
 @proxy.handler("manyCalls")
 async def many_calls(ctx: Context, requests: list) -> None:
-    """All are under way before any is waited for."""
+    """Starts all calls before it waits for any of them."""
     awaited = []
     for request in requests:
         if request["oneWayCall"]:

@@ -1,4 +1,4 @@
-"""What the suite needs besides."""
+"""Utility handlers for the suite."""
 
 import asyncio
 
@@ -31,7 +31,7 @@ async def raw_echo(ctx: Context, value: bytes) -> bytes:
 
 @utilities.handler("countExecutedSideEffects")
 async def count_executed_side_effects(ctx: Context, steps: int) -> int:
-    """How many of its steps this attempt had to run."""
+    """Returns the number of steps that this attempt executed instead of replaying."""
     ran = 0
 
     def count() -> None:
@@ -45,7 +45,7 @@ async def count_executed_side_effects(ctx: Context, steps: int) -> int:
 
 @utilities.handler("gatedSteps")
 async def gated_steps(ctx: Context, steps: list) -> None:
-    """Each step notes its name in the ledger, and waits for the gate of that name."""
+    """Each step records its name in the ledger and waits for the gate of that name."""
 
     async def gated(step: str) -> None:
         note(step)

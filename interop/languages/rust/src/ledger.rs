@@ -1,21 +1,22 @@
-//! The folder that the program is given, and the ledger in it of what was done.
+//! The directory passed to the program, and the ledger in it that records executed steps.
 
 use std::fs::OpenOptions;
 use std::io::{Result, Write};
 use std::path::PathBuf;
 
-/// A file in the folder with the ledger and the gates.
+/// Returns the path of a file in the directory that contains the ledger and the gates.
 pub fn file(name: &str) -> PathBuf {
     PathBuf::from(std::env::args().nth(2).unwrap()).join(name)
 }
 
-/// Writes what a step did to the ledger, in one write to the system.
+/// Appends a line to the ledger with a single write.
 pub fn note(what: &str) -> Result<()> {
     let mut ledger = OpenOptions::new().append(true).create(true).open(file("ledger"))?;
     ledger.write_all(format!("{what}\n").as_bytes())
 }
 
-/// Says that an invocation tries something. Returns how often it has, in this process and in those before.
+/// Records an attempt in the ledger. Returns the total number of attempts, including those in
+/// earlier processes.
 pub fn tried(invocation: &str, what: &str) -> Result<u32> {
     note(&format!("{invocation}:{what}"))?;
     times_tried(invocation, what)

@@ -1,4 +1,4 @@
-//! The program of ../README.md in Restate's SDK for Rust.
+//! The test program described in ../README.md, written with Restate's Rust SDK.
 
 mod ledger;
 mod suite;

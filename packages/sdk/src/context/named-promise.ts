@@ -31,7 +31,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     this.#checked = checked;
   }
 
-  // oxlint-disable-next-line unicorn/no-thenable -- awaiting the promise itself is how one waits without a time limit
+  // oxlint-disable-next-line unicorn/no-thenable -- awaiting this object directly waits without a timeout
   then<Fulfilled = unknown, Rejected = never>(
     onFulfilled?: ((value: unknown) => Fulfilled | PromiseLike<Fulfilled>) | null,
     onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,

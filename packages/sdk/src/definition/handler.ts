@@ -44,7 +44,7 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends E
 export type HandlerSchedule<Input = unknown> = ScheduleOptions<Input> & { readonly name?: string };
 
 /** A function that can be used as a handler, parameterized by the context it requires. */
-// oxlint-disable-next-line typescript/no-explicit-any -- anything narrower would refuse functions or lose their inputs
+// oxlint-disable-next-line typescript/no-explicit-any -- a narrower type would reject handlers or lose their input types
 export type HandlerFunction<Context> = (context: Context, input: any) => unknown;
 
 /** A handler that a service definition accepts. */

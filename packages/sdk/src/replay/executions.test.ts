@@ -229,12 +229,12 @@ test("a failing undo does not wait for the operations that its handler was await
 
 test("a function's result is resolved like `await` does, including a thenable that is not a promise", async () => {
   const later = (value: unknown): unknown => ({
-    // oxlint-disable-next-line unicorn/no-thenable -- as query builders have it
+    // oxlint-disable-next-line unicorn/no-thenable -- imitates a query builder
     then: (resolve: (value: unknown) => void) => resolve(value),
   });
   const callable = Object.assign(() => 0, later("callable"));
   const broken = {
-    // oxlint-disable-next-line unicorn/no-thenable -- the same
+    // oxlint-disable-next-line unicorn/no-thenable -- imitates a query builder
     then: () => {
       throw new TerminalError("broken");
     },

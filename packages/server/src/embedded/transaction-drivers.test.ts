@@ -149,7 +149,7 @@ it("an adapter's queued statement keeps its arguments, and mutating its builder 
 it("an adapter's nested transaction may be a thenable that is not a promise", async (t) => {
   const { db, run, ledger, outcome } = await openShop(t, server);
   const lazy = (start) => ({
-    // oxlint-disable-next-line unicorn/no-thenable -- like that of Knex
+    // oxlint-disable-next-line unicorn/no-thenable -- imitates the thenable that Knex returns
     then: (...settle) =>
       setImmediate()
         .then(start)

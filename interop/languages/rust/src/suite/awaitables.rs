@@ -1,4 +1,4 @@
-//! What the commands of the interpreter wait for, and how they combine it.
+//! The awaitables of the interpreter's commands, and their combinators.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub type Outcome = Result<String, TerminalError>;
 pub type Started<'ctx> = Pin<Box<dyn DurableFuture<Output = Outcome> + Send + 'ctx>>;
 
 impl Awaitable {
-    /// Waits for it alone.
+    /// Waits for this awaitable on its own.
     pub async fn settle(self, ctx: &ObjectContext<'_>) -> Outcome {
         match self {
             Self::RunReturns { value } => ctx.run(|| async move { Ok(value) }).await,
@@ -52,14 +52,14 @@ pub fn state_of(awakeable_key: &str) -> String {
     format!("awk-{awakeable_key}")
 }
 
-/// An awakeable that is found by its key from now on.
+/// Creates an awakeable and stores its id under the given key.
 pub fn create_awakeable<'ctx>(ctx: &ObjectContext<'ctx>, key: &str) -> Started<'ctx> {
     let (id, awakeable) = ctx.awakeable::<String>();
     ctx.set(&state_of(key), id);
     Box::pin(awakeable)
 }
 
-/// The id that was found in an awakeable's state.
+/// Returns the stored id of an awakeable, or fails if the awakeable was not created.
 pub fn created(id: Option<String>) -> Outcome {
     id.ok_or_else(|| TerminalError::new("awakeable is not registered yet"))
 }

@@ -1,4 +1,5 @@
-//! What waits until it is killed, cancelled or woken, and where it leaves what wakes it.
+//! Handlers that block until they are killed, cancelled or woken, and the object that holds their
+//! awakeables.
 
 use std::time::Duration;
 
@@ -55,7 +56,7 @@ impl KillTestSingleton {
         Ok(itself.recursive_call().call().await?)
     }
 
-    /// Does nothing, but only when nothing else has the object.
+    /// Does nothing, but returns only once the object's lock is free.
     #[handler(name = "isUnlocked")]
     async fn is_unlocked(&self, _ctx: ObjectContext<'_>) -> HandlerResult<()> {
         Ok(())
@@ -64,7 +65,7 @@ impl KillTestSingleton {
 
 const CANCELLED: &str = "canceled";
 const CANCELLED_CODE: u16 = 409;
-/// Longer than any test.
+/// Longer than any test runs.
 const FAR_TOO_LONG: Duration = Duration::from_secs(1024 * 24 * 60 * 60);
 
 #[derive(Serialize, Deserialize)]
@@ -118,7 +119,7 @@ impl CancelTestBlockingService {
         Ok(())
     }
 
-    /// Does nothing, but only when nothing else has the object.
+    /// Does nothing, but returns only once the object's lock is free.
     #[handler(name = "isUnlocked")]
     async fn is_unlocked(&self, _ctx: ObjectContext<'_>) -> HandlerResult<()> {
         Ok(())

@@ -1,4 +1,4 @@
-//! What fails, for ever or for a while.
+//! Handlers that fail permanently or temporarily.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::{times_tried, tried};
 
-/// The attempt at which a handler that fails for a while succeeds.
+/// The attempt in which a temporarily failing handler succeeds.
 const SUCCESSFUL_ATTEMPT: u32 = 4;
 
 /// The SDK's failures carry no metadata.
@@ -23,7 +23,7 @@ impl Failure {
     }
 }
 
-/// How steps are tried again.
+/// Returns the retry policy for steps.
 fn soon() -> RunRetryPolicy {
     RunRetryPolicy::new().initial_delay(Duration::from_millis(5))
 }

@@ -1,4 +1,4 @@
-//! An object that does what a list of commands says.
+//! An object that executes a list of commands.
 
 use std::time::Duration;
 

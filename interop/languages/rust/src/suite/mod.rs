@@ -1,4 +1,4 @@
-//! The services that Restate's own conformance suite drives. Their names are the suite's.
+//! The services that Restate's conformance suite calls. The suite determines their names.
 
 mod awaitables;
 mod blocking;

@@ -1,4 +1,4 @@
-//! Handlers that do one thing at one attempt and another at the next, which no engine can go along with.
+//! Handlers that behave differently from one attempt to the next, which any engine must reject.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ const A_WHILE: Duration = Duration::from_millis(100);
 
 pub struct NonDeterministic;
 
-/// The first that goes wrong ends it.
+/// The first failed attempt kills the invocation.
 #[object(name = "NonDeterministic", invocation_retry_policy(max_attempts = 1, on_max_attempts = "kill"))]
 impl NonDeterministic {
     #[handler(name = "eitherSleepOrCall")]
@@ -60,7 +60,7 @@ fn other<'ctx>(ctx: &ObjectContext<'ctx>) -> CounterClient<'ctx> {
     ctx.object_client("abc")
 }
 
-/// What comes after it shows whether anybody noticed.
+/// Sleeps and then increments a counter, which shows whether the mismatch was detected.
 async fn go_on(ctx: &ObjectContext<'_>) -> HandlerResult<()> {
     ctx.sleep(A_WHILE).await?;
     ctx.object_client::<CounterClient>(ctx.key()).add(1).send();

@@ -1,4 +1,4 @@
-//! Objects that keep something: a number, a list, entries.
+//! The stateful objects of the suite: a counter, a list and a map.
 
 use restate_sdk::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -70,7 +70,7 @@ impl ListObject {
     }
 }
 
-/// To the list in a state, which is empty if there is none.
+/// Appends a value to the list under a state key, creating the list if necessary.
 pub async fn append_to(ctx: &ObjectContext<'_>, state: &str, value: String) -> Result<(), TerminalError> {
     let Json(mut values) = ctx.get::<Json<Vec<String>>>(state).await?.unwrap_or_default();
     values.push(value);

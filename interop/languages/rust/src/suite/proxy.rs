@@ -1,4 +1,4 @@
-//! Calls for whoever asks it to.
+//! A service that makes calls on behalf of its caller.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use serde::Deserialize;
 #[serde(rename_all = "camelCase")]
 pub struct ProxyRequest {
     service_name: String,
-    /// None for a service.
+    /// `None` if the target is a plain service.
     virtual_object_key: Option<String>,
     handler_name: String,
-    /// Bytes. They may be signed: what writes them in Kotlin does so.
+    /// The message bytes. They may be signed, because Kotlin code writes them that way.
     message: Vec<i16>,
     delay_millis: Option<u64>,
     idempotency_key: Option<String>,
@@ -76,7 +76,7 @@ impl Proxy {
         Ok(sent.invocation_id().to_owned())
     }
 
-    /// All are under way before any is waited for.
+    /// Starts all calls before it waits for any of them.
     #[handler(name = "manyCalls")]
     async fn many_calls(&self, ctx: Context<'_>, requests: Json<Vec<ManyCallRequest>>) -> HandlerResult<()> {
         let mut awaited = Vec::new();

@@ -1,4 +1,4 @@
-//! What the suite needs besides.
+//! Utility handlers for the suite.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -46,7 +46,7 @@ impl TestUtilsService {
         Ok(input)
     }
 
-    /// How many of its steps this attempt had to run.
+    /// Returns the number of steps that this attempt executed instead of replaying.
     #[handler(name = "countExecutedSideEffects")]
     async fn count_steps(&self, ctx: Context<'_>, steps: u32) -> HandlerResult<u32> {
         let ran = AtomicU32::new(0);
@@ -60,7 +60,7 @@ impl TestUtilsService {
         Ok(ran.into_inner())
     }
 
-    /// Each step notes its name in the ledger, and waits for the gate of that name.
+    /// Each step records its name in the ledger and waits for the gate of that name.
     #[handler(name = "gatedSteps")]
     async fn gated_steps(&self, ctx: Context<'_>, steps: Json<Vec<String>>) -> HandlerResult<()> {
         for step in steps.into_inner() {

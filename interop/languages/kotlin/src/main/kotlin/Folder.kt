@@ -1,4 +1,4 @@
-/** Where the ledger and the gates are. */
+/** The directory that contains the ledger and the gates. */
 package interop
 
 import dev.restate.sdk.kotlin.Context
@@ -17,18 +17,15 @@ lateinit var folder: Path
 private val ledger
   get() = folder / "ledger"
 
-/** Writes what a step did to the ledger, in one write to the system. */
+/** Appends a line to the ledger with a single write. */
 fun note(what: String) = ledger.writeText("$what\n", Charsets.UTF_8, CREATE, APPEND)
 
-/** Waits until the test makes the file. */
+/** Waits until the test creates the gate's file. */
 suspend fun pass(gate: String) {
   while ((folder / gate).notExists()) delay(5)
 }
 
-/**
- * Says that an invocation tries something. Returns how often it has, in this process and in those
- * before.
- */
+/** Records an attempt in the ledger. Returns the total number of attempts, including those in earlier processes. */
 fun Context.tried(what: String): Int {
   note("${request().invocationId}:$what")
   return timesTried(what)

@@ -1,4 +1,4 @@
-/** The program of ../README.md in Restate's SDK for Kotlin. */
+/** The test program described in ../README.md, written with Restate's Kotlin SDK. */
 package interop
 
 import dev.restate.sdk.auth.signing.RestateRequestIdentityVerifier
@@ -8,7 +8,7 @@ import dev.restate.sdk.kotlin.endpoint.*
 import interop.suite.*
 import kotlin.io.path.Path
 
-/** The first attempt that goes wrong ends the invocation. */
+/** The first failed attempt kills the invocation. */
 private val ONCE = invocationRetryPolicy {
   maxAttempts = 1
   onMaxAttempts = OnMaxAttempts.KILL

@@ -7,19 +7,16 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.Collections;
 
-/** Where the ledger and the gates are. */
+/** The directory that contains the ledger and the gates. */
 public final class Folder {
   static Path path;
 
-  /** Writes what a step did to the ledger, in one write to the system. */
+  /** Appends a line to the ledger with a single write. */
   public static void note(String what) throws IOException {
     Files.writeString(ledger(), what + "\n", StandardOpenOption.CREATE, StandardOpenOption.APPEND);
   }
 
-  /**
-   * Says that an invocation tries something. Returns how often it has, in this process and in those
-   * before.
-   */
+  /** Records an attempt in the ledger. Returns the total number of attempts, including those in earlier processes. */
   public static int tried(Context ctx, String what) throws IOException {
     note(ctx.request().invocationId() + ":" + what);
     return timesTried(ctx, what);
@@ -30,7 +27,7 @@ public final class Folder {
         Files.readAllLines(ledger()), ctx.request().invocationId() + ":" + what);
   }
 
-  /** Waits until the test makes the file. */
+  /** Waits until the test creates the gate's file. */
   public static void pass(String gate) throws InterruptedException {
     while (!Files.exists(path.resolve(gate))) Thread.sleep(5);
   }

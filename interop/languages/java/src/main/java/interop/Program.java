@@ -8,11 +8,11 @@ import dev.restate.sdk.http.vertx.RestateHttpServer;
 import interop.suite.*;
 import java.nio.file.Path;
 
-/** The program of ../README.md in Restate's SDK for Java. */
+/** The test program described in ../README.md, written with Restate's Java SDK. */
 public final class Program {
   public static void main(String[] args) {
     Folder.path = Path.of(args[1]);
-    // The first attempt that goes wrong ends the invocation.
+    // The first failed attempt kills the invocation.
     var once = InvocationRetryPolicy.builder().maxAttempts(1).onMaxAttempts(OnMaxAttempts.KILL);
     var endpoint =
         Endpoint.bind(new Counter())

@@ -1,4 +1,4 @@
-/** What the commands of the interpreter wait for. The SDK has no signals. */
+/** The awaitables of the interpreter's commands. The SDK does not support signals. */
 package interop.suite
 
 import dev.restate.sdk.common.TerminalException
@@ -38,7 +38,7 @@ class RunThrows(private val reason: String) : Awaitable {
       ctx.runAsync<String>("throws") { throw TerminalException(reason) }
 }
 
-/** An awakeable that is found by a key, from when it is created. */
+/** Creates an awakeable and stores its id under the given key. */
 suspend fun ObjectContext.createAwakeable(key: String): DurableFuture<String> =
     awakeable<String>().also { set(stateOf(key), it.id) }
 

@@ -1,4 +1,4 @@
-/** What waits until it is killed or cancelled. */
+/** Handlers that block until they are killed or cancelled. */
 package interop.suite
 
 import dev.restate.sdk.annotation.Handler
@@ -7,7 +7,7 @@ import dev.restate.sdk.common.TerminalException
 import dev.restate.sdk.kotlin.*
 import kotlin.time.Duration.Companion.days
 
-/** Longer than any test. */
+/** Longer than any test runs. */
 private val FAR_TOO_LONG = 1024.days
 private const val CANCELLED = "canceled"
 
@@ -28,7 +28,7 @@ class KillTestSingleton {
     KillTestSingletonClient.fromContext(ctx, ctx.key()).recursiveCall().await()
   }
 
-  /** Does nothing, but only when nothing else has the object. */
+  /** Does nothing, but returns only once the object's lock is free. */
   @Handler suspend fun isUnlocked(ctx: ObjectContext) {}
 }
 
@@ -69,6 +69,6 @@ class CancelTestBlockingService {
     }
   }
 
-  /** Does nothing, but only when nothing else has the object. */
+  /** Does nothing, but returns only once the object's lock is free. */
   @Handler suspend fun isUnlocked(ctx: ObjectContext) {}
 }

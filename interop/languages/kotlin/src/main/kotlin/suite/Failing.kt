@@ -9,7 +9,7 @@ import interop.tried
 import kotlin.time.Duration.Companion.milliseconds
 import kotlinx.serialization.Serializable
 
-/** The attempt at which a handler that fails for a while succeeds. */
+/** The attempt in which a temporarily failing handler succeeds. */
 private const val SUCCESSFUL_ATTEMPT = 4
 
 private val SOON = retryPolicy {
@@ -17,7 +17,7 @@ private val SOON = retryPolicy {
   exponentiationFactor = 1f
 }
 
-/** What fails, for ever or for a while. */
+/** Handlers that fail permanently or temporarily. */
 @VirtualObject
 class Failing {
   /** The SDK's failures carry no metadata. */

@@ -8,7 +8,7 @@ import kotlin.time.Duration.Companion.milliseconds
 
 private val A_WHILE = 100.milliseconds
 
-/** Does one thing at one attempt and another at the next, which no engine can go along with. */
+/** Handlers that behave differently from one attempt to the next, which any engine must reject. */
 @VirtualObject
 class NonDeterministic {
   @Handler
@@ -40,7 +40,7 @@ class NonDeterministic {
 
 private fun ObjectContext.isOdd(): Boolean = tried("call") % 2 == 1
 
-/** What comes after it shows whether anybody noticed. */
+/** Sleeps and then increments a counter, which shows whether the mismatch was detected. */
 private suspend fun ObjectContext.goOn() {
   sleep(A_WHILE)
   CounterClient.fromContext(this, key()).send().add(1)

@@ -1,4 +1,4 @@
-/** Objects that keep something. */
+/** The stateful objects of the suite. */
 package interop.suite
 
 import dev.restate.sdk.annotation.Handler
@@ -59,7 +59,7 @@ class MapObject {
 
 private const val ID = "id"
 
-/** Where those that wait leave what wakes them. */
+/** Stores the awakeables that other handlers are waiting for. */
 @VirtualObject
 class AwakeableHolder {
   @Handler suspend fun hold(ctx: ObjectContext, id: String): Unit = ctx.set(ID, id)

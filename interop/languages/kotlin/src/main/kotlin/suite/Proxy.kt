@@ -8,10 +8,10 @@ import dev.restate.sdk.kotlin.*
 import kotlin.time.Duration.Companion.milliseconds
 import kotlinx.serialization.Serializable
 
-/** Calls for whoever asks it to. */
+/** A service that makes calls on behalf of its caller. */
 @Service
 class Proxy {
-  /** It has no key if it is for a service. Its message is bytes, which may be signed. */
+  /** The key is null if the target is a plain service. The message bytes may be signed. */
   @Serializable
   class ProxyRequest(
       private val serviceName: String,
@@ -49,7 +49,7 @@ class Proxy {
   suspend fun oneWayCall(ctx: Context, request: ProxyRequest): String =
       request.send(ctx).invocationId()
 
-  /** All are under way before any is waited for. */
+  /** Starts all calls before it waits for any of them. */
   @Handler
   suspend fun manyCalls(ctx: Context, requests: List<ManyCallRequest>) {
     val awaited = mutableListOf<DurableFuture<ByteArray>>()

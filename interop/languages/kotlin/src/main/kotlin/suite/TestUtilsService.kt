@@ -8,18 +8,18 @@ import interop.note
 import interop.pass
 import java.util.concurrent.atomic.AtomicInteger
 
-/** What the suite needs besides. The SDK has no signals. */
+/** Utility handlers for the suite. The SDK does not support signals. */
 @Service
 class TestUtilsService {
   @Handler suspend fun echo(ctx: Context, input: String): String = input
 
-  /** Sorted: they are in another order in every process, and what is returned is compared. */
+  /** Sorts the headers, because their order differs between processes and the result is compared. */
   @Handler
   suspend fun echoHeaders(ctx: Context): Map<String, String> = ctx.request().headers.toSortedMap()
 
   @Raw @Handler suspend fun rawEcho(ctx: Context, @Raw input: ByteArray): ByteArray = input
 
-  /** How many of its steps this attempt had to run. */
+  /** Returns the number of steps that this attempt executed instead of replaying. */
   @Handler
   suspend fun countExecutedSideEffects(ctx: Context, steps: Int): Int {
     val ran = AtomicInteger()
@@ -27,7 +27,7 @@ class TestUtilsService {
     return ran.get()
   }
 
-  /** Each step notes its name in the ledger, and waits for the gate of that name. */
+  /** Each step records its name in the ledger and waits for the gate of that name. */
   @Handler
   suspend fun gatedSteps(ctx: Context, steps: List<String>) {
     for (step in steps) {

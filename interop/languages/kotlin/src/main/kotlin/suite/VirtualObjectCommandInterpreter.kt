@@ -8,7 +8,7 @@ import kotlinx.serialization.Serializable
 
 private val RESULTS = stateKey<List<String>>("results")
 
-/** Does what a list of commands says. */
+/** An object that executes a list of commands. */
 @VirtualObject
 class VirtualObjectCommandInterpreter {
   @Serializable class InterpretRequest(val commands: List<Command>)

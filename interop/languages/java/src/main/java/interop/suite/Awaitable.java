@@ -8,7 +8,7 @@ import dev.restate.sdk.ObjectContext;
 import dev.restate.sdk.common.TerminalException;
 import java.time.Duration;
 
-/** What commands wait for. The SDK has no signals. */
+/** An operation that a command waits for. The SDK does not support signals. */
 @JsonTypeInfo(use = JsonTypeInfo.Id.NAME, property = "type")
 @JsonSubTypes({
   @Type(value = Awaitable.CreateAwakeable.class, name = "createAwakeable"),

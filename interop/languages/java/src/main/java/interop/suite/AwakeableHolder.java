@@ -6,7 +6,7 @@ import dev.restate.sdk.annotation.VirtualObject;
 import dev.restate.sdk.common.StateKey;
 import dev.restate.sdk.common.TerminalException;
 
-/** Where those that wait leave what wakes them. */
+/** Stores the awakeables that other handlers are waiting for. */
 @VirtualObject
 public class AwakeableHolder {
   private static final StateKey<String> ID = StateKey.of("id", String.class);

@@ -7,7 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 
-/** All that was started with one command, in the command's order, and how it is combined. */
+/** The operations that one command started, in the command's order, and their combinators. */
 record Batch(List<DurableFuture<String>> started) {
   static Batch start(ObjectContext ctx, List<Awaitable> awaitables) {
     return new Batch(awaitables.stream().map(awaitable -> awaitable.start(ctx)).toList());

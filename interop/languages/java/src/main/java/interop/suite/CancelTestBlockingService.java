@@ -8,7 +8,7 @@ import java.time.Duration;
 /** Waits until it is cancelled. */
 @VirtualObject
 public class CancelTestBlockingService {
-  /** Longer than any test. */
+  /** Longer than any test runs. */
   private static final Duration FAR_TOO_LONG = Duration.ofDays(1024);
 
   public enum Operation {
@@ -30,7 +30,7 @@ public class CancelTestBlockingService {
     }
   }
 
-  /** Does nothing, but only when nothing else has the object. */
+  /** Does nothing, but returns only once the object's lock is free. */
   @Handler
   public void isUnlocked(ObjectContext ctx) {}
 }

@@ -9,7 +9,7 @@ import dev.restate.sdk.common.StateKey;
 import dev.restate.sdk.common.TerminalException;
 import java.util.Optional;
 
-/** Awakeables that are found by a key, from when they are created. */
+/** Awakeables whose ids are stored under a key when they are created. */
 public final class CreatedAwakeable {
   @JsonIgnoreProperties("type")
   public record Value(String awakeableKey, String value) {

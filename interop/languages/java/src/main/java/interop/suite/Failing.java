@@ -10,10 +10,10 @@ import interop.Folder;
 import java.io.IOException;
 import java.time.Duration;
 
-/** What fails, for ever or for a while. */
+/** Handlers that fail permanently or temporarily. */
 @VirtualObject
 public class Failing {
-  /** The attempt at which a handler that fails for a while succeeds. */
+  /** The attempt in which a temporarily failing handler succeeds. */
   private static final int SUCCESSFUL_ATTEMPT = 4;
 
   /** The SDK's failures carry no metadata. */
@@ -80,7 +80,7 @@ public class Failing {
     throw new TerminalException("the step did not fail");
   }
 
-  /** How steps are tried again. */
+  /** Returns the retry policy for steps. */
   private static RetryPolicy soon() {
     return RetryPolicy.exponential(Duration.ofMillis(5), 1);
   }

@@ -14,7 +14,7 @@ public class KillTestSingleton {
     KillTestSingletonClient.fromContext(ctx, ctx.key()).recursiveCall().await();
   }
 
-  /** Does nothing, but only when nothing else has the object. */
+  /** Does nothing, but returns only once the object's lock is free. */
   @Handler
   public void isUnlocked(ObjectContext ctx) {}
 }

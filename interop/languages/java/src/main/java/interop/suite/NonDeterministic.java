@@ -8,7 +8,7 @@ import interop.Folder;
 import java.io.IOException;
 import java.time.Duration;
 
-/** Does one thing at one attempt and another at the next, which no engine can go along with. */
+/** Handlers that behave differently from one attempt to the next, which any engine must reject. */
 @VirtualObject
 public class NonDeterministic {
   private static final Duration A_WHILE = Duration.ofMillis(100);
@@ -46,7 +46,7 @@ public class NonDeterministic {
     return Folder.tried(ctx, "call") % 2 == 1;
   }
 
-  /** What comes after it shows whether anybody noticed. */
+  /** Sleeps and then increments a counter, which shows whether the mismatch was detected. */
   private static void goOn(ObjectContext ctx) {
     ctx.sleep(A_WHILE);
     CounterClient.fromContext(ctx, ctx.key()).send().add(1);

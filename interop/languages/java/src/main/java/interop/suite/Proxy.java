@@ -12,12 +12,12 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Calls for whoever asks it to. */
+/** A service that makes calls on behalf of its caller. */
 @Service
 public class Proxy {
   /**
-   * @param virtualObjectKey null for a service
-   * @param message bytes, which may be signed: what writes them in Kotlin does so
+   * @param virtualObjectKey null if the target is a plain service
+   * @param message the message bytes, which Kotlin code writes as signed values
    */
   public record ProxyRequest(
       String serviceName,
@@ -65,7 +65,7 @@ public class Proxy {
     return request.send(ctx).invocationId();
   }
 
-  /** All are under way before any is waited for. */
+  /** Starts all calls before it waits for any of them. */
   @Handler
   public void manyCalls(Context ctx, List<ManyCallRequest> requests) {
     var awaited = new ArrayList<CallDurableFuture<byte[]>>();

@@ -7,7 +7,7 @@ import dev.restate.serde.TypeRef;
 import java.util.ArrayList;
 import java.util.List;
 
-/** A list in a state. It is empty if there is none. */
+/** A list stored under a state key. It is empty if the key is not set. */
 final class StoredList {
   private final StateKey<List<String>> key;
 

@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** What the suite needs besides. The SDK has no signals. */
+/** Utility handlers for the suite. The SDK does not support signals. */
 @Service
 public class TestUtilsService {
   @Handler
@@ -18,7 +18,7 @@ public class TestUtilsService {
     return input;
   }
 
-  /** Sorted: they are in another order in every process, and what is returned is compared. */
+  /** Sorts the headers, because their order differs between processes and the result is compared. */
   @Handler
   public Map<String, String> echoHeaders(Context ctx) {
     return new TreeMap<>(ctx.request().headers());
@@ -30,7 +30,7 @@ public class TestUtilsService {
     return input;
   }
 
-  /** How many of its steps this attempt had to run. */
+  /** Returns the number of steps that this attempt executed instead of replaying. */
   @Handler
   public int countExecutedSideEffects(Context ctx, int steps) {
     var ran = new AtomicInteger();
@@ -38,7 +38,7 @@ public class TestUtilsService {
     return ran.get();
   }
 
-  /** Each step notes its name in the ledger, and waits for the gate of that name. */
+  /** Each step records its name in the ledger and waits for the gate of that name. */
   @Handler
   public void gatedSteps(Context ctx, List<String> steps) {
     for (var step : steps) {

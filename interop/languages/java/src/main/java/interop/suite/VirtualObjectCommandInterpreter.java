@@ -7,7 +7,7 @@ import dev.restate.sdk.annotation.Shared;
 import dev.restate.sdk.annotation.VirtualObject;
 import java.util.List;
 
-/** Does what a list of commands says. */
+/** An object that executes a list of commands. */
 @VirtualObject
 public class VirtualObjectCommandInterpreter {
   private static final StoredList RESULTS = new StoredList("results");
