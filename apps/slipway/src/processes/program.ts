@@ -21,6 +21,8 @@ export interface ProgramEnd {
   readonly code: number | undefined;
   /** How the program exited, as a sentence fragment. */
   readonly reason: string;
+  /** True if the program was killed, certainly or probably, for exceeding its memory limit. */
+  readonly isOutOfMemory?: boolean;
 }
 
 /** Runs a command line and its child processes in their own process group. */

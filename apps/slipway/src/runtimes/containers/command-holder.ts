@@ -34,7 +34,7 @@ async function hold(run: ContainerRun, line: Socket): Promise<void> {
   const end = (): void => program.end(Number(process.argv[2]));
   line.once("close", end);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, end);
-  const { code, reason } = await program.exited;
-  if (code === undefined || reason.includes("for memory")) await write("stderr", `[slipway] ${reason}\n`);
+  const { code, reason, isOutOfMemory = false } = await program.exited;
+  if (code === undefined || isOutOfMemory) await write("stderr", `[slipway] ${reason}\n`);
   process.exit(code ?? NOT_RUN);
 }

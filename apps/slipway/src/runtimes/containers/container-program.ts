@@ -215,11 +215,11 @@ export class ContainerProgram {
     const limit = this.#run.definition.HostConfig.Memory;
     if (limit === undefined || code === 0) return endOf(code, null);
     const advice = `its limit is ${Math.round(limit / MEGABYTE)} MB, which "memory" in slipway.json sets`;
-    if (hadNoMemory) return { code, reason: `it was killed for memory: ${advice}` };
+    if (hadNoMemory) return { code, reason: `it was killed for memory: ${advice}`, isOutOfMemory: true };
     // Some engines do not register the OOM kill in time.
     const isLikely = code === KILLED && this.#signal === undefined;
     return isLikely
-      ? { code, reason: `it was killed, most likely for memory: ${advice}` }
+      ? { code, reason: `it was killed, most likely for memory: ${advice}`, isOutOfMemory: true }
       : endOf(code, null);
   }
 

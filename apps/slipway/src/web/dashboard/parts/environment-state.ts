@@ -27,7 +27,7 @@ const ASLEEP: Life = {
   tone: "calm",
 };
 export const DELETED: Life = { word: "Off the net", words: "is off the net", mark: "off", tone: "stop" };
-const LIVE: Life = { word: "Live", words: "is live", mark: "done", tone: "run" };
+export const LIVE: Life = { word: "Live", words: "is live", mark: "done", tone: "run" };
 
 export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView): Life {
   const { all, healthy, trouble } = instances;

@@ -8,7 +8,7 @@ import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
 import { useAnswer } from "../frame/session.ts";
 import { stateOf } from "../parts/deployment-state.ts";
-import { lifeOf } from "../parts/environment-state.ts";
+import { lifeOf, LIVE } from "../parts/environment-state.ts";
 import { HostLink } from "../parts/host-link.tsx";
 import { needOf } from "../parts/need.ts";
 import { At, Since, Took } from "../parts/times.tsx";
@@ -118,12 +118,13 @@ function Row({ project: { name, environments } }: { readonly project: ProjectVie
 }
 
 function Life({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
-  const { mark, tone, word, words } = lifeOf(environment);
+  const life = lifeOf(environment);
+  const { mark, tone, word } = life;
   const { live, liveSince } = environment;
   return (
     <p>
       {live !== undefined && <StateMark mark={mark} tone={tone} />} {word}
-      {words === "is live" && liveSince !== undefined && (
+      {life === LIVE && liveSince !== undefined && (
         <>
           {" "}
           for <Since time={liveSince} />
