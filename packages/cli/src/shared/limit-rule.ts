@@ -48,8 +48,14 @@ export function shownName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | 
 }
 
 export function shownLimit(rule: LimitRuleInfo): string {
-  // A rule with only a concurrency limit is shown as just that number.
-  if (rule.afterPause === undefined) return ruleText(rule).replace(/^(\d+) at once$/, "$1");
+  if (rule.afterPause === undefined) return plainText(rule);
   const pause = ruleText({ concurrency: 0, refuse: rule.refuse === true });
   return rule.afterPause === null ? pause : `${pause}; afterwards ${ruleText(rule.afterPause)}`;
+}
+
+/** A rule that has only a concurrency limit is shown as that number. */
+function plainText(rule: LimitRuleInfo): string {
+  const { concurrency = 0 } = rule;
+  const text = ruleText(rule);
+  return concurrency > 0 && text === ruleText({ concurrency }) ? String(concurrency) : text;
 }
