@@ -20,6 +20,12 @@ export const executionErrors = {
     message: "The code no longer matches the journal: entry {index} was {recorded}, now it is {now}",
     hint: "Serve the code that began the invocation, and resume it. Or execute its steps once more in a new one: holdfast invocations kill <id> && holdfast invocations restart <id>. Put everything that can vary into ctx.run.",
   },
+  "incompatible-code": {
+    status: 500,
+    source: "invocation",
+    message: "The deployed code cannot continue the invocation: {reason}",
+    hint: "The handler no longer exists, or its schema rejects a stored value. Deploy compatible code and resume the invocation, or cancel it.",
+  },
   "protocol-violation": {
     status: 500,
     source: "invocation",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { bareMessage, withoutValues } from "./failure-text.ts";
+import { bareFailureMessage, bareMessage, withoutValues } from "./failure-text.ts";
 
 test("the same failure is recognized regardless of its ids, numbers, addresses and values", () => {
   const same: ReadonlyArray<readonly [string, string]> = [
@@ -42,4 +42,11 @@ test("bareMessage() strips the step prefix that the SDK adds", () => {
   ])
     assert.equal(bareMessage(message), "refused");
   assert.equal(bareMessage("TypeError: refused"), "TypeError: refused");
+});
+
+test("an exhausted step is recognized by its error name, whatever its wording", () => {
+  const message = 'step "a: b" gave up after 3 attempts. Last error: Error: declined: no funds';
+  const named = (name) => bareFailureMessage({ code: 500, message, metadata: [["holdfast.name", name]] });
+  assert.equal(named("StepExhausted"), "declined: no funds");
+  assert.equal(named("TerminalError"), message);
 });

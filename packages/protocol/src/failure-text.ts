@@ -2,14 +2,17 @@
  * Normalizes failure messages so that the same failure is recognized regardless of the ids and values in it. The server's
  * log uses this to count repeats, and the admin API uses it to group failed invocations.
  */
+import type { Failure } from "./message.ts";
 
 /** The number of characters of a message that are read, and the number that are compared after normalization. */
 const READ_LENGTH = 1_000;
 const COMPARED_LENGTH = 200;
 const PREFIX_LENGTH_MAX = 10_000;
 
-/** The prefix that the Holdfast SDK and the engine add before the error's own message. */
+/** The step name and error name before an error's own message. The optional part is the wording of released SDKs. */
 const PREFIX = /^(?:step "(?:[^"\\]|\\.)*"(?: failed [^,]{1,30}, at last with)?: )?(?:Error: )?/;
+/** The same for a `StepExhaustedError`. Its wording between the step name and the next colon is free. */
+const EXHAUSTED_PREFIX = /^step "(?:[^"\\]|\\.)*"[^:]*: (?:Error: )?/i;
 
 /** Matches quoted values. A truncated message may lack the closing quote, and the apostrophe in "can't" is not a quote. */
 const QUOTED = /"(?:[^"\\]|\\.)*(?:"|$)|(?<!\w)'[^']*'(?!\w)|`[^`]*`/g;
@@ -47,8 +50,18 @@ function withoutNumber(name: string): string {
   return digit < 0 ? name : `${name.slice(0, name.lastIndexOf("-", digit) + 1)}#`;
 }
 
-/** Returns the error's own message, without the prefix. */
+/** Returns the error's own message, without the step name that the SDK puts before it. */
 export function bareMessage(message: string): string {
-  // Limit the length, because the pattern uses stack space for each character of the step's name.
-  return message.slice(PREFIX.exec(message.slice(0, PREFIX_LENGTH_MAX))?.[0].length);
+  return withoutPrefix(message, PREFIX);
+}
+
+/** Like `bareMessage`, for the outcome of an invocation. For a step that ran out of attempts, returns the last error's message. */
+export function bareFailureMessage({ message, metadata = [] }: Failure): string {
+  const isExhausted = metadata.some(([key, value]) => key === "holdfast.name" && value === "StepExhausted");
+  return withoutPrefix(message, isExhausted ? EXHAUSTED_PREFIX : PREFIX);
+}
+
+function withoutPrefix(message: string, prefix: RegExp): string {
+  // The pattern uses stack space for each character of the step name.
+  return message.slice(prefix.exec(message.slice(0, PREFIX_LENGTH_MAX))?.[0].length);
 }

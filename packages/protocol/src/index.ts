@@ -1,10 +1,10 @@
 /** The types and formats that separately deployed programs must agree on. */
 
+export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
 export { counted, numberText } from "./counted.ts";
 export { executedTimes } from "./execution-words.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {
-  JOURNAL_MISMATCH,
   awakeableSchemaSubject,
   CANCEL_SIGNAL,
   INPUT_REFUSED,
@@ -226,7 +226,7 @@ export { QUERY_EXAMPLES, type QueryExample } from "./query-examples.ts";
 export { csvOf, queryText, rowsAsObjects } from "./query-text.ts";
 export { CHANGES_ALIVE_MS, type ChangeLine } from "./changes.ts";
 export { causesOf, reasonOf, withCauses } from "./error-causes.ts";
-export { bareMessage, withoutValues } from "./failure-text.ts";
+export { bareFailureMessage, bareMessage, withoutValues } from "./failure-text.ts";
 export {
   attemptsOf,
   TIME_WORDS,

@@ -276,10 +276,7 @@ export type SuspensionMessage = AwaitingSet & { readonly type: typeof MessageTyp
 export const ErrorBehavior = { Retry: 0, Pause: 1, Fail: 2 } as const;
 export type ErrorBehavior = (typeof ErrorBehavior)[keyof typeof ErrorBehavior];
 
-/** The error code of an attempt whose code is incompatible with its journal. */
-export const JOURNAL_MISMATCH = 570;
-
-/** Ends an attempt with an error that is not the invocation's outcome. Codes: 500 user error, 570 journal mismatch, 571 protocol violation. */
+/** Ends an attempt with an error that is not the invocation's outcome. `attempt-error-codes.ts` lists the codes. */
 export type ErrorMessage = {
   readonly type: typeof MessageType.Error;
   readonly code: number;

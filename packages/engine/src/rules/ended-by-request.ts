@@ -1,14 +1,31 @@
-/** Distinguishes cancels and kills from other failures. */
+/** Distinguishes cancellations, kills and displaced calls from failures. */
+import type { Failure } from "@holdfast/protocol";
+
 import type { Invocation } from "../rows.ts";
 
-/** The failure code of cancels and kills. */
+/** The status of all these outcomes. */
 const CONFLICT = 409;
 
-/** Returns true if the invocation failed because it or a callee was cancelled, killed, superseded or dropped. */
+/** The error codes of calls that a debounce or a singleton displaced. */
+const DISPLACED: ReadonlySet<string> = new Set(["superseded", "dropped"]);
+
+/**
+ * Restate's protocol identifies a cancellation and a kill only by their messages, and its SDKs forward only the status and message
+ * of a callee's failure. These strings are therefore part of the protocol and of the stored format, and must not be reworded.
+ */
+const PROTOCOL_MESSAGE = /^(?:cancell?ed|killed)$|^Superseded by |^Dropped: /i;
+
+/** Returns true if the invocation or its callee was cancelled, killed, or displaced by a debounce or a singleton. */
 export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocation>): boolean {
   if (result?.kind !== "failure") return false;
   const { code, message } = result.failure;
-  // Handlers often wrap the message in their own text.
+  // A handler may wrap the cancellation in an error of its own, which has no known code.
   if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
-  return code === CONFLICT && /^(?:cancell?ed|killed)$|^Superseded by |^Dropped: /i.test(message);
+  return code === CONFLICT && (wasDisplaced(result.failure) || PROTOCOL_MESSAGE.test(message));
+}
+
+/** The engine's own failures have only a code. A user's error with the same code also has a name. */
+function wasDisplaced({ metadata = [] }: Failure): boolean {
+  const [key, code = ""] = metadata[0] ?? [];
+  return metadata.length === 1 && key === "holdfast.code" && DISPLACED.has(code);
 }

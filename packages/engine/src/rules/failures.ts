@@ -3,6 +3,7 @@
  * same place in the same handler and have the same message, ignoring ids and values.
  */
 import {
+  bareFailureMessage,
   bareMessage,
   decodeJournalMessage,
   isCommandType,
@@ -98,7 +99,7 @@ function wholeFailure(
     if (result.kind !== "failure") return undefined;
     const { message } = result.failure;
     return {
-      message: bareMessage(message),
+      message: bareFailureMessage(result.failure),
       where: whereItEnded(row, message, newestFirst),
       at,
       ...(endedByRequest(row) ? { byRequest: true } : {}),

@@ -9,7 +9,7 @@ import { declaredFields } from "../definition/declared-fields.ts";
 import { traitsOf, type SchemaTraits } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, terminalErrorOf, type TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { AttemptOver, errorOf, failureOf, messageOf } from "../replay/failure.ts";
+import { AttemptOver, errorOf, failureOf, markIncompatible, messageOf } from "../replay/failure.ts";
 import { NoAnswer, type Misfit, type Noted } from "../replay/schema-notes.ts";
 import type { Session } from "../replay/session.ts";
 import {
@@ -64,7 +64,7 @@ export function waitForPerson(
 ): never {
   const misfit = misfitOf(session, what, issues);
   session.notes.misfit ??= misfit;
-  session.failWith(new PauseError(misfit.message + more));
+  session.failWith(markIncompatible(new PauseError(misfit.message + more)));
   throw new AttemptOver();
 }
 
@@ -199,7 +199,7 @@ class Reading {
     const [{ what }, detail] = [this.#stored, messageOf(error)];
     const message = `${what} was accepted earlier, and the schema of the present code throws: ${detail}`;
     this.#session.notes.misfit ??= { what, detail, message };
-    this.#session.failWith(new Error(message, { cause: error }));
+    this.#session.failWith(markIncompatible(new Error(message, { cause: error })));
     throw new AttemptOver();
   }
 

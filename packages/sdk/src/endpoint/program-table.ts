@@ -18,6 +18,7 @@ import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/commands.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
+import { markIncompatible } from "../replay/failure.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
@@ -62,9 +63,8 @@ function absent({ service, handler }: StartMessage): Program {
     output: undefined,
     isExclusive: false,
     invoke(): never {
-      throw new Error(
-        `this endpoint serves no handler "${service}/${handler}" any more. Add it again under this name until its invocations have ended.`,
-      );
+      const message = `this endpoint serves no handler "${service}/${handler}" any more. Add it again under this name until its invocations have ended.`;
+      throw markIncompatible(new Error(message));
     },
   };
 }

@@ -29,7 +29,7 @@ import { CancelledError, type TerminalError } from "../errors.ts";
 import { asListener, guardedController, watchUses } from "./abort-listeners.ts";
 import { CancelReceipt } from "./cancel-receipt.ts";
 import type { Commands } from "./commands.ts";
-import { failureOf, handlerError, logCancelledFailure, USER_ERROR } from "./failure.ts";
+import { failureOf, handlerError, isThrownError, logCancelledFailure } from "./failure.ts";
 import type { Operation, OperationTable } from "./operations.ts";
 import type { Steps } from "./steps.ts";
 import { undoNamesOf, type Undoable } from "./undo.ts";
@@ -219,10 +219,11 @@ export class Cancellations {
    * Returns "final" if this failure outside a step ends the invocation. Otherwise only the attempt fails, with the returned
    * note if there is one.
    */
-  judge({ code }: ErrorMessage): "final" | { readonly note: string } | undefined {
+  judge(error: ErrorMessage): "final" | { readonly note: string } | undefined {
     const { start, environment, hasBegunUndo, isClosed } = this.#steps;
     if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
-    if (code !== USER_ERROR && code !== JOURNAL_MISMATCH) return undefined;
+    const { code } = error;
+    if (!isThrownError(error) && code !== JOURNAL_MISMATCH) return undefined;
     const unreached = this.#unreached();
     // Replay checks and the test engine's `replay: "always"` exist to report code that cannot replay its journal.
     if (start.isTrial === true && unreached.length > 0) return undefined;

@@ -6,8 +6,10 @@ import {
   decodeValue,
   encodeValue,
   ErrorBehavior,
+  INCOMPATIBLE_CODE,
   MessageType,
   nearestErrorClass,
+  PROTOCOL_VIOLATION,
   registeredErrorClass,
   UnstorableValueError,
   withCauses,
@@ -209,7 +211,19 @@ export function withNotUndone(failure: Failure, notUndone: readonly string[]): F
 // -- messages that end an attempt, but not the invocation --------------------------------------------------------------
 
 export const USER_ERROR = 500;
-const PROTOCOL_VIOLATION = 571;
+
+const incompatibleErrors = new WeakSet<object>();
+
+/** Marks an error as caused by a code change, so that the attempt ends with `INCOMPATIBLE_CODE`. */
+export function markIncompatible(error: Error): Error {
+  incompatibleErrors.add(error);
+  return error;
+}
+
+/** Returns true if the message was created from a thrown error, as opposed to a journal mismatch or a protocol violation. */
+export function isThrownError({ code }: ErrorMessage): boolean {
+  return code === USER_ERROR || code === INCOMPATIBLE_CODE;
+}
 
 /** Thrown by the SDK right after it ends the attempt, to unwind the running code. Handlers never see it. */
 export class AttemptOver extends Error {
@@ -220,7 +234,7 @@ export class AttemptOver extends Error {
 export function handlerError(error: unknown, nextRetryDelayMs: number | undefined): ErrorMessage {
   return {
     type: MessageType.Error,
-    code: USER_ERROR,
+    code: isError(error) && incompatibleErrors.has(error) ? INCOMPATIBLE_CODE : USER_ERROR,
     message: messageOf(error),
     stacktrace: stackOf(error),
     behavior: isPauseError(error) ? ErrorBehavior.Pause : ErrorBehavior.Retry,

@@ -61,6 +61,7 @@ function describeCommand(command: Command, callSite: string | undefined = comman
   return `${verb(command)}${subject(command)}${place}`;
 }
 
+/** The test engine relies on the layout: a summary line, then the difference as indented lines, then the advice. */
 function describeMismatch(mismatch: Mismatch): string {
   const { start, commandIndex, recorded, now } = mismatch;
   const doesNow =
@@ -79,7 +80,7 @@ function describeMismatch(mismatch: Mismatch): string {
     );
   }
   lines.push(
-    `  recorded on deployment ${start.recordedOn === "" ? start.deployment : start.recordedOn}, running on ${start.deployment}`,
+    `Recorded on deployment ${start.recordedOn === "" ? start.deployment : start.recordedOn}, running on ${start.deployment}.`,
   );
   lines.push(`Likely cause: ${likelyCause(mismatch)}`, ...otherCause(start), ...waysOut(start));
   return lines.join("\n");

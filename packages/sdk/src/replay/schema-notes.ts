@@ -23,7 +23,7 @@ import { PauseError } from "../errors.ts";
 import { validate, type StandardSchema } from "../standard-schema.ts";
 import type { Commands } from "./commands.ts";
 import type { Environment } from "./environment.ts";
-import { handlerError } from "./failure.ts";
+import { handlerError, markIncompatible } from "./failure.ts";
 
 export interface Noted {
   readonly note: SchemaNote;
@@ -208,7 +208,7 @@ export class SchemaNotes {
     this.misfit = this.suspicion;
     const other = `If this schema has not changed, other code no longer matches the journal at command ${error.relatedCommandIndex}.`;
     return {
-      ...handlerError(new PauseError(`${this.suspicion.message} ${other}`), undefined),
+      ...handlerError(markIncompatible(new PauseError(`${this.suspicion.message} ${other}`)), undefined),
       stacktrace: "",
     };
   }

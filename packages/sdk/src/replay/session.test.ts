@@ -68,7 +68,7 @@ describe("a journal that the code does not match", () => {
     );
     assert.equal(lines[1], '  recorded: run "migrate" (deploy.ts:4:9)');
     assert.match(lines[2] ?? "", /^ {2}now: {6}run "notify" \(session\.test\.ts:\d+:\d+\)$/);
-    assert.equal(lines[3], "  recorded on deployment dp_old, running on dp_new");
+    assert.equal(lines[3], "Recorded on deployment dp_old, running on dp_new.");
     assert.equal(
       lines[4],
       'Likely cause: the code has changed: run "notify" was inserted before run "migrate", or has taken its place.',

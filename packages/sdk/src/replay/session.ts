@@ -57,6 +57,7 @@ import { groupOf } from "./executions.ts";
 import {
   failureOf,
   handlerError,
+  isThrownError,
   logFailedAttempt,
   logFailedStep,
   logLateCall,
@@ -64,7 +65,6 @@ import {
   logWarning,
   messageOf,
   protocolViolation,
-  USER_ERROR,
   withNote,
   withNotUndone,
 } from "./failure.ts";
@@ -886,7 +886,7 @@ export class Session implements SdkEnd {
     if (this.#isOver || this.#cancellations?.waitingOutcome !== undefined) return;
     const verdict = this.#cancellations?.judge(error);
     if (verdict === "final") return this.#endAsCancelled(error);
-    if (error.code === USER_ERROR && this.#mustWaitForSteps()) {
+    if (isThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
       return;
     }
@@ -904,7 +904,7 @@ export class Session implements SdkEnd {
   #end(error: ErrorMessage): void {
     // The next attempt uses the results of running functions, unless it runs different code. Hand them over before sending
     // the error, because the engine then asks which invocations still have functions running here.
-    if (error.code === USER_ERROR) this.#steps.leave();
+    if (isThrownError(error)) this.#steps.leave();
     this.notes.flush();
     this.#engine.receive(this.#isCancelled ? { ...error, sawCancel: true } : error);
     this.#close(new Error(error.message));

@@ -24,8 +24,6 @@ import { listenToReads, type OutsideRead } from "./outside-reads.ts";
 // Capture the built-in, because a test may replace the global with a fake.
 const { queueMicrotask } = globalThis;
 
-/** Matches the lines of a mismatch message that describe the difference. */
-const DIFFERENCE = /^ {2}(?:recorded:|now:|they differ)/;
 /**
  * Matches a stack frame in a dependency or in Node. Loggers read the clock constantly, so such a read is only reported if a
  * replay differs.
@@ -170,12 +168,11 @@ export class ReplayAlways {
       known.foreignRead === undefined
         ? "It depends on something that is not recorded, such as a variable that a step sets, a global one, or the environment."
         : `It ${known.foreignRead}.`;
-    const difference = message.split("\n").filter((line) => DIFFERENCE.test(line));
     this.#find(
       start,
       [
         `differs between two replays, first in call ${relatedCommandIndex} of ctx:`,
-        ...difference,
+        ...differenceOf(message),
         cause,
       ].join("\n"),
     );
@@ -185,4 +182,11 @@ export class ReplayAlways {
     this.#finding ??= new ReplayError(`${service}/${handler} ${text}`);
     this.#found.reject(this.#finding);
   }
+}
+
+/** Returns the indented lines after the first line of a mismatch message. They compare the recorded command with the new one. */
+function differenceOf(message: string): string[] {
+  const lines = message.split("\n").slice(1);
+  const end = lines.findIndex((line) => !line.startsWith(" "));
+  return end < 0 ? lines : lines.slice(0, end);
 }

@@ -4,18 +4,21 @@
  */
 
 import type { Tables } from "@holdfast/engine";
-import { JOURNAL_MISMATCH, encodeMessage, ErrorBehavior, MessageType } from "@holdfast/protocol";
+import {
+  INCOMPATIBLE_CODE,
+  JOURNAL_MISMATCH,
+  encodeMessage,
+  ErrorBehavior,
+  MessageType,
+} from "@holdfast/protocol";
 
 import type { Sent } from "./bounded-failure.ts";
 
 /** Returns true if `url` served different code when the invocation was created than it does now. */
 export type HadOtherCode = (url: string, createdAt: number) => boolean;
 
-/**
- * Matches the SDK's messages for a stored value that fails its schema and for a missing handler. These errors have no
- * dedicated error code.
- */
-export const STOPPED_AT_CODE: RegExp =
+/** Matches the messages of released SDKs that sent no `INCOMPATIBLE_CODE`. Stored failures have these messages too. */
+export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
   / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;
 /** The retry delay. Compatible code ends the wait immediately, so this matters only if a replay check is inconclusive. */
 const WAIT_MS = 3_600_000;
@@ -29,7 +32,8 @@ export function waitIfUnfit(
 ): Sent {
   const { message: error } = sent;
   if (error.type !== MessageType.Error || hadOtherCode === undefined) return sent;
-  if (error.code !== JOURNAL_MISMATCH && !STOPPED_AT_CODE.test(error.message)) return sent;
+  const hasCode = error.code === JOURNAL_MISMATCH || error.code === INCOMPATIBLE_CODE;
+  if (!hasCode && !LEGACY_INCOMPATIBLE_MESSAGE.test(error.message)) return sent;
   const row = tables.invocations.get(id);
   const url = tables.deployments.get(row?.deployment ?? "")?.url;
   if (row === undefined || url === undefined || !hadOtherCode(url, row.createdAt)) return sent;

@@ -96,7 +96,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "steps-repeated-for-another",
     breaks: "When one of several steps fails, the others are stopped and executed again.",
     file: `${REPLAY}session.ts`,
-    find: "if (error.code === USER_ERROR) this.#steps.leave();",
+    find: "if (isThrownError(error)) this.#steps.leave();",
     replace: "",
   },
   {

@@ -6,6 +6,9 @@
  * kept.
  */
 import {
+  INCOMPATIBLE_CODE,
+  JOURNAL_MISMATCH,
+  PROTOCOL_VIOLATION,
   completionIdOf,
   decodeMessage,
   ErrorBehavior,
@@ -103,13 +106,7 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
       return suspendOn(fold, row, awaitingOf(message));
     case MessageType.Error:
       failAttempt(fold, row, {
-        code:
-          message.code === 570
-            ? "journal-mismatch"
-            : message.code === 571
-              ? "protocol-violation"
-              : "handler-error",
-        status: message.code >= 400 && message.code <= 599 ? message.code : 500,
+        ...failureKindOf(message.code),
         message: message.message,
         stacktrace: message.stacktrace,
         relatedCommandIndex: message.relatedCommandIndex ?? -1,
@@ -284,4 +281,12 @@ function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
     retryDelayMs: -1,
     counted: true,
   });
+}
+
+/** Maps the numeric code of an SDK's error to a code of the error catalogue and an HTTP status. */
+function failureKindOf(code: number): { code: string; status: number } {
+  if (code === JOURNAL_MISMATCH) return { code: "journal-mismatch", status: code };
+  if (code === PROTOCOL_VIOLATION) return { code: "protocol-violation", status: code };
+  if (code === INCOMPATIBLE_CODE) return { code: "incompatible-code", status: 500 };
+  return { code: "handler-error", status: code >= 400 && code <= 599 ? code : 500 };
 }

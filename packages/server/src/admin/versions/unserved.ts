@@ -15,7 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { STOPPED_AT_CODE } from "../../invoker/unfit-code.ts";
+import { LEGACY_INCOMPATIBLE_MESSAGE } from "../../invoker/unfit-code.ts";
 import { sample, type Sample } from "../../metrics/sample.ts";
 import { checkedInvocation, openInvocations } from "../check/check.ts";
 import type { ReadFilter } from "../invocations/invocation-search.ts";
@@ -36,6 +36,12 @@ export type Unfit = {
 /** The columns by which the store groups its invocation counts. `deployment` is "" before the first attempt. */
 export type Place = { readonly service: string; readonly handler: string; readonly deployment: string };
 
+const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
+  "journal-mismatch",
+  "incompatible-code",
+  "deployment-not-found",
+]);
+
 export const REPLACEMENT_CAUTION =
   "If you replace the code at this address again, invocations that started on the current code can stop in the same way. Run holdfast check first";
 
@@ -45,8 +51,8 @@ export const REPLACEMENT_CAUTION =
  */
 export function hasStoppedAtCode(row: Readonly<Invocation>): boolean {
   if (isPausedByHand(row)) return false;
-  const { code, message = "" } = newestFailure(row) ?? {};
-  return code === "journal-mismatch" || code === "deployment-not-found" || STOPPED_AT_CODE.test(message);
+  const { code = "", message = "" } = newestFailure(row) ?? {};
+  return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
 }
 
 export function isPausedByHand({ status, events }: Readonly<Invocation>): boolean {

@@ -17,6 +17,7 @@ const NAMED: ReadonlyMap<string, Named> = new Map([
   ["deployment-unavailable", { status: 500, restate: "RT0010" }],
   ["service-not-found", { status: 500, restate: "RT0018" }],
   ["handler-not-found", { status: 500, restate: "RT0018" }],
+  ["incompatible-code", { status: 500, restate: "RT0007" }],
   ["handler-error", { status: 500, restate: "RT0007" }],
 ]);
 
