@@ -26,6 +26,7 @@ describe("the command line", () => {
       [["rollback"], /Nothing has been deployed/],
       [["move-rows", "mysql://ada:hu@sh@db/x"], /'mysql:\/\/ada:…@db\/x' is invalid/],
       [["serve", "--databse=mysql://ada:hush@db/x"], /unknown option '--databse=mysql:\/\/ada:…@db\/x'/],
+      [["rollback", "--version", "3"], /unknown option '--version'/],
       [["status", "--url", "ftp://x"], /--url is "ftp:/],
     ] as const;
     for (const [words, message] of cases) {
@@ -36,6 +37,7 @@ describe("the command line", () => {
     const { code, output } = await harness.run("help", "deploy");
     assert.equal(code, 0);
     assert.match(output, /--detach/);
+    assert.match((await harness.run("--version")).output, /^\d+\.\d+\.\d+\s*$/);
   });
 
   it("reports an invalid settings directory when deploying an image", async () => {

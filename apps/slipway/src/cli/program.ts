@@ -2,6 +2,7 @@ import { Command, CommanderError, Option } from "commander";
 
 import { CONFIG_FILE, withConfigFile } from "../platform/config-file.ts";
 import { SETTINGS } from "../platform/config.ts";
+import { installedVersion } from "../platform/installation.ts";
 import type { Caller } from "./caller.ts";
 import { CommandContext, type SharedOptions } from "./command-context.ts";
 import { addBackup } from "./commands/backup.ts";
@@ -25,6 +26,11 @@ const KEY_AS_OPTION = "error: a key is no option. To set it as a variable: env s
 
 /** Runs a command line and prints any errors. Resolves with the exit code. */
 export async function runCommandLine(words: readonly string[], own: Caller): Promise<number> {
+  // Not an option of the program: `rollback --version 3` would then print the version and exit with 0.
+  if (words.length === 1 && words[0] === "--version") {
+    own.terminal.screen.write(`${installedVersion()}\n`);
+    return ExitCode.ok;
+  }
   const caller = { ...own, printError: (text: string) => own.printError(withoutPasswords(text, words)) };
   let code: number = ExitCode.ok;
   const run: Runner =

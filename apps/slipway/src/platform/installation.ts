@@ -3,12 +3,16 @@
  * (`tools/package/slipway`).
  */
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
 const IS_CLONE = import.meta.filename.endsWith(".ts");
 const PACKAGE = join(import.meta.dirname, "../..");
+
+export function installedVersion(): string {
+  return (JSON.parse(readFileSync(join(PACKAGE, "package.json"), "utf8")) as { version: string }).version;
+}
 
 export const SAMPLE_DIRECTORY: string = join(PACKAGE, "sample-app");
 
