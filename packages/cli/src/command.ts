@@ -13,9 +13,17 @@ export type OptionSpec =
       readonly value: string;
       /** True if the option can be repeated. */
       readonly multiple?: boolean;
+      /** A second name for the option. It does not apply to a command that has another option with that name. */
+      readonly alias?: string;
     };
 
 export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
+
+/** Returns the alias that applies to the option among `specs`, if any. */
+export function aliasOf(spec: OptionSpec, specs: OptionSpecs): string | undefined {
+  const alias = spec.type === "string" ? spec.alias : undefined;
+  return alias === undefined || Object.hasOwn(specs, alias) ? undefined : alias;
+}
 
 /** Types of the parsed options. A missing flag is false, a missing list is empty, any other missing value is undefined. */
 export type ValuesOf<Specs extends OptionSpecs> = {
@@ -85,7 +93,8 @@ export const changeOptions = {
   because: {
     type: "string",
     value: "TEXT",
-    help: "why: the server keeps it with your name, see holdfast audit",
+    alias: "reason",
+    help: "the reason for the change, recorded in the audit log",
   },
   ...connectionOptions,
 } as const satisfies OptionSpecs;

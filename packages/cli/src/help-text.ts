@@ -4,7 +4,7 @@ import { capitalized } from "@holdfast/protocol";
 import { widthOf } from "@holdfast/ui/text";
 
 import { commandGroups, type CommandEntry } from "./command-table.ts";
-import { globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
+import { aliasOf, globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
 import type { Paint } from "./output/paint.ts";
 
 const DESCRIPTION = "Holdfast runs ordinary async functions so that they survive crashes.";
@@ -55,7 +55,11 @@ export function commandDocument(name: string, summary: string, command: Command)
     summary,
     ...(description === undefined ? {} : { description }),
     arguments: args,
-    options: Object.entries(all).map(([option, spec]) => ({ name: option, ...spec })),
+    options: Object.entries(all).map(([option, spec]) => ({
+      name: option,
+      ...spec,
+      alias: aliasOf(spec, all),
+    })),
     examples,
   };
 }
@@ -77,7 +81,9 @@ function optionRows(options: OptionSpecs): ReadonlyArray<readonly [string, strin
     const short = spec.short === undefined ? "    " : `-${spec.short}, `;
     const value = spec.type === "string" ? ` ${spec.value}` : "";
     const repeats = spec.type === "string" && spec.multiple === true ? "; may be given several times" : "";
-    return [`${short}--${name}${value}`, spec.help + repeats] as const;
+    const alias = aliasOf(spec, options);
+    const names = alias === undefined ? `--${name}` : `--${alias}, --${name}`;
+    return [`${short}${names}${value}`, spec.help + repeats] as const;
   });
 }
 

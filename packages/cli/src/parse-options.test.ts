@@ -99,3 +99,13 @@ test("with --help nothing else is checked", () => {
   assert.equal(parseOptions("sample", sample, ["--nonsense", "--help"]).options["help"], true);
   assert.equal(parseOptions("sample", sample, ["-h"]).options["help"], true);
 });
+
+test("an alias sets its option, unless the command has another option with that name", () => {
+  const parse = (options, ...words) =>
+    parseOptions("sample", { ...sample, args: [], options }, words).options;
+  const because = { type: "string", value: "TEXT", alias: "reason", help: "" };
+  assert.equal(parse({ because }, "--reason", "outage").because, "outage");
+  assert.equal(parse({ because }, "--because=outage").because, "outage");
+  const both = parse({ because, reason: { type: "string", value: "KIND", help: "" } }, "--reason", "timer");
+  assert.deepEqual([both.because, both.reason], [undefined, "timer"]);
+});

@@ -2,7 +2,7 @@
 import { parseArgs } from "node:util";
 
 import { usageError } from "./cli-error.ts";
-import { globalOptions, type Command, type OptionSpec, type OptionSpecs } from "./command.ts";
+import { aliasOf, globalOptions, type Command, type OptionSpec, type OptionSpecs } from "./command.ts";
 
 export type ParsedLine = {
   readonly options: Readonly<Record<string, boolean | string | undefined | readonly string[]>>;
@@ -13,19 +13,28 @@ type Token = ReturnType<typeof tokensOf>[number];
 
 /** Parses a command's options and arguments. Throws a usage error if they are invalid. With --help, nothing is validated. */
 export function parseOptions(name: string, command: Command, words: readonly string[]): ParsedLine {
-  const specs: OptionSpecs = { ...globalOptions, ...command.options };
+  const declared: OptionSpecs = { ...globalOptions, ...command.options };
+  const specs = { ...declared };
+  const namesByAlias = new Map<string, string>();
+  for (const [option, spec] of Object.entries(declared)) {
+    const alias = aliasOf(spec, declared);
+    if (alias === undefined) continue;
+    specs[alias] = spec;
+    namesByAlias.set(alias, option);
+  }
   const tokens = tokensOf(specs, words);
   const isHelp = tokens.some((token) => token.kind === "option" && token.name === "help");
-  const options: Record<string, boolean | string | undefined | string[]> = emptyValues(specs);
+  const options: Record<string, boolean | string | undefined | string[]> = emptyValues(declared);
   const args: string[] = [];
   for (const token of tokens) {
     if (token.kind === "positional") args.push(token.value);
     if (token.kind !== "option") continue;
     if (!isHelp) checkOption(specs, token);
     const spec = Object.hasOwn(specs, token.name) ? specs[token.name] : undefined;
-    const list = options[token.name];
+    const option = namesByAlias.get(token.name) ?? token.name;
+    const list = options[option];
     if (Array.isArray(list)) list.push(token.value ?? "");
-    else options[token.name] = spec?.type === "string" ? token.value : true;
+    else options[option] = spec?.type === "string" ? token.value : true;
   }
   if (!isHelp) checkArguments(name, command, args);
   return { options, args };

@@ -16,9 +16,8 @@ export const pause: Command = defineCommand({
     refuse: { type: "boolean", help: "callers from outside get 503 with the reason, instead of waiting" },
     ...changeOptions,
     because: {
-      type: "string",
-      value: "TEXT",
-      help: "why: shown with everything that waits, and kept in the audit",
+      ...changeOptions.because,
+      help: "the reason for the pause, shown on waiting invocations and recorded in the audit log",
     },
   },
   examples: [

@@ -25,7 +25,6 @@ export const rollBack: Command = defineCommand({
   args: [{ name: "service", help: "name of the service" }],
   options: {
     to: { type: "string", value: "RELEASE", help: "name or ID of a release, or ID of a deployment" },
-    reason: { type: "string", value: "TEXT", help: "alias of --because" },
     breaking: {
       type: "boolean",
       help: "with --yes: allow handlers to disappear that only the newer deployment has",
@@ -54,7 +53,7 @@ export const rollBack: Command = defineCommand({
   ],
   async run({ args: [service = ""], options, out, environment }) {
     const { to, unchecked, yes } = options;
-    const because = options.reason ?? options.because ?? "";
+    const because = options.because ?? "";
     if (because.trim() === "" && !options["dry-run"])
       throw usageError("A rollback needs a reason", { hint: 'For example: --reason "payments fail"' });
     const client = connectTo({ ...options, because: because || undefined }, environment);
