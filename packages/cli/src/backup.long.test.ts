@@ -149,6 +149,8 @@ test("an unwritable backup target is rejected before any data is sent", async ()
   const inUse = await run("backup", directory.file("new.tar"), "--data", directory.file("restored"));
   assert.equal(inUse.code, 11, inUse.stderr);
   assert.match(inUse.stderr, /leave out --data/);
+  const missing = await run("backup", directory.file("new.tar"), "--data", directory.file("none"), "--json");
+  assert.deepEqual([missing.code, JSON.parse(missing.stderr).error], [3, "data-directory-not-found"]);
 });
 
 test("a full disk or a truncated backup leaves no files behind", async () => {

@@ -125,6 +125,11 @@ async function sourceOf(
     return { bytes, contents: piecesOf(contents), [Symbol.asyncDispose]: async () => undefined };
   }
   const directory = resolve(environment.directory, options.data);
+  if (!existsSync(join(directory, "log")))
+    throw new CliError("data-directory-not-found", `${directory} is not a Holdfast data directory`, {
+      exitCode: ExitCode.notFound,
+      hint: "Pass the directory that the server uses as --data. It contains a directory named log.",
+    });
   try {
     return await backUpStopped(directory, programVersion);
   } catch (error) {
