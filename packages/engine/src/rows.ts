@@ -166,7 +166,7 @@ export type Invocation = {
   readonly target: Target;
   readonly source: InvocationSource;
   readonly idempotencyKey: string | undefined;
-  /** Hash of the input's bytes. Two calls with the same idempotency key must have the same hash. */
+  /** The hash of the input, which detects a repeated idempotency key with a different input. */
   readonly inputHash: number;
   /**
    * The string from which the handler's random seed is derived: the invocation's id, or the seed of the invocation whose

@@ -22,7 +22,6 @@ import { withRelease } from "./release.ts";
  * @param overrides Replaces the clock, the timers or the scheduling order, for tests and simulators.
  * @throws TypeError if a value is not a definition or two definitions have the same name. UsageError if an option is
  * invalid.
- * @example const server = await Holdfast.open({ services: [deploy, cleanup] });
  */
 export function inProcessEndpoint(
   definitions: readonly Servable[],

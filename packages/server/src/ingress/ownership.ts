@@ -1,6 +1,6 @@
 /**
  * Determines who owns an invocation when authentication is enabled. The owner is the principal who called it, or who started
- * the chain of calls that led to it. Workflows and objects, like their keys, belong to every caller who may call them.
+ * the chain of calls that led to it. The result of a workflow is readable by every caller who may call the workflow.
  */
 
 import type { Invocation, Tables } from "@holdfast/engine";

@@ -146,10 +146,7 @@ function listIn<Value>(lists: Map<string, Value[]>, name: string): Value[] {
   return created;
 }
 
-/**
- * A rejected operation had no effect. For any other operation without a value, it is unknown whether and when it took
- * effect.
- */
+/** An operation without a successful response may have taken effect at any later time, or never. */
 function operationOf({ sent, told, returned }: Answered): Operation<ObjectOperation> {
   const op = parseObjectOperation(sent.event.detail);
   if (op === undefined) throw new Error(`no operation on an object: ${sent.event.detail}`);
