@@ -88,6 +88,9 @@ const FIFTH_EDITION = 5;
  * Cancellation:
  * - if an attempt fails before it has seen a cancellation, the next attempt starts immediately.
  *
+ * Failures:
+ * - an attempt that ends with `INCOMPATIBLE_CODE` is recorded as `incompatible-code` instead of `handler-error`.
+ *
  * Schedule occurrences:
  * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, still get an outcome;
  * - a schedule records the periods in which it started runs or was undeclared, and leaves a profile when it is deleted;

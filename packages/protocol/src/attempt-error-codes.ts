@@ -1,4 +1,4 @@
-/** The numeric codes of an `ErrorMessage`. Any other code, usually 500, means that the handler threw an error. */
+/** The numeric codes of an `ErrorMessage`. Code 572 carries a verdict (verdict.ts). Any other code, usually 500, is a thrown error. */
 
 /** The handler issued a command that differs from the one in its journal. */
 export const JOURNAL_MISMATCH = 570;
@@ -8,6 +8,9 @@ export const PROTOCOL_VIOLATION = 571;
 
 /**
  * The deployed code cannot continue the invocation although no command differs: a schema rejects a stored value, or the handler
- * no longer exists. Restate's SDKs use the codes from 570 upwards, so this one leaves a gap.
+ * no longer exists.
+ *
+ * The code is not an HTTP status, so released servers treat it like 500. They recognize these errors by a phrase in the message,
+ * which the SDK must therefore keep (`LEGACY_INCOMPATIBLE_MESSAGE` in the server).
  */
-export const INCOMPATIBLE_CODE = 590;
+export const INCOMPATIBLE_CODE = 690;

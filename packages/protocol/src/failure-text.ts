@@ -11,7 +11,7 @@ const PREFIX_LENGTH_MAX = 10_000;
 
 /** The step name and error name before an error's own message. The optional part is the wording of released SDKs. */
 const PREFIX = /^(?:step "(?:[^"\\]|\\.)*"(?: failed [^,]{1,30}, at last with)?: )?(?:Error: )?/;
-/** The same for a `StepExhaustedError`. Its wording between the step name and the next colon is free. */
+/** The same for a `StepExhaustedError`. Matches any text between the step name and the next colon. */
 const EXHAUSTED_PREFIX = /^step "(?:[^"\\]|\\.)*"[^:]*: (?:Error: )?/i;
 
 /** Matches quoted values. A truncated message may lack the closing quote, and the apostrophe in "can't" is not a quote. */

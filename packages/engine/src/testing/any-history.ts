@@ -582,7 +582,7 @@ class History {
     const nextRetryDelayMs = this.#oneOf([undefined, undefined, 0, 70, FOREVER]);
     return {
       type: MessageType.Error,
-      code: this.#oneOf([500, 570, 571, 404, 0, 700]),
+      code: this.#oneOf([500, 570, 571, 404, 0, 690]),
       message: "no",
       stacktrace: "",
       behavior: this.#oneOf([

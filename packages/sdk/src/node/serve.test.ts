@@ -216,8 +216,12 @@ test("aborts the steps of a closed session, and reports an unknown handler", asy
   await until(() => client.messages(2).length === 1);
   const [error] = client.messages(2);
   assert.ok(error?.type === MessageType.Error);
-  assert.equal(error.code, 590);
-  assert.match(error.message, /"tested\/gone"/);
+  assert.equal(error.code, 690);
+  assert.match(
+    error.message,
+    /this endpoint serves no handler "tested\/gone"/,
+    "released servers match this phrase",
+  );
 });
 
 test("rejects sessions beyond sessionsMax, naming the option, and keeps the others running", async () => {

@@ -17,7 +17,7 @@ const UNDO = "undo ";
 /** The metadata field in which the SDK lists the steps that it could not undo, one per line with the reason. */
 const NOT_UNDONE = "holdfast.not-undone";
 /** The error code of an attempt that ended because the handler or one of its steps threw. */
-const USER_ERROR = 500;
+const THROWN: ReadonlySet<number> = new Set([500, 690]);
 /** Part of the error message of every simulated step that cannot be undone. */
 const IRREVERSIBLE = "cannot undo";
 
@@ -58,7 +58,7 @@ export class AgreementMonitor implements Monitor {
       () => `attempt ${body.attempt} of ${body.id} ended with ${failure?.code}: ${failure?.message}`,
     );
     const end = body.kind === "attempt-messages" ? endOf(body) : undefined;
-    if (end?.type !== MessageType.Error || end.code !== USER_ERROR) return;
+    if (end?.type !== MessageType.Error || !THROWN.has(end.code)) return;
     this.#judge.holds(
       "SDK-1",
       this.#accidents.test(end.message),

@@ -12,7 +12,7 @@ import { endOf, messageOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 
 /** The error code of an attempt that ended because the handler or one of its steps threw. */
-const USER_ERROR = 500;
+const THROWN: ReadonlySet<number> = new Set([500, 690]);
 
 export class CancellationMonitor implements Monitor {
   readonly ids = ["CAN-4"];
@@ -36,7 +36,7 @@ export class CancellationMonitor implements Monitor {
     if (cancel === undefined) return;
     const result = account.outcome?.result;
     if (end.type === MessageType.End && result?.kind === "failure") this.#checkEnd(account, result.failure);
-    if (end.type !== MessageType.Error || end.code !== USER_ERROR) return;
+    if (end.type !== MessageType.Error || !THROWN.has(end.code)) return;
     if (cancel.attempt === body.attempt && end.sawCancel !== true) return;
     // A simulated library fails only after the cancellation, which no replay delivers before the recorded steps.
     const isBlocked = end.message.includes("may have to be undone") && !end.message.includes("the library");

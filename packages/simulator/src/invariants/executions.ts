@@ -25,7 +25,7 @@ const UNDO = "undo ";
 /** The reason that the SDK gives for stopping an execution whose result no attempt has requested for 15 minutes. */
 const FORGOTTEN = "no attempt has asked for the result of this execution";
 /** The error code of an attempt that ended because the handler or one of its steps threw. */
-const USER_ERROR = 500;
+const THROWN: ReadonlySet<number> = new Set([500, 690]);
 /** A tolerance for rounding errors, because virtual time is fractional and its sums are inexact. */
 const ROUNDING_MS = 0.01;
 
@@ -71,7 +71,7 @@ export class ExecutionMonitor implements Monitor {
     const account = this.#fold.account(body.id);
     const end = endOf(body);
     if (account === undefined || effects.some(({ kind }) => kind === "abort-attempt")) return;
-    if (end?.type === MessageType.Error && end.code === USER_ERROR) {
+    if (end?.type === MessageType.Error && THROWN.has(end.code)) {
       const attempts = this.#failed.get(account) ?? new Set();
       this.#failed.set(account, attempts.add(body.attempt));
     }

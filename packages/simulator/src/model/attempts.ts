@@ -185,11 +185,11 @@ function hasArrived(invocation: ModelInvocation, awaiting: AwaitingSet): boolean
 const PROTOCOL_CODES: ReadonlyMap<number, string> = new Map([
   [570, "journal-mismatch"],
   [571, "protocol-violation"],
-  [590, "incompatible-code"],
+  [690, "incompatible-code"],
 ]);
 
 function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMessage): void {
-  const isStatus = message.code >= 400 && message.code <= 599 && message.code !== 590;
+  const isStatus = message.code >= 400 && message.code <= 599;
   const failure: Failure = { code: isStatus ? message.code : 500, message: message.message };
   if (message.behavior === ErrorBehavior.Fail)
     return complete(state, invocation, { kind: "failure", failure });

@@ -22,7 +22,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Outcome } from "../../effect.ts";
-import { isFifthEdition } from "../../limits.ts";
+import { isFifthEdition, isSixthEdition } from "../../limits.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
 import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
@@ -106,7 +106,7 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
       return suspendOn(fold, row, awaitingOf(message));
     case MessageType.Error:
       failAttempt(fold, row, {
-        ...failureKindOf(message.code),
+        ...failureKindOf(fold, message.code),
         message: message.message,
         stacktrace: message.stacktrace,
         relatedCommandIndex: message.relatedCommandIndex ?? -1,
@@ -284,9 +284,10 @@ function refuse(fold: Fold, row: Invocation, refusal: Refusal): void {
 }
 
 /** Maps the numeric code of an SDK's error to a code of the error catalogue and an HTTP status. */
-function failureKindOf(code: number): { code: string; status: number } {
+function failureKindOf({ tables }: Fold, code: number): { code: string; status: number } {
   if (code === JOURNAL_MISMATCH) return { code: "journal-mismatch", status: code };
   if (code === PROTOCOL_VIOLATION) return { code: "protocol-violation", status: code };
-  if (code === INCOMPATIBLE_CODE) return { code: "incompatible-code", status: 500 };
+  if (code === INCOMPATIBLE_CODE && isSixthEdition(tables.settings))
+    return { code: "incompatible-code", status: 500 };
   return { code: "handler-error", status: code >= 400 && code <= 599 ? code : 500 };
 }
