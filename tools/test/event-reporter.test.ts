@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import reportEvents, { type TestLine } from "./event-reporter.ts";
+import { reportEvents, type TestLine } from "./event-reporter.ts";
 
 type TestEvent = Parameters<typeof reportEvents>[0] extends AsyncIterable<infer Event> ? Event : never;
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -24,4 +24,21 @@ test("a test that blocks its process is identified by name after the process is 
   const outcome = await runNode(testArguments([file], events, 60_000), 60_000, isBlocked);
   assert.equal(outcome.timedOut, true, outcome.output);
   assert.equal(isBlocked(), true);
+});
+
+test("a file that throws after declaring a test is reported as failed", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "holdfast-throws-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const [file, events] = [join(folder, "throws.test.mjs"), join(folder, "events.jsonl")];
+  writeFileSync(
+    file,
+    'import { it } from "node:test"; it("passes", () => {}); throw new Error("bad fixture");',
+  );
+  await runNode(testArguments([file], events, 60_000), 60_000);
+  const [passed, failed, ...rest] = readFileSync(events, "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  assert.deepEqual([passed.kind, failed.kind, failed.file, rest], ["pass", "fail", file, []]);
+  assert.match(failed.error, /bad fixture/);
 });

@@ -290,7 +290,7 @@ test("a rollback warns about the risks for a service that is rolled back with it
 const succeed = async () => {};
 const priced = (field: string) =>
   handler({ output: z.object({ [field]: z.number() }) }, async () => ({ [field]: 1 }));
-const trip = () => workflow("trip", { run: succeed, status: succeed });
+const trip = () => workflow("trip", succeed, { status: succeed });
 /** Each release has the service "plain" with these additional handlers, and these additional services. */
 for (const [name, { old, next, call, expected }] of Object.entries({
   "a changed output": {
@@ -342,24 +342,28 @@ for (const [name, { old, next, call, expected }] of Object.entries({
 }
 
 test("a rollback warns about handlers and services that were removed since the target was replaced", async (t) => {
-  const { harness, send, release, warnings } = await start(t);
+  const { harness, send, release, serveAt, warnings } = await start(t);
   const stock = service("stock", { old: succeed, fresh: succeed });
   await harness.release("stock", [stock]);
   await harness.past.client.send(stock.old);
+  await release("good");
+  await send(25);
+  await serveAt("good");
+  // A delayed call from before the broken release needs no warning.
   await harness.past.client.send(code().plain.go, undefined, { delay: "1d" });
   await release("broken", stalls);
   await send(6);
   assert.match(
     await warnings(),
-    /^Only the code changes\. The server cannot check that release-1 works[^\n]+$/,
+    /^Only the code changes\. The server cannot check that release-3 works[^\n]+$/,
   );
   await harness.release("contracted", [service("stock", { fresh: succeed })]);
   assert.match(
     await warnings(),
-    /^Other services have changed: stock\/old does not exist\. The server does not know whether release-1 of plain/m,
+    /^Other services have changed: stock\/old does not exist\. The server does not know whether release-3 of plain/m,
   );
-  const { engine } = harness.past;
   await harness.release("without stock", [service("other", { go: succeed })]);
+  const { engine } = harness.past;
   while (engine.tables.service("stock") !== undefined)
     await engine.propose({
       kind: "remove-deployment",
