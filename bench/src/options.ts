@@ -48,7 +48,7 @@ sleepers, and cluster (servers that share a log).
   --postgres URL       the PostgreSQL that DBOS uses; default HOLDFAST_BENCH_POSTGRES, else one is started
   --json FILE          writes all results to FILE, after each scenario
   --out DIR            the same to DIR/NAME.json, named after the day and the machine
-  --report DIR         writes the tables of docs/performance.md from all results in DIR, measuring nothing
+  --report DIR         writes the tables of docs/internals/benchmarks.md from all results in DIR, measuring nothing
   --help`;
 
 export function readOptions(

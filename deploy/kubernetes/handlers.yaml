@@ -23,7 +23,7 @@ spec:
       labels: { app: orders-v1 }
     spec:
       # Must be longer than the `drainTimeout` of `serve`, during which running attempts finish or suspend. The program must close its
-      # endpoint on SIGTERM. See docs/replicas.md.
+      # endpoint on SIGTERM. See docs/operations/deploying-handlers.md.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       securityContext:

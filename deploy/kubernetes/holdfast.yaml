@@ -1,4 +1,4 @@
-# A single server with a persistent volume. docs/packaging.md explains how to build the image. Before the first `kubectl apply`, run:
+# A single server with a persistent volume. docs/operations/packaging.md explains how to build the image. Before the first `kubectl apply`, run:
 #   kubectl create secret generic holdfast --from-literal=admin-token="$(openssl rand -hex 32)"
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# Alerts for Holdfast. docs/metrics.md describes each metric and what to do about it.
+# Alerts for Holdfast. docs/reference/metrics.md describes each metric and what to do about it.
 # `severity` is `page` if callers are affected or soon will be, and `ticket` if the problem can wait until morning.
 groups:
   - name: holdfast
@@ -54,7 +54,7 @@ groups:
           summary: "Writes of {{ $labels.instance }} take {{ $value | humanizeDuration }} until they are durable"
           action: "Every call waits for that. See what else uses the disk."
 
-      # Covers failing or unavailable handlers, blocked queues, deadlocks, hung steps, and forgotten runs and sends (docs/on-call.md). The
+      # Covers failing or unavailable handlers, blocked queues, deadlocks, hung steps, and forgotten runs and sends (docs/operations/incidents.md). The
       # server has already applied its own delay. Problems of the server itself have separate rules, which also apply to followers.
       - alert: HoldfastIncident
         expr: holdfast_incident{severity="page", kind!~"server|disk"}

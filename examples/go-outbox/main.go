@@ -1,4 +1,4 @@
-// Saves an order and starts its workflow, both or neither. It needs no SDK: Holdfast takes the row from the outbox.
+// Saves an order and starts its workflow atomically. The program needs no SDK, because Holdfast reads the outbox table.
 //
 //	DATABASE='shop:secret@tcp(localhost:3306)/shop' go run . o-17 lamp
 package main

@@ -1,4 +1,4 @@
-// A deployment that waits for a person, and takes back what it has done if it fails.
+// A deployment workflow that waits for approval and undoes its steps if it fails.
 package main
 
 import (
@@ -16,18 +16,18 @@ import (
 
 type Release struct{ App, Rev string }
 
-// Deploy is a workflow: Run runs once for each key.
+// Deploy is a workflow. Its Run handler executes once for each key.
 type Deploy struct{}
 
 func (Deploy) Run(ctx restate.WorkflowContext, r Release) (string, error) {
 	if r.App == "" || r.Rev == "" {
-		return "", restate.ToTerminalError(errors.New("app and rev are needed"), restate.WithErrorCode(400))
+		return "", restate.ToTerminalError(errors.New("app and rev are required"), restate.WithErrorCode(400))
 	}
 	var undo []string
 	fail := func(err error) (string, error) {
 		for _, action := range slices.Backward(undo) {
 			if _, failed := step(ctx, action, r).Result(); failed != nil {
-				ctx.Log().Error("not undone", "action", action, "error", failed)
+				ctx.Log().Error("undo failed", "action", action, "error", failed)
 			}
 		}
 		return "", err
@@ -35,7 +35,7 @@ func (Deploy) Run(ctx restate.WorkflowContext, r Release) (string, error) {
 	if _, err := step(ctx, "build", r).Result(); err != nil {
 		return fail(err)
 	}
-	undo = append(undo, "roll back database") // Before its step, which may be interrupted half-way.
+	undo = append(undo, "roll back database") // Register the undo first, because the step can be interrupted.
 	if _, err := step(ctx, "migrate", r).Result(); err != nil {
 		return fail(err)
 	}
@@ -51,7 +51,7 @@ func (Deploy) Run(ctx restate.WorkflowContext, r Release) (string, error) {
 			return fail(err)
 		}
 	}
-	// A send is not cancelled with its sender: from here on, nothing is taken back.
+	// A send is not cancelled with its sender, so nothing is undone after this point.
 	restate.ObjectSend(ctx, "Domain", r.App, "Switch").Send(r)
 	return r.App + "@" + r.Rev + " goes live", nil
 }
@@ -70,7 +70,7 @@ func waitForApproval(ctx restate.WorkflowContext) error {
 	return restate.TerminalErrorf("not approved")
 }
 
-// Domain is an object: it has state, and handles one call at a time for each key.
+// Domain is a virtual object. It has state and handles one call at a time for each key.
 type Domain struct{}
 
 func (Domain) Switch(ctx restate.ObjectContext, r Release) error {
@@ -88,7 +88,7 @@ func (Domain) Switch(ctx restate.ObjectContext, r Release) error {
 	return nil
 }
 
-// Cleanup is a service: it has no state, and its calls run side by side.
+// Cleanup is a service. It has no state, and its calls run concurrently.
 type Cleanup struct{}
 
 func (Cleanup) Remove(ctx restate.Context, r Release) error {
@@ -96,15 +96,15 @@ func (Cleanup) Remove(ctx restate.Context, r Release) error {
 	return err
 }
 
-// step begins an action whose result is recorded. An error is tried again, five times in all.
+// step starts an action and records its result. A failed action is retried, for up to five attempts in total.
 func step(ctx restate.Context, action string, r Release) restate.RunAsyncFuture[string] {
-	key := restate.UUID(ctx).String() // The same in every attempt.
+	key := restate.UUID(ctx).String() // The key is the same in every attempt.
 	return restate.RunAsync(ctx, func(ctx restate.RunContext) (string, error) {
 		return cloud(ctx, action, r, key)
 	}, restate.WithName(action), restate.WithMaxRetryAttempts(5))
 }
 
-// cloud stands for your builder, database and cluster.
+// cloud is a placeholder for your build system, database and cluster.
 var cloud = func(ctx context.Context, action string, r Release, idempotencyKey string) (string, error) {
 	log.Printf("%s %s@%s", action, r.App, r.Rev)
 	return "done", ctx.Err()

@@ -36,8 +36,8 @@ func TestCancelUndoesAnInterruptedMigration(t *testing.T) {
 	expect("roll back database")
 }
 
-// startHoldfast gives the test a server of its own: a client for calls, and the command line.
-func startHoldfast(t *testing.T) (*ingress.Client, func(words ...string)) {
+// startHoldfast starts a server for one test. It returns an ingress client and a function that runs CLI commands.
+func startHoldfast(t *testing.T) (*ingress.Client, func(args ...string)) {
 	handler, err := endpoint().Handler()
 	if err != nil {
 		t.Fatal(err)
@@ -59,10 +59,10 @@ func startHoldfast(t *testing.T) (*ingress.Client, func(words ...string)) {
 	if err := json.NewDecoder(output).Decode(&ready); err != nil {
 		t.Fatal(err)
 	}
-	holdfast := func(words ...string) {
-		said, err := exec.Command("holdfast", append(words, "--admin-url", ready.AdminURL)...).CombinedOutput()
+	holdfast := func(args ...string) {
+		result, err := exec.Command("holdfast", append(args, "--admin-url", ready.AdminURL)...).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %s", err, said)
+			t.Fatalf("%v: %s", err, result)
 		}
 	}
 	holdfast("deployments", "register", handlers.URL)

@@ -1,4 +1,4 @@
-/** Follows docs/go.md in an empty folder: its commands as they stand, but on free ports and with the SDK's version pinned. */
+/** Runs the commands of docs/start/go.md in an empty directory, on free ports and with a pinned SDK version. */
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -10,13 +10,13 @@ import { fileURLToPath } from "node:url";
 import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
-const page = readFileSync(fileAt("../../docs/go.md"), "utf8");
+const page = readFileSync(fileAt("../../docs/start/go.md"), "utf8");
 const [five, approval, later] = [...page.matchAll(/^```sh\n([^]*?)\n```/gm)].map(([, lines]) =>
   lines.split("\n"),
 );
 const skip = spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer";
 
-it("docs/go.md leads from an empty folder to a workflow that survives kills", { skip }, async () => {
+it("docs/start/go.md leads from an empty directory to a workflow that survives kills", { skip }, async () => {
   using folder = new TemporaryDirectory();
   using programs = new TemporaryDirectory();
   const launcher = `#!/bin/sh\nexec "${process.execPath}" "${fileAt("../../packages/cli/src/main.ts")}" "$@"\n`;
@@ -54,7 +54,7 @@ it("docs/go.md leads from an empty folder to a workflow that survives kills", { 
   await run(init);
   for (const name of ["go.mod", "go.sum"]) copyFileSync(fileAt(`../go/${name}`), folder.file(name));
   await run(tidy);
-  await run("go build"); // The first time that takes longer than a program may be silent.
+  await run("go build"); // The first build takes longer than the timeout for a program without output.
   await using first = start(goRun);
   await using firstServer = start(serve);
   await until(async () => (await start("holdfast services describe Deploy").ended).code === 0);
@@ -82,7 +82,7 @@ it("docs/go.md leads from an empty folder to a workflow that survives kills", { 
     "401",
   );
 
-  // This answer is there before the workflow.
+  // Resolve the promise before the workflow starts.
   await run(ofRevision(approve, 2).replace("true", "false"));
   await run(ofRevision(send, 2));
   assert.match(await run(ofRevision(attach, 2)), /not approved/);

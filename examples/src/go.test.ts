@@ -4,8 +4,8 @@ import { it } from "node:test";
 
 const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
 
-it("the code in docs/go.md is that of the example", () => {
-  const [program, test, ...others] = [...read("../../docs/go.md").matchAll(/^```go\n([^]*?)^```/gm)];
+it("the code in docs/start/go.md matches the example", () => {
+  const [program, test, ...others] = [...read("../../docs/start/go.md").matchAll(/^```go\n([^]*?)^```/gm)];
   assert.equal(program[1], read("../go/main.go"));
   assert.ok(read("../go/main_test.go").includes(test[1]), test[1]);
   assert.deepEqual(others, []);

@@ -6,7 +6,7 @@ import { createTestEngine } from "@holdfast/server/testing";
 
 import { delivered, mail, newsletters } from "./mail.ts";
 
-test("the provider gets 100 letters a second, three of the big customer for each of another", async () => {
+test("the provider receives 100 letters per second, and the big customer gets a triple share", async () => {
   await using engine = await createTestEngine({ services: [mail, newsletters] });
   await engine.setLimitRules({
     "handler:mail/*": { rate: "100/1s", burst: 20, concurrency: 20 },
@@ -23,11 +23,11 @@ test("the provider gets 100 letters a second, three of the big customer for each
   assert.equal(delivered.filter(({ from }) => from === "big-customer").length, 75);
 });
 
-test("docs/scopes.md shows this code", () => {
+test("the flow control guide shows this code", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
   const unindented = (text: string): string => text.replace(/^ +/gm, "");
   const code = unindented(read("./mail.ts") + read("./mail.test.ts"));
-  const blocks = [...read("../../docs/scopes.md").matchAll(/```ts\n(.*?)```/gs)];
+  const blocks = [...read("../../docs/guides/flow-control.md").matchAll(/```ts\n(.*?)```/gs)];
   assert.equal(blocks.length, 2);
   for (const [, block] of blocks) assert.ok(code.includes(unindented(block)), block);
 });

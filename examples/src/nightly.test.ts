@@ -16,11 +16,11 @@ test("the report is built every night, and for one customer on the last day of t
   assert.deepEqual(builtReports.slice(-2), ["2030-01-31T01:00:00.000Z all", "2030-01-31T06:00:00.000Z acme"]);
 });
 
-test("docs/schedules.md shows this code", () => {
+test("the schedules guide shows this code", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
   const unindented = (text: string): string => text.replace(/^ +/gm, "");
   const code = unindented(read("./nightly.ts") + read("./nightly.test.ts"));
-  const blocks = [...read("../../docs/schedules.md").matchAll(/```ts\n(.*?)```/gs)];
+  const blocks = [...read("../../docs/guides/schedules.md").matchAll(/```ts\n(.*?)```/gs)];
   assert.equal(blocks.length, 2);
   for (const [, block] of blocks) assert.ok(code.includes(unindented(block)), block);
 });

@@ -23,7 +23,7 @@ export const HELP = `Runs real processes under real faults and verifies every ac
   --seed N        repeats the choices of an earlier run
   --rounds N      how often it is tried, for cluster and cluster-nats
   --json FILE     writes all results to FILE
-  --write         puts the table into docs/reliability.md; with --only, its row
+  --write         puts the table into docs/internals/testing.md; with --only, its row
   --help`;
 
 const SEED_MAX = 2 ** 32 - 1;

@@ -23,7 +23,7 @@ export const HELP = `Feeds mutated input to the decoders, to find crashes and ha
   --runs N              ends a target after about so many inputs, if that is earlier
   --seed N              another seed, other inputs; default 1
   --jobs N              targets at a time; default 1
-  --write               keeps the inputs that cover most (fuzz/corpus) and writes the table in docs/reliability.md
+  --write               keeps the inputs that cover most (fuzz/corpus) and writes the table in docs/internals/testing.md
   --replay FILE         runs one input of one target, and shows what it finds
   --help`;
 

@@ -1,4 +1,4 @@
-/** Formats the results of a run as the table in docs/reliability.md. */
+/** Formats the results of a run as the table in docs/internals/testing.md. */
 import type { TargetReport } from "./engine/supervisor.ts";
 
 export function tableOf(reports: readonly TargetReport[]): string {
@@ -7,7 +7,7 @@ export function tableOf(reports: readonly TargetReport[]): string {
       `| ${name} | ${executions.toLocaleString("en-US")} | ${corpusFiles} | ${blocks} | ${findings} |`,
   );
   return [
-    "| target | executions | corpus size | blocks covered | findings |",
+    "| Target | Executions | Corpus size | Blocks covered | Findings |",
     "|---|---:|---:|---:|---:|",
     ...rows,
   ].join("\n");

@@ -173,7 +173,7 @@ export function canTry({ lacks }: Language, name: string): boolean {
 }
 
 /**
- * Returns the name prefix of a language's conformance tests. The table in docs/compatibility.md uses it to assign tests to
+ * Returns the name prefix of a language's conformance tests. The table in docs/reference/restate-sdks.md uses it to assign tests to
  * columns.
  */
 export function suiteTitle({ name }: Language): string {

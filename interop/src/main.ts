@@ -1,6 +1,6 @@
 /**
  * The entry point of `npm run test:interop`. Builds the programs whose toolchains are installed, and runs all tests of this
- * workspace with every kill. `-- --write` writes the results to docs/compatibility.md. `-- --from FILE`, which can be
+ * workspace with every kill. `-- --write` writes the results to docs/reference/restate-sdks.md. `-- --from FILE`, which can be
  * repeated, runs nothing and writes the results of earlier partial runs (`npm run test:long -- --only interop/src/go/
  * --results FILE`).
  */
@@ -14,7 +14,7 @@ import { TemporaryDirectory, writeSection } from "@holdfast/testkit";
 import { compatibilityTable, type FinishedTest } from "./table.ts";
 
 const TESTS = fileURLToPath(new URL("../../tools/test/main.ts", import.meta.url));
-const DOCUMENT = fileURLToPath(new URL("../../docs/compatibility.md", import.meta.url));
+const DOCUMENT = fileURLToPath(new URL("../../docs/reference/restate-sdks.md", import.meta.url));
 
 const { values } = parseArgs({
   options: {

@@ -27,8 +27,8 @@ describe("the compatibility table", () => {
     ];
     const lines = compatibilityTable(tests, new Date()).split("\n");
     assert.equal(
-      lines.find((line) => line.startsWith("| signals")),
-      "| signals, also several at once | yes | **fails** | not tried | not in the SDK | not in the SDK | not tried |",
+      lines.find((line) => line.startsWith("| Signals")),
+      "| Signals, including concurrent signals | yes | **fails** | not tried | not in the SDK | not in the SDK | not tried |",
     );
   });
 });

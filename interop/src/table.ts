@@ -1,4 +1,4 @@
-/** Generates the table in docs/compatibility.md from test results. */
+/** Generates the table in docs/reference/restate-sdks.md from test results. */
 import { canTry, LANGUAGES, suiteTitle, type Language } from "./languages.ts";
 
 /** A test result as written by `npm test -- --results`. The name ends with the name of the conformance case. */
@@ -6,32 +6,32 @@ export type FinishedTest = { readonly kind: "pass" | "fail" | "skip"; readonly n
 
 /** A case belongs to the first row that lists a prefix of its name. An SDK must lack either all cases of a row or none. */
 const ROWS: ReadonlyArray<readonly [feature: string, ...beginnings: string[]]> = [
-  ["steps and their retries", "RunRetry.", "RunFlush."],
-  ["state of objects", "State."],
-  ["workflows and their promises", "WorkflowAPI."],
+  ["Steps and step retries", "RunRetry.", "RunFlush."],
+  ["Object state", "State."],
+  ["Workflows and durable promises", "WorkflowAPI."],
   [
-    "calls and sends: in order, delayed, with idempotency keys",
+    "Calls and sends: ordering, delays and idempotency keys",
     "ServiceToServiceCommunication.",
     "CallOrdering.",
   ],
-  ["sends under a scope and a limit key", "ServiceToServiceScopeConcurrency."],
-  ["sleeps", "Sleep."],
-  ["awakeables, also with a timeout", "AwakeableIngressEndpointTest.", "Combinators.awakeable"],
-  ["steps and awakeables awaited together", "Combinators.firstSuccessfulCompletedAwakeable"],
-  ["signals, also several at once", "Signals.", "Combinators.signal"],
-  ["steps and signals awaited together", "Combinators.mixed"],
-  ["metadata of failures", "UserErrors.withMetadata"],
-  ["terminal and retried failures", "UserErrors."],
-  ["a replay that differs from the journal fails", "NonDeterminismErrors"],
-  ["cancel and kill, with callees", "Cancellation.", "KillInvocation."],
-  ["headers, raw bytes, OpenAPI of a service", "Ingress.", "OpenAPITest."],
-  ["signed requests", "ProxyRequestSigning."],
-  ["`kill -9` of handlers and of the server", "Kills."],
+  ["Sends with a scope and a limit key", "ServiceToServiceScopeConcurrency."],
+  ["Sleeps", "Sleep."],
+  ["Awakeables, with and without a timeout", "AwakeableIngressEndpointTest.", "Combinators.awakeable"],
+  ["Steps and awakeables awaited together", "Combinators.firstSuccessfulCompletedAwakeable"],
+  ["Signals, including concurrent signals", "Signals.", "Combinators.signal"],
+  ["Steps and signals awaited together", "Combinators.mixed"],
+  ["Failure metadata", "UserErrors.withMetadata"],
+  ["Terminal and retryable errors", "UserErrors."],
+  ["Detection of nondeterministic replay", "NonDeterminismErrors"],
+  ["Cancel and kill, including propagation to callees", "Cancellation.", "KillInvocation."],
+  ["Headers, raw bytes and OpenAPI documents", "Ingress.", "OpenAPITest."],
+  ["Signed requests", "ProxyRequestSigning."],
+  ["Recovery after `kill -9` of the handlers or the server", "Kills."],
 ];
 
 export function compatibilityTable(tests: readonly FinishedTest[], now: Date): string {
   const lines = [
-    ["", ...LANGUAGES.map(({ name }) => name)],
+    ["Feature", ...LANGUAGES.map(({ name }) => name)],
     ["---", ...LANGUAGES.map(() => "---")],
     ...ROWS.map((row) => [row[0], ...LANGUAGES.map((language) => cellOf(row, language, tests))]),
   ].map((cells) => `| ${cells.join(" | ")} |`);

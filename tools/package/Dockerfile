@@ -1,4 +1,4 @@
-# Images for the executable that `npm run package` builds in dist/. docs/packaging.md explains how to build and run them.
+# Images for the executable that `npm run package` builds in dist/. docs/operations/packaging.md explains how to build and run them.
 
 FROM debian:12-slim AS program
 COPY holdfast /usr/local/bin/holdfast
@@ -8,7 +8,7 @@ HEALTHCHECK --start-period=1h CMD ["holdfast", "health", "--live"]
 ENTRYPOINT ["holdfast"]
 CMD ["serve"]
 
-# The image for the test harnesses of Restate's SDKs (docs/test-harnesses.md). Anyone who can reach it has full access.
+# The image for the test harnesses of Restate's SDKs (docs/reference/restate-test-harnesses.md). Anyone who can reach it has full access.
 FROM program AS testing
 # A harness may mount a tmpfs here. The mount is owned by root and inherits the mode of this directory.
 RUN install --directory --mode=1777 /restate-data

@@ -8,7 +8,7 @@ import { Child, type ChildOptions, freePort, runProgram, TemporaryDirectory, unt
 
 import { ROOT } from "../source-files.ts";
 
-const PAGES = join(ROOT, "docs/frameworks");
+const PAGES = join(ROOT, "docs/guides/frameworks");
 /** The packages that the guides need. The versions are pinned so that a new release cannot change the results. */
 const PACKAGES = [
   "@hono/node-server@2.1.13",

@@ -1,4 +1,4 @@
-// Builds the `holdfast` package in dist/: JavaScript, source maps and declarations (docs/packaging.md). npm runs this in its
+// Builds the `holdfast` package in dist/: JavaScript, source maps and declarations (docs/operations/packaging.md). npm runs this in its
 // "prepare" phase, after `npm install` in a checkout and before packing. It runs on the machine's own Node, so it is plain
 // JavaScript.
 //

@@ -1,4 +1,4 @@
-// Builds dist/holdfast, a single executable that contains the CLI and the server. See docs/packaging.md.
+// Builds dist/holdfast, a single executable that contains the CLI and the server. See docs/operations/packaging.md.
 //
 //   npm run package
 

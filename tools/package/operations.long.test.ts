@@ -1,5 +1,5 @@
 /**
- * Follows docs/operations.md exactly, on Debian with systemd. It runs in a `systemd-nspawn` container with a private
+ * Follows the pages in docs/operations exactly, on Debian with systemd. It runs in a `systemd-nspawn` container with a private
  * network, where the documented ports are free. Requires root and the Debian packages `mmdebstrap` and `systemd-container`.
  */
 import assert from "node:assert/strict";
@@ -42,7 +42,19 @@ await serve({ services: [orders], port: Number(process.env.PORT ?? 9080) });
 const START_HANDLERS =
   "systemd-run --quiet --same-dir --unit orders ./node orders.mjs; until curl --silent localhost:9080; do sleep 0.1; done";
 
-/** Extracts the commands from docs/operations.md and tracks which of them have been run. */
+/** For each page in docs/operations, the sections whose commands must all be run. */
+const SECTIONS: Readonly<Record<string, (heading: string) => boolean>> = {
+  "installation.md": (heading) => heading !== "Run a container" && heading !== "Run on Kubernetes",
+  "upgrades.md": () => true,
+  "deploying-handlers.md": (heading) => heading === "Deploy a new version",
+  "monitoring.md": (heading) => heading === "Check the server from the command line",
+  "troubleshooting.md": (heading) =>
+    heading === "Find the cause of failures" || heading === "The server is low on memory",
+  "repair.md": (heading) => heading === "Recover after an outage",
+  "backup.md": (heading) => heading.endsWith("the systemd service"),
+};
+
+/** Extracts the commands from the pages in docs/operations, and tracks which of them have been run. */
 class Page {
   readonly #blocks: { readonly heading: string; readonly commands: string }[] = [];
   /** The inline commands. */
@@ -50,13 +62,19 @@ class Page {
   readonly #taken = new Set<string>();
 
   constructor() {
-    let heading = "";
-    const page = readFileSync(join(ROOT, "docs/operations.md"), "utf8");
-    for (const [, title, commands] of page.matchAll(/^#+ ([^\n]+)$|^```sh\n(.+?)^```$/gms)) {
-      heading = title ?? heading;
-      if (commands !== undefined) this.#blocks.push({ heading, commands });
+    let sentences = "";
+    for (const [name, isTested] of Object.entries(SECTIONS)) {
+      const page = readFileSync(join(ROOT, "docs/operations", name), "utf8");
+      let heading = "";
+      for (const [text, title, language, code] of page.matchAll(
+        /^#+ ([^\n]+)$|^```(\w*)\n(.+?)^```$|^[^\n]+$/gms,
+      )) {
+        heading = title ?? heading;
+        if (!isTested(heading)) continue;
+        if (code === undefined) sentences += `${text}\n`;
+        else if (language === "sh") this.#blocks.push({ heading, commands: code });
+      }
     }
-    const sentences = page.replaceAll(/^```.+?^```$/gms, "");
     this.#single = [...sentences.matchAll(/`((?:holdfast|curl|set) [^`]+)`/g)].map(
       ([, command = ""]) => command,
     );
@@ -127,7 +145,7 @@ class Machine implements AsyncDisposable {
   }
 }
 
-describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and systemd-nspawn" }, () => {
+describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and systemd-nspawn" }, () => {
   const page = new Page();
   const folder = new TemporaryDirectory();
   let machine: Machine;
@@ -160,6 +178,12 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
     for (const commands of page.take(heading)) printed += await on.run(commands);
     return printed;
   };
+  const install = async (on = machine): Promise<string> => {
+    let printed = "";
+    for (const heading of ["Install the systemd service", "Configure the server", "Register your handlers"])
+      printed += await follow(heading, on);
+    return printed;
+  };
   const statuses = async (on = machine): Promise<Readonly<Record<string, number>>> => {
     const { items } = JSON.parse(await on.run("holdfast invocations count --json"));
     return Object.fromEntries(
@@ -169,7 +193,7 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
 
   it("installs a service that systemd rates as well hardened", async () => {
     await machine.run(START_HANDLERS);
-    assert.match(await follow("Install it as a service"), /retention\.journal +7d +environment/);
+    assert.match(await install(), /retention\.journal +7d +environment/);
     await machine.run("systemd-analyze verify holdfast.service");
     const exposure = await machine.run("systemd-analyze security --no-pager holdfast.service | tail -n 1");
     assert.ok(Number(/: ([\d.]+)/.exec(exposure)?.[1]) < 2, exposure);
@@ -180,39 +204,39 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
       'for n in 1 2 3; do holdfast send orders/pay "\\"o$n\\""; done; holdfast send orders/refund',
     );
     // Poll, because at any moment one of the three may be running a retry instead of backing off.
-    await until(async () => /backing-off +3/.test(await follow("Watch it")));
-    await until(async () => /the bank is closed +3/.test(await follow("Find the cause")));
+    await until(async () => /backing-off +3/.test(await follow("Check the server from the command line")));
+    await until(async () => /the bank is closed +3/.test(await follow("Find the cause of failures")));
     assert.match(await machine.run(page.single("invocations failures")), /the bank is closed/);
     assert.match(
       await machine.run(page.single("list SERVICE/KEY", "SERVICE/KEY", "orders/pay")),
       /orders\/pay/,
     );
     await machine.run("touch /run/bank");
-    await follow("Mend in bulk");
+    await follow("Recover after an outage");
     await until(async () => (await statuses())["completed"] === 5);
   });
 
   it("creates a backup that can be restored", async () => {
-    const [byHand = "", daily = ""] = page.take("Back it up");
+    const [byHand = "", daily = ""] = page.take("Back up the systemd service");
     assert.match(await machine.run(byHand), /\.tar: .*acknowledged/);
     // Delete the existing backup, or the next one would not be due for a day.
     await machine.run(`rm /var/lib/holdfast-backups/*; ${daily}`);
     await until(async () => (await machine.run("ls /var/lib/holdfast-backups")).endsWith(".tar\n"));
     await machine.run("holdfast send orders/remind");
-    await follow("Restore it");
+    await follow("Restore the systemd service");
     assert.deepEqual(await statuses(), { completed: 5 });
   });
 
   it("upgrades and rolls back", async () => {
-    await follow("Upgrade");
+    await follow("Upgrade the server");
     await machine.run("holdfast send orders/pay '\"later\"' --delay 1d");
-    await follow("Upgrade");
-    await follow("Going back");
+    await follow("Upgrade the server");
+    await follow("Downgrade the server");
     assert.deepEqual(await statuses(), { completed: 5, scheduled: 1 });
   });
 
   it("raises the memory limit", async () => {
-    await follow("When memory is short");
+    await follow("The server is low on memory");
     const metrics = await machine.run("curl --silent localhost:9070/metrics");
     assert.ok(Number(/^holdfast_heap_limit_bytes (\S+)/m.exec(metrics)?.[1]) >= 8192 * 2 ** 20);
   });
@@ -260,18 +284,18 @@ describe("docs/operations.md", { skip: !canRun && "needs root, mmdebstrap and sy
   });
 
   it("moves to another machine", async () => {
-    const [pack = "", unpack = ""] = page.take("Move it to another machine");
+    const [pack = "", unpack = "", changeAddress = ""] = page.take("Move the server to another machine");
     // The handlers of this call are down, and remain unavailable after the server has moved.
     await machine.run("systemctl stop orders-2; holdfast send orders/pay '\"moved\"'");
     await machine.run(pack);
     await using other = await Machine.boot(folder.path);
     await other.run(`${START_HANDLERS}; touch /run/bank`);
-    await follow("Install it as a service", other);
+    await install(other);
     await other.run(unpack);
     const { completed, scheduled, suspended } = await statuses(other);
     assert.deepEqual([completed, scheduled, suspended], [5, 1, 1]);
     const [deployment] = JSON.parse(await other.run("holdfast deployments list --json"));
-    await other.run(page.single("PATCH", "ID", deployment.id));
+    await other.run(changeAddress.replace("ID", deployment.id));
     await other.run("holdfast invocations reschedule orders --status scheduled --yes");
     await until(async () => (await statuses(other))["completed"] === 7);
     assert.equal(await other.run("sort /run/reserved"), "later\nmoved\n");

@@ -1,4 +1,4 @@
-// Selects the areas of long tests that CI runs for a commit. docs/hacking.md describes the rules.
+// Selects the areas of long tests that CI runs for a commit. CONTRIBUTING.md describes the rules.
 
 import { type Area, AREAS, areasOf } from "./areas.ts";
 import type { History } from "./changes.ts";

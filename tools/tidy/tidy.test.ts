@@ -236,8 +236,8 @@ describe("folder-levels", () => {
     );
   });
 
-  it("match the tables in docs/architecture.md", () => {
-    assertGenerated("docs/architecture.md", levelsDocument(), "levels");
+  it("match the tables in docs/internals/architecture.md", () => {
+    assertGenerated("docs/internals/architecture.md", levelsDocument(), "levels");
   });
 });
 
@@ -398,7 +398,7 @@ describe("lock-platforms", () => {
 });
 
 describe("dependency-reasons", () => {
-  const reasons = "docs/dependencies.md";
+  const reasons = "docs/internals/dependencies.md";
   const manifest =
     '{"dependencies": {\n"@holdfast/engine": "1",\n"ws": "1"},\n"devDependencies": {"zod": "1"}}';
 

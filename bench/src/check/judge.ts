@@ -1,5 +1,5 @@
 // Measures how long a replay check of many in-flight journals takes, and its effect on call latency. See
-// docs/changing-code.md for the method.
+// docs/guides/versioning.md for the method.
 //
 //   node bench/src/check/judge.ts [--journals 10000] [--steps 5]
 

@@ -1,4 +1,4 @@
-/** Generates the tables in docs/performance.md from the results of one or more runs. */
+/** Generates the tables in docs/internals/benchmarks.md from the results of one or more runs. */
 import { CONTENDER_NAMES, type ContenderName } from "../contenders/contender.ts";
 import { megabytes, ratioText, shortNumber } from "./number-text.ts";
 import { figuresOf, scenarioLabel, type Figures, type Results, type ScenarioRecord } from "./results.ts";
@@ -15,11 +15,11 @@ export function figuresMarkdown(runs: readonly Results[]): string {
   return [
     "### One server",
     comparison(scenarios.filter((each) => isCompared(each) && !isCluster(each))),
-    "### Latency and cost of an operation",
+    "### Latency and cost per operation",
     costs(scenarios.filter((each) => IN_DETAIL.has(scenarioLabel(each)))),
     "### Three servers",
     comparison(scenarios.filter((each) => isCompared(each) && isCluster(each))),
-    "### Holdfast alone",
+    "### Holdfast-only scenarios",
     details(scenarios.filter((each) => !isCompared(each))),
     "### Machines and versions",
     machines(runs),
@@ -41,7 +41,7 @@ function comparison(scenarios: readonly ScenarioRecord[]): string {
       return shortNumber(median) + (min === max ? "" : ` (${shortNumber(min)}–${shortNumber(max)})`);
     }),
   ]);
-  return table(["scenario", "unit", ...names], rows);
+  return table(["Scenario", "Unit", ...names], rows);
 }
 
 function costs(scenarios: readonly ScenarioRecord[]): string {
@@ -55,7 +55,7 @@ function costs(scenarios: readonly ScenarioRecord[]): string {
     }),
   );
   return table(
-    ["scenario", "contender", "p50 ms", "p99 ms", "server µs", "handlers µs", "bytes written"],
+    ["Scenario", "Contender", "p50 (ms)", "p99 (ms)", "Server CPU (µs)", "Handler CPU (µs)", "Bytes written"],
     rows,
   );
 }
@@ -68,7 +68,7 @@ function details(scenarios: readonly ScenarioRecord[]): string {
       return [[scenario.name, name, `${shortNumber(figures.median)} ${scenario.unit}`, extraText(figures)]];
     }),
   );
-  return table(["scenario", "contender", "median", "more"], rows);
+  return table(["Scenario", "Contender", "Median", "Details"], rows);
 }
 
 function machines(runs: readonly Results[]): string {
@@ -80,7 +80,7 @@ function machines(runs: readonly Results[]): string {
     shortNumber(machine.loadBefore),
     `${shortNumber(floor.p50)} ms`,
   ]);
-  return table(["run", "scenarios", "rounds", "machine", "load before", "`fdatasync`, p50"], rows);
+  return table(["Date", "Scenarios", "Rounds", "Machine", "Initial load", "`fdatasync`, p50"], rows);
 }
 
 function versions(runs: readonly Results[]): string {
@@ -91,7 +91,7 @@ function versions(runs: readonly Results[]): string {
     const changed = Object.entries(settings).map(([setting, why]) => `\`${setting}\` (${why})`);
     return [name, version, changed.join("; ")];
   });
-  return table(["contender", "version", "settings that are not the default"], rows);
+  return table(["Contender", "Version", "Non-default settings"], rows);
 }
 
 function figuresFor(name: ContenderName, { holdfast, peers }: ScenarioRecord): Figures | undefined {

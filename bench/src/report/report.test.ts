@@ -14,7 +14,7 @@ import { DOCUMENT, readResults } from "./write-report.ts";
 const RESULTS = fileURLToPath(new URL("../../results/", import.meta.url));
 
 describe("the report", () => {
-  it("in docs/performance.md matches the results in bench/results", () => {
+  it("in docs/internals/benchmarks.md matches the results in bench/results", () => {
     const runs = readdirSync(RESULTS)
       .toSorted()
       .map((name) => readResults(join(RESULTS, name)));

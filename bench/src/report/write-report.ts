@@ -1,4 +1,4 @@
-/** Reads and writes the JSON results, and writes the tables in docs/performance.md. */
+/** Reads and writes the JSON results, and writes the tables in docs/internals/benchmarks.md. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,7 +8,9 @@ import { writeSection } from "@holdfast/testkit";
 import { figuresMarkdown } from "./markdown.ts";
 import type { Results } from "./results.ts";
 
-export const DOCUMENT: string = fileURLToPath(new URL("../../../docs/performance.md", import.meta.url));
+export const DOCUMENT: string = fileURLToPath(
+  new URL("../../../docs/internals/benchmarks.md", import.meta.url),
+);
 
 export function writeResults(path: string, results: Results): void {
   mkdirSync(dirname(path), { recursive: true });

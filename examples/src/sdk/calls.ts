@@ -1,4 +1,4 @@
-// Calls and sends: with an outcome, for later, and of what others have started.
+// Calls, delayed sends, and attaching to an invocation that another caller started.
 
 import { service } from "@holdfast/sdk";
 
@@ -9,21 +9,21 @@ import { payments } from "./steps.ts";
 export const shop = service("shop", {
   buy: async (ctx, order: Order) => {
     const payment = ctx.call(payments.charge, order, { idempotencyKey: order.id });
-    ctx.log.info("payment begins", { by: await payment.invocationId });
+    ctx.log.info("payment started", { invocationId: await payment.invocationId });
     return payment;
   },
 
   remind: async (ctx, to: string) => {
-    const mailing = { to, text: "Your cart is waiting." };
-    const reminder = await ctx.send(mail.send, mailing, { delay: "3d", id: `reminder:${to}` });
+    const message = { to, text: "Your cart is waiting." };
+    const reminder = await ctx.send(mail.send, message, { delay: "3d", id: `reminder:${to}` });
     const visit = await ctx.signal("visit", { timeout: "1d" });
     if (visit.ok) reminder.cancel();
-    else await reminder.reschedule("1h"); // false when it has started already
+    else await reminder.reschedule("1h"); // returns false if the reminder has already started
   },
 
   greet: async (ctx, email: string) => {
-    const early = await ctx.output({ workflow: signup, key: email }); // undefined while it is under way
-    return early?.value ?? (await ctx.attach({ workflow: signup, key: email }));
+    const finished = await ctx.output({ workflow: signup, key: email }); // undefined while in flight
+    return finished?.value ?? (await ctx.attach({ workflow: signup, key: email }));
   },
 
   stop: async (ctx, invocationId: string) => ctx.cancel(invocationId),

@@ -1,8 +1,20 @@
-// Part of docs/sdk.md: a loop that ignores the errors of its steps, and still stops when it is cancelled.
+// Cleanup after a cancellation, and a loop that ignores the errors of its steps but still stops when it is cancelled.
 
-import { service } from "@holdfast/sdk";
+import { CancelledError, service } from "@holdfast/sdk";
 
 import { smtp } from "./outside.ts";
+
+export const rentals = service("rentals", {
+  rent: async (ctx, customer: string) => {
+    try {
+      await ctx.sleep("30d", "rental period");
+    } catch (error) {
+      if (error instanceof CancelledError)
+        await ctx.run("notify", () => smtp.send(customer, "Your rental was cancelled."));
+      throw error;
+    }
+  },
+});
 
 export const newsletters = service("newsletters", {
   send: async (ctx, readers: readonly string[]) => {

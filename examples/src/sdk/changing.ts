@@ -1,4 +1,4 @@
-// A handler that has changed while invocations were under way.
+// A handler that was changed while invocations were in flight.
 
 import { workflow } from "@holdfast/sdk";
 

@@ -1,4 +1,4 @@
-// The three kinds of definitions.
+// A service, a virtual object and a workflow.
 
 import { handler, object, service, shared, workflow } from "@holdfast/sdk";
 import { z } from "zod";
@@ -35,12 +35,12 @@ export const signup = workflow(
     await ctx.call(mail.send, { to: email, text: "Please confirm." });
     const confirmed = await ctx.promise("confirmed").get({ timeout: "2d" });
     if (confirmed.ok) return `Welcome, ${confirmed.value.name}`;
-    return confirmed.reason === "timeout" ? "no answer" : confirmed.error.message;
+    return confirmed.reason === "timeout" ? "no response" : confirmed.error.message;
   },
   {
     confirm: (ctx, name: string) => ctx.promise("confirmed").resolve({ name }),
-    decline: (ctx, why: string) => ctx.promise("confirmed").reject(why),
-    look: (ctx) => ctx.promise("confirmed").peek(),
-    name: async (ctx) => (await ctx.promise("confirmed")).name, // waits as long as it takes
+    decline: (ctx, reason: string) => ctx.promise("confirmed").reject(reason),
+    status: (ctx) => ctx.promise("confirmed").peek(),
+    name: async (ctx) => (await ctx.promise("confirmed")).name, // waits without a timeout
   },
 );

@@ -1,4 +1,4 @@
-// An engine inside the program that uses it.
+// Programs that embed the engine.
 
 import { workflow } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
@@ -13,6 +13,12 @@ const copy = workflow("copy", async (ctx) => {
 export async function copyOnce(dir: string, file: string): Promise<number> {
   await using engine = await Holdfast.open({ dir, services: [copy] });
   const run = engine.workflow(copy, file);
-  await run.submit(); // changes nothing if it was started before, also by a process that died
+  await run.submit(); // has no effect if this or an earlier process already started the workflow
   return await run.attach();
+}
+
+export async function openWithConsole(dir: string, port: number): Promise<Holdfast> {
+  const engine = await Holdfast.open({ dir, services: [copy], console: { port } });
+  console.log(`The console is at ${engine.consoleUrl}`);
+  return engine;
 }

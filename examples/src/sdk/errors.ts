@@ -1,4 +1,4 @@
-// Outcomes and accidents.
+// Terminal errors, retryable errors, and errors that pause an invocation.
 
 import { PauseError, registerErrorClass, RetryableError, service, TerminalError } from "@holdfast/sdk";
 
@@ -10,23 +10,23 @@ registerErrorClass(OutOfStockError);
 export const stocks = service("stocks", {
   take: (ctx, item: string) =>
     ctx.run("take", async () => {
-      const answer = await warehouse.take(item);
-      const retryAfter = answer.headers.get("retry-after") ?? "1s";
-      if (answer.status === 404)
-        throw new OutOfStockError(`no ${item}`, { code: "out-of-stock", status: 409 });
-      if (answer.status === 429) throw new RetryableError("the warehouse is busy", { retryAfter });
-      if (answer.status === 401) throw new PauseError("our token has expired: renew it, then resume");
-      return answer.text();
+      const response = await warehouse.take(item);
+      const retryAfter = response.headers.get("retry-after") ?? "1s";
+      if (response.status === 404)
+        throw new OutOfStockError(`${item} is out of stock`, { code: "out-of-stock", status: 409 });
+      if (response.status === 429) throw new RetryableError("the warehouse is busy", { retryAfter });
+      if (response.status === 401) throw new PauseError("the API token has expired");
+      return response.text();
     }),
 });
 
 export const baskets = service("baskets", {
-  takeEither: async (ctx, items: readonly string[]) => {
+  takeFirstAvailable: async (ctx, items: readonly string[]) => {
     for (const item of items) {
       try {
         return await ctx.call(stocks.take, item);
       } catch (error) {
-        if (!(error instanceof OutOfStockError)) throw error; // a cancel, for example
+        if (!(error instanceof OutOfStockError)) throw error; // for example, a cancellation
       }
     }
     return "nothing";

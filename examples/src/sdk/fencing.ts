@@ -1,4 +1,4 @@
-// Late writes, refused by a database and by S3.
+// Fencing tokens that make a database and S3 reject stale writes.
 
 import { DatabaseSync } from "node:sqlite";
 
@@ -17,7 +17,7 @@ const point = database.prepare(`
 export const domains = object("domains", {
   point: async (ctx, { from, to }: { from: string; to: string }) => {
     const switchOver = async ({ fencingToken }: StepContext) => {
-      await certificates.issue(ctx.key); // may take long
+      await certificates.issue(ctx.key); // can take a long time
       point.run(ctx.key, to, fencingToken);
     };
     await ctx.run("point", switchOver, {
@@ -32,13 +32,14 @@ export const sites = object("sites", {
       const url = `https://sites.s3.amazonaws.com/${encodeURIComponent(ctx.key)}/current.json`;
       const current = await s3.fetch(url);
       const stored = current.ok ? ((await current.json()) as { fence: number }) : { fence: 0 };
-      if (stored.fence > fence) return; // a later execution was here
+      if (stored.fence > fence) return; // a newer execution has already written
       const etag = current.headers.get("etag");
       const { ok, status } = await s3.fetch(url, {
         method: "PUT",
         headers: etag === null ? { "if-none-match": "*" } : { "if-match": etag },
         body: JSON.stringify({ version, fence }),
       });
-      if (!ok) throw new Error(`S3 answers ${status}`); // 412: another write came between. The step is tried again.
+      // Status 412 means that another write came first. The error causes a retry.
+      if (!ok) throw new Error(`S3 responded with status ${status}`);
     }),
 });

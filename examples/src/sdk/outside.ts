@@ -1,4 +1,4 @@
-// Stands for the outside world in the examples of docs/sdk.md. Tests put functions of their own in its place.
+// Stubs for the external systems that the SDK examples call. Tests replace their methods.
 
 export interface Order {
   readonly id: string;
@@ -39,5 +39,5 @@ export const certificates = {
   issue: async (_domain: string): Promise<void> => {},
 };
 
-/** In a program: a `fetch` that signs its requests. */
+/** In a real program, this is a `fetch` that signs its requests. */
 export const s3 = { fetch };

@@ -1,5 +1,5 @@
-// docs/sdk.md shows parts of the programs beside this file. A test at the end looks whether they are still the same, and whether
-// all that is shown has run in the tests before it.
+// Runs the programs in this directory, parts of which the manual shows as examples. A test near the end checks that the
+// examples still match the programs, and that the earlier tests have run all of their code.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -8,18 +8,23 @@ import { Session } from "node:inspector/promises";
 import { test, type TestContext } from "node:test";
 
 import { service, workflow } from "@holdfast/sdk";
+import { loadConfig, startServer } from "@holdfast/server";
 import { createTestEngine, type TestEngineOptions } from "@holdfast/server/testing";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { audits } from "./about.ts";
 import { shop } from "./calls.ts";
-import { newsletters } from "./cancelling.ts";
+import { newsletters, rentals } from "./cancelling.ts";
 import { subscription } from "./changing.ts";
+import { fillCart } from "./client.ts";
 import { cart, mail, signup } from "./definitions.ts";
-import { copyOnce } from "./embedded.ts";
+import { copyOnce, openWithConsole } from "./embedded.ts";
 import { baskets, stocks } from "./errors.ts";
 import { database, domains, sites } from "./fencing.ts";
 import { bank, certificates, mirrors, s3, smtp, stock, warehouse } from "./outside.ts";
+import { checkout } from "./replay.ts";
+import { labels } from "./schemas.ts";
+import { counter } from "./state.ts";
 import { files, orders, payments } from "./steps.ts";
 import { books } from "./tenants.ts";
 import { timed } from "./timed.ts";
@@ -30,10 +35,37 @@ coverage.connect();
 await coverage.post("Profiler.enable");
 await coverage.post("Profiler.startPreciseCoverage", { callCount: true, detailed: true });
 
-const page = readFileSync(new URL("../../../docs/sdk.md", import.meta.url), "utf8");
+const PAGES = [
+  "concepts/durable-execution.md",
+  "concepts/idempotency.md",
+  "concepts/services.md",
+  "guides/calls.md",
+  "guides/cancellation.md",
+  "guides/compensation.md",
+  "guides/embedding.md",
+  "guides/error-handling.md",
+  "guides/fencing-tokens.md",
+  "guides/schemas.md",
+  "guides/state.md",
+  "guides/steps.md",
+  "guides/testing.md",
+  "guides/timers-and-signals.md",
+  "reference/client.md",
+  "reference/sdk.md",
+];
+
+/** The manual imports from the published package. The programs import from the workspaces. */
+const PUBLIC_NAMES: Readonly<Record<string, string>> = {
+  "@holdfast/sdk": "holdfast",
+  "@holdfast/client": "holdfast/client",
+  "@holdfast/server": "holdfast/server",
+  "@holdfast/server/testing": "holdfast/testing",
+};
+
+const readPage = (path: string) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8");
 const order = { id: "o1", item: "lamp", cents: 4_200 };
 
-/** Puts functions in the place of those of the outside world, for one test. */
+/** Replaces methods of an external system for the duration of one test. */
 function replace<System extends object>(t: TestContext, system: System, methods: Partial<System>): void {
   const before = { ...system };
   Object.assign(system, methods);
@@ -63,7 +95,7 @@ test("definitions", async (t) => {
 test("a workflow and its promise", async () => {
   await using engine = await open([mail, signup]);
   const ada = await engine.send(signup, { email: "ada@example.com" });
-  assert.deepEqual(await engine.call(signup.handlers.look, "ada@example.com"), {
+  assert.deepEqual(await engine.call(signup.handlers.status, "ada@example.com"), {
     ok: false,
     reason: "pending",
   });
@@ -77,10 +109,10 @@ test("a workflow and its promise", async () => {
 
   const lee = await engine.send(signup, { email: "lee@example.com" });
   await engine.advance("2d");
-  assert.equal(await lee.attach(), "no answer");
+  assert.equal(await lee.attach(), "no response");
 });
 
-test("a step is tried again with the same idempotency key", async (t) => {
+test("a step is retried with the same idempotency key", async (t) => {
   await using engine = await open([payments]);
   const keys: string[] = [];
   replace(t, bank, {
@@ -96,7 +128,7 @@ test("a step is tried again with the same idempotency key", async (t) => {
   assert.deepEqual([keys.length, new Set(keys).size], [3, 1]);
 });
 
-test("what was done is undone when the order fails", async (t) => {
+test("the reservation is released when the order fails", async (t) => {
   await using engine = await open([orders, payments]);
   const reserved = new Set<string>();
   replace(t, stock, {
@@ -114,12 +146,12 @@ test("what was done is undone when the order fails", async (t) => {
   assert.equal(reserved.size, 1);
 });
 
-test("steps side by side", async (t) => {
+test("concurrent steps", async (t) => {
   await using engine = await open([files]);
   assert.deepEqual(await engine.call(files.readAll, ["a", "b"]), ["a of eu", "b of eu"]);
   replace(t, mirrors, {
     read: async (mirror, file) => {
-      if (mirror === "eu") throw new Error("away");
+      if (mirror === "eu") throw new Error("unavailable");
       return `${file} of ${mirror}`;
     },
   });
@@ -136,16 +168,16 @@ test("sleeps and signals", async () => {
 
   const playing = await engine.send(playlists.play);
   const player = playing.invocationId;
-  for (const song of ["a", "b", "c"]) await engine.call(playlists.wish, { player, song });
+  for (const song of ["a", "b", "c"]) await engine.call(playlists.enqueue, { player, song });
   await engine.call(playlists.stop, player);
   assert.deepEqual(await playing.attach(), ["a", "b", "c"]);
 
   const listening = await engine.send(playlists.listen);
-  await engine.call(playlists.wish, { player: listening.invocationId, song: "d" });
+  await engine.call(playlists.enqueue, { player: listening.invocationId, song: "d" });
   assert.equal(await listening.attach(), "d");
-  const inVain = await engine.send(playlists.listen);
+  const unanswered = await engine.send(playlists.listen);
   await engine.advance("1h");
-  assert.equal(await inVain.attach(), "timeout");
+  assert.equal(await unanswered.attach(), "timeout");
 });
 
 test("awakeables", async (t) => {
@@ -160,13 +192,13 @@ test("awakeables", async (t) => {
   const approved = await ask();
   await engine.call(approvals.approve, approved.id);
   assert.equal(await approved.outcome, "approved by kim");
-  const refused = await ask();
-  const failure = assert.rejects(refused.outcome, /too expensive/);
-  await engine.call(approvals.refuse, refused.id);
+  const rejected = await ask();
+  const failure = assert.rejects(rejected.outcome, /too expensive/);
+  await engine.call(approvals.reject, rejected.id);
   await failure;
   const { outcome } = await ask();
   await engine.advance("1d");
-  assert.equal(await outcome, "no answer");
+  assert.equal(await outcome, "no response");
 });
 
 test("calls and sends", async (t) => {
@@ -184,8 +216,8 @@ test("calls and sends", async (t) => {
   assert.deepEqual(sent, []);
   await engine.advance("1h");
   assert.deepEqual(sent, ["ada@example.com"]);
-  const inVain = await engine.send(shop.remind, "kim@example.com");
-  await engine.call(visits.visit, inVain.invocationId);
+  const visited = await engine.send(shop.remind, "kim@example.com");
+  await engine.call(visits.visit, visited.invocationId);
   await engine.advance("3d");
   assert.deepEqual(sent, ["ada@example.com"]);
 
@@ -202,38 +234,38 @@ test("calls and sends", async (t) => {
   await cancelled;
 });
 
-test("what a handler knows", async () => {
+test("invocation information, time and random values", async () => {
   const logged: unknown[] = [];
   await using engine = await open([audits], ({ message, fields }) => void logged.push([message, fields]));
   const headers = { "x-request-id": "r7" };
-  const { id, isSample, at } = await engine.call(audits.begin, undefined, { headers });
+  const { id, isSample, at } = await engine.call(audits.start, undefined, { headers });
   assert.match(id, /^[0-9a-f-]{36}$/);
   assert.equal(typeof isSample, "boolean");
   assert.equal(at.getTime(), engine.clock.now());
-  assert.deepEqual(logged, [["begins", { request: "r7", attempt: 1 }]]);
+  assert.deepEqual(logged, [["audit started", { request: "r7", attempt: 1 }]]);
 });
 
 test("errors", async (t) => {
   await using engine = await open([stocks, baskets]);
-  const answers = [
+  const responses = [
     new Response("", { status: 404 }),
     new Response("", { status: 429, headers: { "retry-after": "30" } }),
     new Response("shelf 7"),
     new Response("", { status: 404 }),
     new Response("", { status: 401 }),
   ];
-  replace(t, warehouse, { take: async () => answers.shift() ?? assert.fail("asked too often") });
-  const taking = await engine.send(baskets.takeEither, ["lamp", "socks"]);
+  replace(t, warehouse, { take: async () => responses.shift() ?? assert.fail("too many requests") });
+  const taking = await engine.send(baskets.takeFirstAvailable, ["lamp", "socks"]);
   await engine.advance("29s");
-  assert.equal(answers.length, 3);
+  assert.equal(responses.length, 3);
   await engine.advance("1s");
   assert.equal(await taking.attach(), "shelf 7");
-  assert.equal(await engine.call(baskets.takeEither, ["lamp"]), "nothing");
+  assert.equal(await engine.call(baskets.takeFirstAvailable, ["lamp"]), "nothing");
   const { invocationId } = await engine.send(stocks.take, "socks");
   await engine.advance("1h");
   assert.equal(engine.engine.tables.invocations.get(invocationId)?.status, "paused");
   replace(t, warehouse, { take: () => new Promise(() => {}) });
-  const cancelled = await engine.send(baskets.takeEither, ["lamp"]);
+  const cancelled = await engine.send(baskets.takeFirstAvailable, ["lamp"]);
   await engine.settle();
   await cancelled.cancel();
   await assert.rejects(cancelled.attach(), { status: 409 });
@@ -247,7 +279,7 @@ test("a handler's asynchronous context", async () => {
   assert.deepEqual(written, ["written for ada", "written for kim"]);
 });
 
-test("a function around ctx.run", async () => {
+test("a wrapper for ctx.run", async () => {
   const logged: string[] = [];
   const sums = service("sums", { add: (ctx, a: number) => timed(ctx, "add", async () => a + 1) });
   await using engine = await open([sums], ({ message }) => void logged.push(message));
@@ -255,8 +287,8 @@ test("a function around ctx.run", async () => {
   assert.deepEqual(logged, ["add"]);
 });
 
-/** Holds up the first function that comes by, until `release` is called. */
-function holdUpFirst(): { readonly pass: () => Promise<void>; readonly release: () => void } {
+/** Blocks the first caller of `pass` until `release` is called. */
+function blockFirst(): { readonly pass: () => Promise<void>; readonly release: () => void } {
   const { promise, resolve } = Promise.withResolvers<void>();
   let isFirst = true;
   const pass = async (): Promise<void> => {
@@ -270,13 +302,13 @@ function holdUpFirst(): { readonly pass: () => Promise<void>; readonly release: 
 const targetOf = (name: string) =>
   database.prepare("SELECT target FROM domains WHERE name = ?").get(name)?.["target"];
 
-test("a database refuses what is written by an execution that was given up", async (t) => {
-  const { pass, release } = holdUpFirst();
+test("a database rejects the write of an abandoned execution", async (t) => {
+  const { pass, release } = blockFirst();
   replace(t, certificates, { issue: pass });
   let engine = await open([domains]);
   await engine.send(domains.point, "www", { from: "a", to: "b" });
   await engine.settle();
-  engine = await engine.restart(); // The process of the handlers lives on, and so does the step.
+  engine = await engine.restart(); // The handler process survives, so the step keeps running.
   const next = await engine.send(domains.point, "www", { from: "b", to: "c" });
   await engine.advance("1m");
   await next.attach();
@@ -286,8 +318,8 @@ test("a database refuses what is written by an execution that was given up", asy
   await engine.close();
 });
 
-test("an undo writes behind the step that it takes back", async (t) => {
-  const { pass, release } = holdUpFirst();
+test("an undo writes after the step that it reverses", async (t) => {
+  const { pass, release } = blockFirst();
   replace(t, certificates, { issue: pass });
   await using engine = await open([domains]);
   const pointing = await engine.send(domains.point, "shop", { from: "a", to: "b" });
@@ -299,14 +331,14 @@ test("an undo writes behind the step that it takes back", async (t) => {
   assert.equal(targetOf("shop"), "a");
 });
 
-/** One object in S3, with conditional writes. Its ETag is that of the content alone. */
+/** One object in S3, with conditional writes. Its ETag depends only on the content. */
 function bucket(beforeRequest: (method: string) => Promise<void>) {
   const object: { content: string | undefined } = { content: undefined };
   const etag = () =>
     `"${createHash("md5")
       .update(object.content ?? "")
       .digest("hex")}"`;
-  const answer = async (...given: Parameters<typeof fetch>): Promise<Response> => {
+  const respond = async (...given: Parameters<typeof fetch>): Promise<Response> => {
     const { method, headers, body } = new Request(...given);
     await beforeRequest(method);
     const exists = object.content !== undefined;
@@ -319,22 +351,22 @@ function bucket(beforeRequest: (method: string) => Promise<void>) {
     object.content = await new Response(body).text();
     return new Response("");
   };
-  return { object, fetch: answer };
+  return { object, fetch: respond };
 }
 
 for (const held of ["GET", "PUT"]) {
-  test(`S3 refuses what is written by an execution that was given up before its ${held}`, async (t) => {
-    const { pass, release } = holdUpFirst();
-    let hasBegun = false;
-    const { object, fetch } = bucket(async (method) => (hasBegun && method === held ? pass() : undefined));
+  test(`S3 rejects the write of an execution that was abandoned before its ${held}`, async (t) => {
+    const { pass, release } = blockFirst();
+    let hasStarted = false;
+    const { object, fetch } = bucket(async (method) => (hasStarted && method === held ? pass() : undefined));
     replace(t, s3, { fetch });
     let engine = await open([sites]);
     await engine.call(sites.release, "www", "v1");
-    hasBegun = true;
+    hasStarted = true;
     await engine.send(sites.release, "www", "v2");
     await engine.settle();
     engine = await engine.restart();
-    // What stands there then is what stood there before: an ETag of that alone would not tell them apart.
+    // This restores the earlier version. Without the token in the content, the ETag would be the same as before.
     const next = await engine.send(sites.release, "www", "v1");
     await engine.advance("1m");
     await next.attach();
@@ -345,7 +377,7 @@ for (const held of ["GET", "PUT"]) {
   });
 }
 
-test("a program that embeds the engine, and is started again", async (t) => {
+test("an embedded engine does not repeat a workflow after a restart", async (t) => {
   using folder = new TemporaryDirectory();
   let reads = 0;
   replace(t, mirrors, { read: async () => `read ${++reads} times` });
@@ -388,35 +420,110 @@ test("a loop that ignores errors stops at a cancellation", async (t) => {
   assert.deepEqual(sent, ["ada", "bo"]);
 });
 
-test("all code on the page is in one of the programs, and has run", async () => {
+test("a handler with steps and a timer", async () => {
+  await using engine = await open([checkout]);
+  const handle = await engine.send(checkout.complete, order);
+  await engine.advance("3d");
+  assert.match(await handle.attach(), /^o1/);
+});
+
+test("a handler cleans up after a cancellation", async (t) => {
+  await using engine = await open([rentals]);
+  const sent: string[] = [];
+  replace(t, smtp, { send: async (to) => void sent.push(to) });
+  const completed = await engine.send(rentals.rent, "kim");
+  await engine.advance("30d");
+  await completed.attach();
+  const cancelled = await engine.send(rentals.rent, "ada");
+  await engine.settle();
+  await cancelled.cancel();
+  await assert.rejects(cancelled.attach(), { status: 409 });
+  assert.deepEqual(sent, ["ada"]);
+});
+
+test("typed state", async () => {
+  await using engine = await open([counter]);
+  await engine.call(counter.add, "visits", 2);
+  assert.equal(await engine.call(counter.add, "visits", 3), 5);
+  await engine.call(counter.reset, "visits");
+  assert.equal(await engine.call(counter.read, "visits"), undefined);
+});
+
+test("schemas convert and reject input", async () => {
+  await using engine = await open([labels]);
+  assert.equal(await engine.call(labels.format, { name: " lamp " }), "1 x lamp");
+  await assert.rejects(engine.call(labels.format, { name: "lamp", quantity: 0 }), { status: 400 });
+});
+
+test("an embedded engine serves the console", async (t) => {
+  using directory = new TemporaryDirectory();
+  t.mock.method(console, "log", () => {});
+  await using engine = await openWithConsole(directory.path, 0);
+  assert.match(engine.consoleUrl ?? "", /^http:\/\/127\.0\.0\.1:\d+/);
+});
+
+test("a client calls handlers over HTTP", async () => {
+  using directory = new TemporaryDirectory();
+  const config = loadConfig({ arguments: { data: directory.path, "ingress.port": 0, "admin.port": 0 } });
+  const server = await startServer({ config, services: [cart], onLog: () => {} });
+  try {
+    assert.deepEqual(await fillCart(server.ingressUrl), ["lamp", "socks"]);
+  } finally {
+    await server.close();
+  }
+});
+
+/** Returns the imports of a program or an example as "package: name", with the public package names. */
+function importsOf(code: string): string[] {
+  return [...code.matchAll(/^import (?:type )?\{?([^}"]+?)\}? from "(.+)";$/gm)].flatMap(
+    ([, names = "", from = ""]) =>
+      names.split(",").map((name) => `${PUBLIC_NAMES[from] ?? from}: ${name.trim()}`),
+  );
+}
+
+test("every example in the manual is part of a program, and all of its code has run", async () => {
   const { result: scripts } = await coverage.post("Profiler.takePreciseCoverage");
   const programs = scripts
     .filter(({ url }) => url.startsWith(new URL(".", import.meta.url).href))
     .map(({ url, functions }) => ({ text: readFileSync(new URL(url), "utf8"), functions }));
-  const blocks = [...page.matchAll(/^```ts\n(.+?)^```$/gms)].map(([, block]) => block ?? "");
-  assert.ok(blocks.length > 0);
-  for (const block of blocks) {
-    const program = programs.find(({ text }) => text.includes(block));
-    assert.ok(program, `in none of the programs that ran:\n${block}`);
-    const from = program.text.indexOf(block);
-    const neverRun = program.functions
-      .flatMap(({ ranges }) => ranges)
-      .filter(({ count }) => count === 0)
-      .map(({ startOffset, endOffset }) =>
-        block.slice(Math.max(0, startOffset - from), Math.max(0, endOffset - from)),
-      )
-      .filter((code) => /\w/.test(code));
-    assert.deepEqual(neverRun, []);
+  // The examples of the testing guide are tests, which the test runner runs in a separate process.
+  programs.push({
+    text: readFileSync(new URL("testing.process.test.ts", import.meta.url), "utf8"),
+    functions: [],
+  });
+  for (const page of PAGES) {
+    const examples = [...readPage(page).matchAll(/^```ts\n(.+?)^```$/gms)].map(
+      ([, example]) => example ?? "",
+    );
+    assert.ok(examples.length > 0, `${page} has no examples`);
+    for (const example of examples) {
+      const block = example.replace(/^(?:import .+\n+)+/, "");
+      const program = programs.find(({ text }) => text.includes(block));
+      assert.ok(program, `This example in ${page} is not part of any program that ran:\n${block}`);
+      const imported = importsOf(program.text);
+      const unknown = importsOf(example).filter((name) => !imported.includes(name));
+      assert.deepEqual(unknown, [], `An example in ${page} has imports that its program lacks`);
+      const from = program.text.indexOf(block);
+      const neverRun = program.functions
+        .flatMap(({ ranges }) => ranges)
+        .filter(({ count }) => count === 0)
+        .map(({ startOffset, endOffset }) =>
+          block.slice(Math.max(0, startOffset - from), Math.max(0, endOffset - from)),
+        )
+        .filter((code) => /\w/.test(code));
+      assert.deepEqual(neverRun, []);
+    }
   }
 });
 
-test("everything that ctx has is on the page", async () => {
+test("the SDK reference documents every member of ctx", async () => {
   const mirrored = service("mirrored", {
     look: async (ctx) => Object.getOwnPropertyNames(Object.getPrototypeOf(ctx)),
   });
   await using engine = await open([mirrored]);
   const names = (await engine.call(mirrored.look)).filter((name) => name !== "constructor");
   assert.ok(names.includes("run"));
+  const page = readPage("reference/sdk.md");
   assert.deepEqual(
     names.filter((name) => !page.includes(`ctx.${name}`)),
     [],

@@ -1,4 +1,4 @@
-// Steps: tried again, side by side, raced, and taken back.
+// Steps with retries, concurrent steps, and compensation.
 
 import { service } from "@holdfast/sdk";
 
@@ -14,11 +14,11 @@ export const payments = service("payments", {
 
 export const orders = service("orders", {
   place: async (ctx, order: Order) => {
-    const reservation = ctx.uuid(); // made before the step, so that the undo knows it in any case
+    const reservation = ctx.uuid(); // created before the step, so that the undo always has the ID
     await ctx.run("reserve", () => stock.reserve(order.item, reservation), {
       undo: () => stock.release(reservation),
     });
-    return ctx.call(payments.charge, order); // if this fails, the reservation is released
+    return ctx.call(payments.charge, order); // if this call fails, the reservation is released
   },
 });
 

@@ -1,4 +1,4 @@
-// The user's own asynchronous context.
+// AsyncLocalStorage in a handler.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 

@@ -1,8 +1,8 @@
-// A function around ctx.run.
+// A generic wrapper for ctx.run.
 
 import type { CheckDurable, Context, RunOptions, StepContext } from "@holdfast/sdk";
 
-/** As ctx.run, and logs how long each execution took. */
+/** Works like ctx.run, and also logs the duration of each execution. */
 export function timed<Result>(
   ctx: Context,
   name: string,
@@ -10,11 +10,11 @@ export function timed<Result>(
   options?: RunOptions<Result>,
 ): Promise<Result> {
   const measured = async (step: StepContext): Promise<Result> => {
-    const began = performance.now();
+    const startedAt = performance.now();
     try {
       return await work(step);
     } finally {
-      ctx.log.info(name, { ms: performance.now() - began });
+      ctx.log.info(name, { ms: performance.now() - startedAt });
     }
   };
   return ctx.run(name, measured, options);

@@ -1,4 +1,4 @@
-// Waiting: for a time, for a signal, for an answer.
+// Timers, signals and awakeables.
 
 import { service } from "@holdfast/sdk";
 import { z } from "zod";
@@ -8,7 +8,7 @@ import { smtp } from "./outside.ts";
 export const trials = service("trials", {
   start: async (ctx, endsAt: Date) => {
     await ctx.sleep("7d", "first week");
-    await ctx.sleepUntil(endsAt); // over at once if the trial has ended
+    await ctx.sleepUntil(endsAt); // returns immediately if that time has passed
   },
 });
 
@@ -25,7 +25,7 @@ export const playlists = service("playlists", {
     }
   },
 
-  wish: async (ctx, { player, song }: { player: string; song: string }) =>
+  enqueue: async (ctx, { player, song }: { player: string; song: string }) =>
     ctx.sendSignal(player, "song", song),
   stop: async (ctx, player: string) => ctx.sendSignal(player, "stop"),
 
@@ -36,13 +36,13 @@ export const playlists = service("playlists", {
 });
 
 export const approvals = service("approvals", {
-  ask: async (ctx, what: string) => {
+  ask: async (ctx, request: string) => {
     const { id, promise } = ctx.awakeable(z.object({ by: z.string() }));
-    await ctx.run("ask", () => smtp.send("kim@example.com", `${what}? Your answer goes to ${id}`));
-    const answer = await Promise.race([promise, ctx.sleep("1d")]);
-    return answer === undefined ? "no answer" : `approved by ${answer.by}`;
+    await ctx.run("ask", () => smtp.send("kim@example.com", `Please approve ${request}. Approval ID: ${id}`));
+    const decision = await Promise.race([promise, ctx.sleep("1d")]);
+    return decision === undefined ? "no response" : `approved by ${decision.by}`;
   },
 
   approve: async (ctx, id: string) => ctx.resolveAwakeable(id, { by: "kim" }),
-  refuse: async (ctx, id: string) => ctx.rejectAwakeable(id, "too expensive"),
+  reject: async (ctx, id: string) => ctx.rejectAwakeable(id, "too expensive"),
 });

@@ -1,4 +1,4 @@
-// A debit in PostgreSQL that happens exactly once, and is taken back if the shipment fails.
+// Debits an account in PostgreSQL exactly once, and refunds the amount if the shipment fails.
 
 import { service, TerminalError, transaction, type Context } from "@holdfast/sdk";
 import type { Pool, PoolClient } from "pg";

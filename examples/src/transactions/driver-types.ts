@@ -27,7 +27,7 @@ export async function use(ctx: Context, db: Databases): Promise<void> {
   await transaction(ctx, adapt(db.kysely, "mysql"), "d", (tx) => void (tx satisfies Transaction<Tables>));
   // @ts-expect-error `tx` is not `any`.
   await transaction(ctx, db.pg, "e", (tx) => void (tx satisfies string));
-  // @ts-expect-error One connection is no pool.
+  // @ts-expect-error A single connection is not a pool.
   await transaction(ctx, db.one, "f", () => count);
   // @ts-expect-error A function cannot be stored.
   await transaction(ctx, db.pg, "g", () => () => count);

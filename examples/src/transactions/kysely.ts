@@ -1,4 +1,4 @@
-// Lets `transaction` work with Kysely.
+// A `transaction` adapter for Kysely.
 
 import type { DatabaseAdapter } from "@holdfast/sdk";
 import { sql, type Kysely, type Transaction } from "kysely";

@@ -1,4 +1,4 @@
-// Saves an order and starts its workflow, both or neither.
+// Saves an order and starts its workflow atomically.
 
 import { workflow } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";

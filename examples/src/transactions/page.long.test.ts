@@ -1,4 +1,4 @@
-// Runs what docs/transactions.md and docs/outbox.md show, on real databases.
+// Runs the examples of docs/guides/transactions.md and docs/guides/outbox.md on real databases.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -17,12 +17,12 @@ import { fulfil, open, placeOrder } from "./orders.ts";
 
 const fileAt = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const read = (path: string) => readFileSync(fileAt(path), "utf8");
-const page = read("../../../docs/transactions.md") + read("../../../docs/outbox.md");
+const page = read("../../../docs/guides/transactions.md") + read("../../../docs/guides/outbox.md");
 const blocks = (language: string) =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)\\n\`\`\``, "gm"))].map(([, text]) => text);
 const ORDERS = "CREATE TABLE orders (id varchar(20) PRIMARY KEY, item text)";
 
-/** An empty database with the tables that the page tells a migration to create. */
+/** Creates an empty database and applies the migrations from the guides. */
 async function migrated(kind) {
   const server = await kind.start();
   const url = await server.create();
@@ -34,7 +34,7 @@ async function migrated(kind) {
   return { ...pool, url, [Symbol.asyncDispose]: () => pool.end().then(server.stop) };
 }
 
-it("the page shows parts of the programs", () => {
+it("the code in the guides matches the example programs", () => {
   const words = (text: string) => text.replaceAll(/\s+/g, " ");
   const programs = words(
     [
@@ -51,7 +51,7 @@ it("the page shows parts of the programs", () => {
   for (const text of [...blocks("ts"), ...blocks("go")]) assert.ok(programs.includes(words(text)), text);
 });
 
-it("a debit, and an order from TypeScript", { skip: POSTGRES.skip }, async () => {
+it("the TypeScript examples debit an account and start a workflow", { skip: POSTGRES.skip }, async () => {
   await using database = await migrated(POSTGRES);
   const { db, run, url } = database;
   await run("CREATE TABLE accounts (name text, cents int); INSERT INTO accounts VALUES ('ada', 100)");
@@ -77,7 +77,7 @@ it("a debit, and an order from TypeScript", { skip: POSTGRES.skip }, async () =>
 
 const skip = MARIADB.skip || (spawnSync("go", ["version"]).status !== 0 && "needs Go 1.25 or newer");
 
-it("an order from Go, with a server", { skip }, async (t) => {
+it("an outbox row from Go starts a workflow on a server", { skip }, async (t) => {
   await using database = await migrated(MARIADB);
   using folder = new TemporaryDirectory();
   await runProgram("go", ["build", "-buildvcs=false", "-o", folder.file("orders")], {

@@ -126,7 +126,7 @@ export class ClusterMember {
       this.#ended(name, "was killed", random() < 0.2),
       this.#ended(name, "was stopped", false),
       this.#frozen(`${name} was frozen`, 0),
-      this.#frozen(`${name} was frozen for long`, LONG_MS),
+      this.#frozen(`${name} was frozen for a long time`, LONG_MS),
       cutOff(name, machine, ["log"]),
       cutOff(name, machine, ["servers"]),
       cutOff(name, machine, machine.wires),

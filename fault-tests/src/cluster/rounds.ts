@@ -95,7 +95,7 @@ class Cluster {
         logUrl: log.url,
         onRefused: ({ status, text }) => {
           const { error = status } = JSON.parse(text) as { readonly error?: string };
-          this.#count(`request refused as ${error}`);
+          this.#count(`request rejected as ${error}`);
         },
       });
     });
@@ -162,7 +162,7 @@ class Cluster {
       verified: verifier.verified,
       violations: verifier.violations,
       counts: { ...Object.fromEntries(this.#counts), "acknowledged for Restate's SDK": ofRestate },
-      largest: { "s after a fault until all servers answered": Math.ceil(this.#longestMs / 100) / 10 },
+      largest: { "s from a fault until all servers responded": Math.ceil(this.#longestMs / 100) / 10 },
       notes: [],
       vacuous: vacuous(
         [this.#faults >= this.#rounds * 0.8, `only ${this.#faults} faults in ${this.#rounds} rounds`],

@@ -19,7 +19,7 @@ const STORE_HEAVY = { ...SEGMENTS, "checkpoint.interval": 100, "checkpoint.dirty
 /** No checkpoint is taken, so all new data is in log segments. */
 const LOG_HEAVY = { ...SEGMENTS, "checkpoint.interval": "1h", "checkpoint.dirtyRows": 1_000_000 };
 /**
- * The exit codes in docs/cli.md for an unusable setting (the key file), corrupt data, an unknown format and an engine
+ * The exit codes in docs/reference/cli.md for an unusable setting (the key file), corrupt data, an unknown format and an engine
  * failure.
  */
 const CLEAR_EXITS: readonly (number | null)[] = [2, 12, 13, 70];
@@ -28,7 +28,8 @@ const INTERNAL_ERROR = 500;
 
 export const bitFlips: Experiment = {
   name: "bit-flip",
-  tries: "one bit flipped in a segment, the spare, the store, its write-ahead log, the lock files",
+  tries:
+    "Flips one bit in a log segment, the spare segment, the store, its write-ahead log or the lock files",
   minutes: 1.5,
   needs: [],
   run,

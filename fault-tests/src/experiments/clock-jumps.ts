@@ -36,7 +36,7 @@ const RUNNING_JUMPS = [HOUR, -HOUR, DAY, 10 * YEAR, YEAR, -DAY] as const;
 export const clockJumps: Experiment = {
   name: "clock",
   tries:
-    "wall clock back 1 h and 1 d, forward 1 h, 1 d and 10 y, between two lives and under a running engine, other time zones, timers and retries pending",
+    "Changes the time zone and moves the clock (-1 h, -1 d, +1 h, +1 d, +10 y) with timers and retries pending, while the engine is stopped or running",
   minutes: 0.5,
   needs: ["faketime"],
   run,
@@ -67,8 +67,8 @@ async function run(scope: Scope): Promise<Finding> {
     violations: all.flatMap(({ trial }) => trial.verifier.violations),
     notes: [
       `${sum(({ naps }) => naps)} timers`,
-      `${running.jumps} of the jumps under a running engine`,
-      "a timer set before the clock goes back fires after its time, whatever the clock says",
+      `${running.jumps} of the jumps occurred while the engine was running`,
+      "a timer that was set before the clock went back fires after its original duration",
     ],
     vacuous: vacuous([all.every(({ naps }) => naps > 3), "hardly any timer ran"]),
   };

@@ -16,14 +16,14 @@ const SEED_MAX = 2 ** 32;
 export const clusters = experiment(
   "cluster",
   "postgres",
-  "three servers with their log in PostgreSQL and its standby: any of them killed, frozen, cut off or replaced, and sessions ended, under load with both SDKs",
+  "Kills, freezes, disconnects or replaces any of three servers, PostgreSQL and its standby, and terminates database sessions, under load from both SDKs",
   ["network", "postgresql"],
 );
 
 export const clustersOnNats = experiment(
   "cluster-nats",
   "nats",
-  "the same with the log in three NATS servers",
+  "Repeats the cluster experiment with the log in three NATS servers",
   ["network", "nats-server"],
 );
 

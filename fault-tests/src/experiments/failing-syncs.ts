@@ -13,7 +13,7 @@ import { watchingTracer } from "../process/tracer.ts";
 import { Trial } from "../workload/trial.ts";
 
 const SETTINGS = { "checkpoint.interval": 150, "checkpoint.dirtyRows": 50, "log.segmentBytes": 262_144 };
-/** The exit code that docs/cli.md specifies for an engine failure. */
+/** The exit code that docs/reference/cli.md specifies for an engine failure. */
 const EXIT_ENGINE_FAILED = 70;
 /** The maximum time from the failure to process exit. It is generous because the tracer is slow and the machine may be too. */
 const END_MS_MAX = 60_000;
@@ -27,7 +27,7 @@ const AFTERLIFE_MS = 1_000;
 
 export const failingSyncs: Experiment = {
   name: "failing-sync",
-  tries: "EIO from the n-th fdatasync or fsync, log and store",
+  tries: "Fails the nth fdatasync or fsync of the log or the store with EIO",
   minutes: 1.5,
   needs: ["strace"],
   run,
@@ -65,7 +65,7 @@ async function run(scope: Scope): Promise<Finding> {
     verified,
     violations,
     notes: [
-      `${tally.start} × refused to start, ${tally.log} × ended while serving (slowest after ${tally.slowest.toFixed(0)} ms), ${tally.store} × another sync than the log's`,
+      `${tally.start} × refused to start, ${tally.log} × exited while serving (slowest after ${tally.slowest.toFixed(0)} ms), ${tally.store} × the failed sync was outside the log`,
     ],
     vacuous: vacuous(
       [injected >= faults.length * 0.7, `only ${injected} of ${faults.length} syncs failed`],

@@ -16,7 +16,7 @@ const CATCH_UP_MS_MAX = 180_000;
 
 export const freezes: Experiment = {
   name: "freeze",
-  tries: "SIGSTOP of engine or handlers for 1–60 s under load",
+  tries: "Freezes the engine or the handlers with SIGSTOP for 1–60 s under load",
   minutes: 2,
   needs: [],
   run,
@@ -72,7 +72,7 @@ async function run(scope: Scope): Promise<Finding> {
     notes: [
       frozen.map(([who, ms]) => `${who} ${ms / 1_000} s`).join(", "),
       `caught up after at most ${(catchUpMs / 1_000).toFixed(1)} s`,
-      `a second engine on the directory of the frozen one was refused ${refusals} of ${engines} times`,
+      `a second engine was denied the frozen engine's data directory ${refusals} of ${engines} times`,
     ],
     vacuous: vacuous([verifier.verified > frozen.length * 5, `only ${verifier.verified} acknowledgements`]),
   };

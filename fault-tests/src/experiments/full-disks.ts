@@ -28,7 +28,7 @@ const RECOVER_MS_MAX = 60_000;
 
 export const fullDisks: Experiment = {
   name: "disk-full",
-  tries: "a 48 MiB file system is filled under load, and freed",
+  tries: "Fills a 48 MiB file system under load, and then frees the space",
   minutes: 1,
   needs: ["linux", "root"],
   run,
@@ -83,9 +83,9 @@ async function run(scope: Scope): Promise<Finding> {
     verified: verifier.verified,
     violations: verifier.violations,
     notes: [
-      `${refused + questions.refused} requests refused as disk-full`,
-      `without a restart accepting again after at most ${Math.max(0, ...resumed).toFixed(0)} ms`,
-      `${questions.answered} of ${questions.asked} questions of operators and readers were answered while it was full`,
+      `${refused + questions.refused} requests rejected as disk-full`,
+      `accepted calls again without a restart after at most ${Math.max(0, ...resumed).toFixed(0)} ms`,
+      `${questions.answered} of ${questions.asked} admin and read requests got a response while the disk was full`,
     ],
     vacuous: vacuous(
       [fulls === rounds, `the server noticed a full disk only ${fulls} of ${rounds} times`],

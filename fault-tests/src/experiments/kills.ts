@@ -28,7 +28,7 @@ type Victim = "engine" | "handlers" | "both";
 
 export const kills: Experiment = {
   name: "kill-9",
-  tries: "kill -9 of engine, handlers or both, 5–500 ms into load",
+  tries: "Kills the engine, the handlers or both with kill -9 after 5–500 ms of load",
   minutes: 11,
   needs: [],
   run: (scope) => run(scope),
@@ -38,7 +38,7 @@ const APP = fileURLToPath(new URL("../workload/app-program.ts", import.meta.url)
 
 export const killsOfApps: Experiment = {
   name: "kill-9-app",
-  tries: "the same with the handlers in a web app, where each attempt is a request",
+  tries: "Repeats kill-9 with handlers in a web app, where each attempt is a request",
   minutes: 11,
   needs: [],
   run: (scope) => run(scope, { program: APP }),

@@ -19,7 +19,7 @@ const SETTINGS = { "retry.initialInterval": 20, "retry.maxInterval": 50, "retry.
 export const lyingHandlers: Experiment = {
   name: "lying-handlers",
   tries:
-    "handlers that answer noise, for other sessions, half frames or nothing, killed and frozen, beside honest ones",
+    "Runs correct handlers alongside faulty ones that send garbage, misaddressed messages, partial frames or nothing, and are killed and frozen",
   minutes: 0.5,
   needs: [],
   run,
@@ -74,7 +74,7 @@ async function run(scope: Scope): Promise<Finding> {
     verified: verifier.verified,
     violations: verifier.violations,
     notes: [
-      `the liar's invocations: ${[...statuses].map(([status, count]) => `${count} ${status}`).join(", ")}`,
+      `invocations of the faulty handlers: ${[...statuses].map(([status, count]) => `${count} ${status}`).join(", ")}`,
     ],
     vacuous: vacuous(
       [sent.length >= rounds * 10, `only ${sent.length} invocations went to the liar`],

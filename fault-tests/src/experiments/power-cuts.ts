@@ -34,7 +34,7 @@ const KEPT_MAX = 12;
 export const powerCuts: Experiment = {
   name: "power-cut",
   tries:
-    "disks rebuilt from traced system calls, as a power cut at any moment could leave them; recovery on each",
+    "Reconstructs from traced system calls the disk states that a power failure could leave, and recovers from each",
   minutes: 4,
   needs: ["strace"],
   run,
@@ -78,8 +78,8 @@ async function run(scope: Scope): Promise<Finding> {
     verified: tally.verified,
     violations: tally.violations,
     notes: [
-      `${events.length} file operations and answers traced: ${count("write")} writes, ${count("sync") + count("sync-directory")} syncs, ${count("rename")} renames, ${count("unlink")} removals`,
-      "log and SQLite store alike; sectors of 512 bytes, names and sizes lost one by one",
+      `${events.length} file operations and responses traced: ${count("write")} writes, ${count("sync") + count("sync-directory")} syncs, ${count("rename")} renames, ${count("unlink")} removals`,
+      "covers the log and the SQLite store; 512-byte sectors, file names and file sizes are lost independently",
     ],
     vacuous: vacuous(
       [told.size >= 50, `only ${told.size} invocations were acknowledged in the trace`],

@@ -34,7 +34,7 @@ type Size = (typeof SIZES)["long"];
 export const rates: Experiment = {
   name: "rates",
   tries:
-    "100,000 queued calls of 1,000 tenants under a rate, limits and weights: a minute without faults, then kill -9",
+    "Queues 100,000 calls of 1,000 tenants under rate limits, concurrency limits and weights, and starts using kill -9 after one minute",
   minutes: 5,
   needs: [],
   run,
@@ -85,7 +85,7 @@ async function run(scope: Scope): Promise<Finding> {
   const violations: Violation[] = wrong.map((text) => ({ kind: "wrong", text }));
   if (made < size.calls)
     violations.push({ kind: "lost", text: `${size.calls - made} calls were never made` });
-  const largest = { "requests at once": requests.reduce((most, { all }) => Math.max(most, all), 0) };
+  const largest = { "concurrent requests": requests.reduce((most, { all }) => Math.max(most, all), 0) };
   const proves = vacuous([faults === size.kills, "the queue was empty before the last kill"]);
   return {
     rounds: size.kills,

@@ -20,7 +20,7 @@ const STARVED_MS = 1_500;
 
 export const scarceDescriptors: Experiment = {
   name: "descriptors",
-  tries: `ulimit -n ${DESCRIPTORS} and ${IDLE_CONNECTIONS} idle connections beside the load`,
+  tries: `Sets ulimit -n ${DESCRIPTORS} and opens ${IDLE_CONNECTIONS} idle connections under load`,
   minutes: 0.5,
   needs: ["linux"],
   run,
@@ -66,7 +66,7 @@ async function run(scope: Scope): Promise<Finding> {
     faults: crowded,
     verified: verifier.verified,
     violations: verifier.violations,
-    notes: [`${cutOff} × idle connections were refused`],
+    notes: [`${cutOff} × idle connections were rejected`],
     vacuous: vacuous(
       [crowded === rounds, `there was room for all connections in ${rounds - crowded} of ${rounds} rounds`],
       [verifier.verified > rounds * 10, `only ${verifier.verified} acknowledgements`],

@@ -20,7 +20,7 @@ const PRESSED_MS_MAX = 20_000;
 
 export const scarceMemory: Experiment = {
   name: "memory",
-  tries: `a heap of ${HEAP_MIB} MiB, a flood of payloads of 1 MiB and of 11 MiB`,
+  tries: `Floods a server that has a ${HEAP_MIB} MiB heap with payloads of 1 MiB and 11 MiB`,
   minutes: 0.5,
   needs: ["linux"],
   run,

@@ -23,7 +23,7 @@ const DEGRADED_FROM_MS = 3_000;
 
 export const slowSyncs: Experiment = {
   name: "slow-sync",
-  tries: "every fdatasync delayed by 200 ms, 5 s, 60 s, under a flood",
+  tries: "Delays every fdatasync by 200 ms, 5 s or 60 s under heavy load",
   minutes: 2,
   needs: ["strace"],
   run,

@@ -45,7 +45,7 @@ const PROBE_FILE = "probe.tmp";
 
 export const syscallKills: Experiment = {
   name: "syscall-kill",
-  tries: "killed at every file and socket call of a scripted life",
+  tries: "Kills the server at every file and socket system call of a scripted run",
   minutes: 4,
   needs: ["strace"],
   run,
@@ -78,7 +78,7 @@ async function run(scope: Scope): Promise<Finding> {
       faults: killed,
       verified,
       violations: lanes.flatMap(({ violations }) => violations),
-      notes: [`${all.length} places: ${countsOf(all)}`],
+      notes: [`${all.length} kill points: ${countsOf(all)}`],
       vacuous: vacuous(
         [killed >= targets.length * KILLED_SHARE_MIN, `only ${killed} of ${targets.length} runs were killed`],
         [verified >= targets.length, `only ${verified} acknowledgements in ${targets.length} runs`],

@@ -1,17 +1,17 @@
-/** Formats the results as a table for docs/reliability.md. */
+/** Formats the results as a table for docs/internals/testing.md. */
 import { tableRows } from "@holdfast/testkit";
 
 import type { Result } from "../run-experiment.ts";
 import type { Violation } from "../workload/violation.ts";
 
 const HEAD = [
-  "what was tried",
-  "how often",
-  "faults injected",
-  "acknowledgements verified",
-  "lost",
-  "done twice",
-  "notes",
+  "Experiment",
+  "Rounds",
+  "Faults injected",
+  "Acknowledgements verified",
+  "Lost",
+  "Done twice",
+  "Notes",
 ];
 
 /** `present` is the existing table. Its rows are kept for the experiments that are not in `results`. */

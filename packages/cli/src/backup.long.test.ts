@@ -174,12 +174,14 @@ test("a full disk or a truncated backup leaves no files behind", async () => {
 
 /** Returns the example commands on the backup docs page. `backup-s3.build.test.ts` covers the examples that use s3://. */
 function commandsOfPage(): readonly string[] {
-  const page = readFileSync(new URL("../../../docs/backup.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/operations/backup.md", import.meta.url), "utf8");
   const blocks = [...page.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = ""]) => block);
-  return blocks.filter((block) => !block.includes("s3://")).flatMap((block) => block.trim().split("\n"));
+  // tools/package/operations.long.test.ts runs the commands for the systemd service.
+  const local = blocks.filter((block) => !block.includes("s3://") && !block.includes("/var/lib/holdfast"));
+  return local.flatMap((block) => block.trim().split("\n"));
 }
 
-test("the commands in docs/backup.md work", async (t) => {
+test("the commands in docs/operations/backup.md work", async (t) => {
   const commands = commandsOfPage();
   assert.ok(commands.length >= 8);
   const folder = directory.make("page");

@@ -58,15 +58,19 @@ test("help fits a terminal's width and describes every option", async () => {
 });
 
 test("the documentation names every command and every exit code", () => {
-  const text = readFileSync(new URL("../../../docs/cli.md", import.meta.url), "utf8");
+  const text = readFileSync(new URL("../../../docs/reference/cli.md", import.meta.url), "utf8");
   const missing = visible.map(nameOf).filter((name) => !text.includes(`\`${name}`));
   assert.deepEqual(
     missing,
     [],
-    "docs/cli.md has no row for these commands, which begins with | `command …` |",
+    "docs/reference/cli.md has no row for these commands, which begins with | `command …` |",
   );
   const options = Object.keys(filterOptions).filter((name) => !text.includes(`--${name}`));
-  assert.deepEqual(options, [], 'docs/cli.md does not name these filters under "Select invocations"');
+  assert.deepEqual(
+    options,
+    [],
+    'docs/reference/cli.md does not name these filters under "Select invocations"',
+  );
   for (const [name, code] of Object.entries(ExitCode)) {
     assert.match(text, new RegExp(`^\\| ${code} \\|`, "m"), `exit code ${code}, ${name}`);
   }

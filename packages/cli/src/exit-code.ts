@@ -1,4 +1,4 @@
-/** Exit codes of the process. Scripts may rely on them; docs/cli.md lists them. */
+/** Exit codes of the process. Scripts may rely on them; docs/reference/cli.md lists them. */
 export const ExitCode = {
   ok: 0,
   /** The command or a handler failed. */

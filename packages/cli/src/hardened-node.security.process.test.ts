@@ -1,4 +1,4 @@
-/** Tests that the server works under the flags in docs/hardening.md and that their restrictions take effect. */
+/** Tests that the server works under the flags in docs/operations/security.md and that their restrictions take effect. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 

@@ -13,7 +13,7 @@ export function overviewLines(version: string, paint: Paint): string[] {
   const lines = [`${paint("bold", "holdfast")} ${version}`, DESCRIPTION, "", ...usage(paint, "<command>")];
   for (const { title, entries } of commandGroups)
     lines.push("", paint("bold", title), ...entryLines(entries, paint));
-  lines.push("", "holdfast <command> --help shows examples. docs/cli.md describes everything.");
+  lines.push("", "holdfast <command> --help shows examples. docs/reference/cli.md describes everything.");
   return lines;
 }
 

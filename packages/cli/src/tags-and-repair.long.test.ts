@@ -220,12 +220,11 @@ test("the commands in the manual work", async (t) => {
   const shop = shopOf();
   const op = await Operator.start(t, [shop]);
   await op.client.call(shop.order, { customer: "ada", zip: "bad" }).catch(() => {});
-  const page = readFileSync(new URL("../../../docs/changing-code.md", import.meta.url), "utf8");
+  const page = ["guides/tags.md", "operations/repair.md"]
+    .map((path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8"))
+    .join("\n");
   assert.ok(page.includes("tags: (order) => ({ customer: order.customer })"));
-  const sections = page
-    .split(/^## /m)
-    .filter((section) => /^(Find out who is affected|Repair)\n/.test(section));
-  const lines = sections.join("\n").match(/^holdfast .*/gm);
+  const lines = page.match(/^holdfast .*/gm);
   assert.ok(lines.length > 10);
   for (const line of lines) {
     const words = line.match(/'[^']*'|"[^"]*"|\S+/g).map((word) => word.replace(/^(['"])(.*)\1$/, "$2"));

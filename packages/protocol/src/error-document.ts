@@ -5,14 +5,14 @@ import type { ErrorEntry, ErrorSource } from "./error-entry.ts";
 
 const SECTIONS: ReadonlyArray<readonly [ErrorSource, string]> = [
   ["ingress", "Calling handlers"],
-  ["admin", "Operating"],
-  ["invocation", "On invocations"],
+  ["admin", "Admin API"],
+  ["invocation", "Invocation failures"],
 ];
 
 const INTRODUCTION = `# Errors
 
-Every error has a stable code, an HTTP status, a message and a hint. Programs should look at the code, the field \`error\`: messages may
-change with any release. [http.md](http.md#errors) explains the other fields.
+Every error has a stable code, an HTTP status, a message and a hint. Programs should branch on the code in the \`error\` field, because
+messages and hints can change in any release. See [HTTP API](reference/http-api.md#errors) for the other fields.
 
 \`\`\`json
 {
@@ -26,13 +26,14 @@ change with any release. [http.md](http.md#errors) explains the other fields.
 }
 \`\`\`
 
-| section | \`source\` | meaning |
+| Section | \`source\` | Meaning |
 |---|---|---|
-| [Calling handlers](#calling-handlers) | \`ingress\` | a call was refused, and nothing was started (except with \`outcome-unknown\`) |
-| [Operating](#operating) | \`admin\` | a request to the admin API failed |
-| [On invocations](#on-invocations) | \`invocation\` | a handler or an attempt failed |
+| [Calling handlers](#calling-handlers) | \`ingress\` | The server rejected a call. No invocation was started, unless the error is \`outcome-unknown\`. |
+| [Admin API](#admin-api) | \`admin\` | A request to the admin API failed. |
+| [Invocation failures](#invocation-failures) | \`invocation\` | A handler or one of its attempts failed. |
 
-The caller can correct a 4xx. With a 5xx the server is at fault or unavailable, and the same request may succeed later.
+A 4xx status means that the caller can correct the request. A 5xx status means that the server failed or is unavailable, and that a
+retry may succeed. In the entries below, ‹name› is a placeholder for a value.
 
 This page is generated from \`packages/protocol/src/error-catalogue.ts\`.
 `;

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { formatDuration } from "./duration.ts";
 import { DURATIONS, FLAG_OPTIONS } from "./handler-options.ts";
 
-test("docs/sdk.md has every option with its default", () => {
-  const page = readFileSync(new URL("../../../docs/sdk.md", import.meta.url), "utf8");
+test("docs/reference/sdk.md has every option with its default", () => {
+  const page = readFileSync(new URL("../../../docs/reference/sdk.md", import.meta.url), "utf8");
   const rows = page.split("\n").map((line) => line.split("|"));
   for (const [name, value] of [
     ...DURATIONS.map(({ name, defaultMs }) => [name, formatDuration(defaultMs)]),
@@ -14,7 +14,7 @@ test("docs/sdk.md has every option with its default", () => {
   ]) {
     assert.ok(
       rows.some(([, names, values]) => names?.includes(`\`${name}\``) && values?.includes(`\`${value}\``)),
-      `The table of options in docs/sdk.md lacks the row | \`${name}\` | \`${value}\` | … |`,
+      `The table of options in docs/reference/sdk.md lacks the row | \`${name}\` | \`${value}\` | … |`,
     );
   }
 });

@@ -1,6 +1,6 @@
 /**
  * The operator actions on invocations. The admin API, the client, the CLI, the console, the documentation and the simulator
- * all derive from this table. docs/hacking.md explains how to add an action.
+ * all derive from this table. docs/internals/extending.md explains how to add an action.
  */
 
 import type { InvocationDetail } from "./admin/invocations.ts";
@@ -98,11 +98,12 @@ const BY_ID = ["inv_1bcDe", "one invocation, by the first characters of its id"]
 const INVOCATION_ACTIONS = {
   cancel: {
     title: "Cancel",
-    summary: "cancel invocations; their handlers can clean up",
+    summary: "cancel invocations and let their handlers clean up",
     description:
-      "The handler's next wait throws a CancelledError, so that it can clean up. Invocations that it has called and still waits for " +
-      "are cancelled too. An invocation that has not started ends immediately; a paused one, or one that backs off, runs again to clean up. " +
-      "After a cancellation, an error outside a step ends the invocation with its undo steps, and is not retried.",
+      "The handler's next wait throws a CancelledError, so that the handler can clean up. Calls that the invocation is still " +
+      "waiting for are cancelled too. An invocation that has not started is cancelled immediately. An invocation that is " +
+      "paused or backing off runs again to clean up. After a cancellation, an error outside a step is not retried: the undo " +
+      "steps run and the invocation ends.",
     past: "asked to cancel",
     unchanged: "is already being cancelled",
     appliesTo: OPEN_STATUSES,
@@ -132,10 +133,11 @@ const INVOCATION_ACTIONS = {
   },
   kill: {
     title: "Kill",
-    summary: "end invocations at once, without any cleanup",
+    summary: "stop invocations immediately, without cleanup",
     description:
-      "The handler cannot clean up, and its undo steps do not run: use this for invocations that do not react to cancel. Invocations " +
-      "that it has called and waits for are killed too; those that it has sent continue.",
+      "The handler cannot clean up, and its undo steps do not run. Use this for invocations that do not respond to " +
+      "cancellation. Calls that the invocation is waiting for are killed too. Invocations that it started with a send keep " +
+      "running.",
     past: "killed",
     unchanged: "has already ended",
     appliesTo: OPEN_STATUSES,
@@ -167,7 +169,8 @@ const INVOCATION_ACTIONS = {
     title: "Pause",
     summary: "pause invocations until they are resumed",
     description:
-      "Ends a running attempt: a step that is running will be executed again. An exclusive handler of an object keeps the lock of its key.",
+      "Pausing ends the current attempt. A step that was running is executed again when the invocation resumes. An exclusive " +
+      "handler of an object keeps the lock on its key.",
     past: "paused",
     unchanged: "is already paused",
     appliesTo: ["ready", "running", "backing-off", "suspended"],
@@ -180,10 +183,10 @@ const INVOCATION_ACTIONS = {
   },
   resume: {
     title: "Resume",
-    summary: "continue paused invocations, and retry failed ones now",
+    summary: "resume paused invocations, or retry failing ones now",
     description:
-      "Also retries invocations that are backing off. By default, an invocation continues on the deployment that started it. The " +
-      "code of another one must match the journal so far.",
+      "An invocation that is backing off is retried immediately. By default, an invocation resumes on the deployment that " +
+      "started it. To resume on another deployment, that deployment's code must be compatible with the journal.",
     past: "resumed",
     unchanged: "is already running",
     appliesTo: ["paused"],
@@ -193,7 +196,7 @@ const INVOCATION_ACTIONS = {
       deployment: {
         kind: "deployment",
         option: "on",
-        help: "deployment to continue on: keep (the old one, default), latest, or an id",
+        help: "deployment to resume on: keep (the current one, default), latest, or an id",
       },
     },
     sample: {},
@@ -209,11 +212,12 @@ const INVOCATION_ACTIONS = {
   },
   restart: {
     title: "Run again",
-    summary: "start new invocations with the input of completed ones",
+    summary: "run completed invocations again as new invocations",
     description:
-      "Starts a new invocation with the same input or an edited one; the old one keeps its outcome. The new one does everything again, or with --from " +
-      "only a part. Of a workflow it is the next run, with the same state and promises. If you restart several, those are skipped " +
-      "that another one of them calls again, those that were restarted before, and those that were cancelled or killed.",
+      "A restart creates a new invocation with the same input or an edited input. The original invocation keeps its outcome. " +
+      "The new invocation repeats every step, unless you pass --from. Restarting a workflow starts its next run, with the same " +
+      "state and promises. A bulk restart skips invocations that a restarted caller will call again, that were already " +
+      "restarted, or that were cancelled or killed.",
     past: "restarted",
     unchanged: "was already restarted",
     appliesTo: ["completed"],
@@ -223,40 +227,42 @@ const INVOCATION_ACTIONS = {
       fromCommand: {
         kind: "restartPoint",
         option: "from",
-        help: "keep the journal up to command N, as numbered by describe; failed: keep what has succeeded, and do what is missing; all-failed: also repeat the failures after which the handler went on",
+        help:
+          "keep the journal up to command N, as numbered by describe; failed keeps the successful steps and runs the rest; " +
+          "all-failed also repeats failures that the handler continued past",
       },
       result: {
         kind: "editedResult",
         option: "edit",
-        help: "keep the journal up to command N, or up to the step with this name, and go on as if that had returned this value",
+        help: "keep the journal up to command N or the named step, and continue as if it had returned this value",
       },
       patch: {
         kind: "patch",
         option: "patch",
-        help: "change fields of the input: objects are merged, and null removes a field",
+        help: "change fields of the input; objects are merged, and null removes a field",
       },
-      input: { kind: "value", option: "input", only: "one", help: "give it this input instead" },
+      input: { kind: "value", option: "input", only: "one", help: "replace the input with this value" },
       deployment: {
         kind: "deployment",
         option: "on",
-        help: "deployment to run on: latest (default), keep (the old one), or an id",
+        help: "deployment to run on: latest (default), keep (the original one), or an id",
       },
       dryRun: {
         kind: "flag",
         only: "one",
-        help: "only answer with the plan: what is kept, and what is done again",
+        help: "only return the plan, which lists the steps to keep and the steps to repeat",
       },
       repeat: {
         kind: "flag",
         option: "repeat",
         only: "many",
-        help: "do not skip those whose work would then be done twice",
+        help: "include invocations whose work would be done twice",
       },
       includeCancelled: {
         kind: "flag",
         option: "include-cancelled",
         only: "many",
-        help: "do not skip those that were cancelled or killed",
+        help: "include invocations that were cancelled or killed",
       },
     },
     notBoth: ["fromCommand", "result", "a restart with a result goes on from its command"],
@@ -280,8 +286,8 @@ const INVOCATION_ACTIONS = {
     title: "Purge",
     summary: "delete completed invocations, or only their journals",
     description:
-      "Deletes the result, the idempotency key and the journal. The same key then starts a new invocation. The server does this by " +
-      "itself when the retention has passed.",
+      "Purging deletes the result, the idempotency key and the journal. A later call with the same key starts a new " +
+      "invocation. The server purges invocations automatically when their retention period ends.",
     past: "purged",
     unchanged: "had nothing to purge",
     appliesTo: ["completed"],
@@ -291,7 +297,7 @@ const INVOCATION_ACTIONS = {
       journalOnly: {
         kind: "flag",
         option: "journal-only",
-        help: "keep the result, and delete only the journal",
+        help: "delete only the journal and keep the result",
       },
     },
     sample: {},
@@ -304,16 +310,16 @@ const INVOCATION_ACTIONS = {
   },
   reschedule: {
     title: "Reschedule",
-    summary: "change the start of invocations that have not started",
-    description: "Without --at and --delay, the invocations start now.",
+    summary: "change the start time of delayed invocations",
+    description: "If you pass neither --at nor --delay, the invocations start immediately.",
     past: "rescheduled",
     unchanged: "already had this start",
     appliesTo: ["scheduled"],
     role: "operator",
     isBulk: true,
     fields: {
-      at: { kind: "time", option: "at", help: "start at this time: 2026-11-24T06:00:00Z" },
-      delay: { kind: "duration", option: "delay", help: "start after this time: 90s, 3d" },
+      at: { kind: "time", option: "at", help: "start at this time, such as 2026-11-24T06:00:00Z" },
+      delay: { kind: "duration", option: "delay", help: "start after this delay, such as 90s or 3d" },
     },
     notBoth: ["at", "delay"],
     sample: { delay: "1s" },
@@ -325,11 +331,11 @@ const INVOCATION_ACTIONS = {
   },
   "complete-step": {
     title: "Give a step its result",
-    summary: "give a paused invocation's step its result, and go on behind it",
+    summary: "set the result of a step in a paused invocation, and resume it",
     description:
-      "For a step that keeps failing, and that you have done by hand. The step is not executed again, and the result cannot be " +
-      "changed afterwards. The invocation keeps its id, its lock, its callers and its deployment. While other steps have no result, " +
-      "it stays paused: give them theirs, or resume it.",
+      "Use this when a step keeps failing and you have done its work manually. The step is not executed again, and you cannot " +
+      "change the result afterwards. The invocation keeps its id, lock, callers and deployment. If other steps also have no " +
+      "result, the invocation stays paused until you complete them or resume it.",
     past: "given a result",
     unchanged: "has that result already",
     appliesTo: ["paused"],
@@ -340,20 +346,20 @@ const INVOCATION_ACTIONS = {
         kind: "value",
         option: "value",
         isRequired: true,
-        help: "what the step returns; null if nothing",
+        help: "result of the step; use null if the step returns nothing",
       },
       step: {
         kind: "text",
         option: "step",
-        help: "name of the step; default: the only one without a result",
+        help: "name of the step; defaults to the only step without a result",
       },
-      command: { kind: "count", option: "command", help: "number of the step instead, as shown by describe" },
+      command: { kind: "count", option: "command", help: "command number of the step, as shown by describe" },
       unencrypted: {
         kind: "flag",
         option: "unencrypted",
-        help: "store a plain value although the handler encrypts its own",
+        help: "store an unencrypted value even though the handler encrypts its values",
       },
-      dryRun: { kind: "flag", option: "dry-run", help: "say which step would get it, and do nothing" },
+      dryRun: { kind: "flag", option: "dry-run", help: "only report which step would receive the result" },
     },
     notBoth: ["step", "command"],
     sample: { value: "by hand" },
@@ -382,7 +388,7 @@ const INVOCATION_ACTIONS = {
   },
   move: {
     title: "Move",
-    summary: "move waiting invocations to another deployment that is compatible with them",
+    summary: "move waiting invocations to another compatible deployment",
     description:
       "The target deployment first replays each journal, without executing anything. Incompatible invocations are not moved. Sleeps and " +
       "waits continue unchanged. An invocation that is backing off is retried immediately, and a paused invocation stays paused.",
@@ -397,11 +403,11 @@ const INVOCATION_ACTIONS = {
         option: "on",
         help: "deployment to continue on: latest (default), or an id",
       },
-      resume: { kind: "flag", option: "resume", help: "let paused ones go on there" },
+      resume: { kind: "flag", option: "resume", help: "also resume paused invocations after moving them" },
       unchecked: {
         kind: "flag",
         option: "unchecked",
-        help: "also move invocations whose verdict is unknown, as with Restate's SDKs",
+        help: "also move invocations whose compatibility is unknown, such as those of Restate's SDKs",
       },
     },
     sample: {},

@@ -390,7 +390,7 @@ export type CompletePromiseCommand = CommandMeta & {
 };
 /**
  * A command that specifies a time, in epoch milliseconds. The SDK computes the time with its own clock, and the engine
- * records it with the engine's clock (docs/decisions/engine-clock.md). A replay does not compare it.
+ * records it with the engine's clock (docs/internals/decisions/state-machine.md#the-engine-clock-never-goes-backward). A replay does not compare it.
  */
 type Timed = {
   /** The same time as a duration from now. The engine uses this value but does not record it. Other SDKs do not send it. */

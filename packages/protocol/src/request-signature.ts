@@ -1,6 +1,6 @@
 /**
  * Request signatures, which ensure that a handler endpoint runs handlers only for its engine. This is version 1.
- * docs/decisions/protocol-signed-requests.md explains the design and what it does not protect against.
+ * docs/internals/decisions/handler-protocol.md#request-signing explains the design and what it does not protect against.
  *
  * The header contains only what the endpoint cannot derive from the request. The method, authority and path are taken from
  * the request itself, so both sides must agree on them. The algorithm is fixed: version 1 uses Ed25519.

@@ -1,6 +1,6 @@
 /**
  * The idempotency keys of an invocation's steps. The SDK passes them to the steps, and the server computes the same keys
- * when it plans a restart. docs/identities.md describes the rules.
+ * when it plans a restart. docs/concepts/idempotency.md describes the rules.
  */
 
 /** As the last completion id of a base, matches all steps. */

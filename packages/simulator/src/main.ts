@@ -10,7 +10,7 @@ const HELP = `Runs Holdfast in simulated worlds and says which promise was broke
   --minutes M     ends after so long; default 1, with --seeds none
   --jobs N        processes; default one for each processor, at most 2
   --base TEXT     seeds are TEXT-0, TEXT-1 and so on; default: made of the time, so that they are fresh
-  --write         puts the figures into docs/reliability.md
+  --write         puts the figures into docs/internals/testing.md
 
   --seed SEED     runs one seed; when it fails, leaves out of it what its failure does not need
   --plan FILE     runs the plan in FILE, one of packages/simulator/regressions for instance

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const RELIABILITY = fileURLToPath(new URL("../../../docs/reliability.md", import.meta.url));
+const RELIABILITY = fileURLToPath(new URL("../../../docs/internals/testing.md", import.meta.url));
 
 /** Writes a section. `name` identifies its markers: "simulator", "fault-tests", "fuzz" or "compatibility". */
 export function writeSection(name: string, text: string, document: string = RELIABILITY): void {

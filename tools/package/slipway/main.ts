@@ -1,4 +1,4 @@
-// Builds Slipway's tarball. It bundles the `holdfast` package, which is not in any registry. docs/packaging.md describes its
+// Builds Slipway's tarball. It bundles the `holdfast` package, which is not in any registry. docs/operations/packaging.md describes its
 // contents.
 //
 //   npm run package:slipway [-- FOLDER]     default: dist

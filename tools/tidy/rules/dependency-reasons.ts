@@ -1,7 +1,7 @@
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, type SourceFile } from "../source-file.ts";
 
-const REASONS_PATH = "docs/dependencies.md";
+const REASONS_PATH = "docs/internals/dependencies.md";
 
 const OWN_SCOPE = "@holdfast/";
 const KINDS = ["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"];

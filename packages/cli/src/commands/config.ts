@@ -4,7 +4,7 @@ import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { connectTo } from "../shared/connect-to.ts";
 
 export const config: Command = defineCommand({
-  description: "docs/configuration.md describes every setting.",
+  description: "docs/reference/configuration.md describes every setting.",
   args: [],
   options: {
     changed: { type: "boolean", help: "only settings that differ from their default" },

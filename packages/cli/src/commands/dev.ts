@@ -105,6 +105,6 @@ function noFile(file: string): CliError {
 
 function otherLanguage(file: string): CliError {
   return usageError(`holdfast dev runs TypeScript and JavaScript, and ${file} is neither`, {
-    hint: "Start the program yourself, and beside it: holdfast serve --data ./data --service-url http://localhost:9080 (docs/go.md)",
+    hint: "Start the program yourself, and beside it: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
   });
 }

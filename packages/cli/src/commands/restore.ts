@@ -10,7 +10,7 @@ import { openBackup } from "../shared/open-backup.ts";
 export const restore: Command = defineCommand({
   description:
     "Makes a new data directory from a backup. The backup is checked as a whole before anything gets its place, and an existing " +
-    "directory is never changed. Stop the old server before you start one on the restored data: docs/backup.md says what to expect.",
+    "directory is never changed. Stop the old server before you start one on the restored data: docs/operations/backup.md says what to expect.",
   args: [
     {
       name: "source",

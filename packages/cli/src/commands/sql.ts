@@ -10,7 +10,7 @@ const TABLES =
 
 export const sql: Command = defineCommand({
   description:
-    "Runs one SELECT over the views that docs/sql.md describes. It sees everything up to the moment it is sent, and changes nothing. Each " +
+    "Runs one SELECT over the views that docs/reference/sql.md describes. It sees everything up to the moment it is sent, and changes nothing. Each " +
     "question mark is replaced by the next --parameter.",
   args: [{ name: "statement", help: "the SELECT", optional: true }],
   options: {

@@ -2,7 +2,7 @@ import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { connectTo } from "../shared/connect-to.ts";
 
 export const whoami: Command = defineCommand({
-  description: "docs/http.md#who-may-what says what each role may do.",
+  description: "docs/operations/security.md#roles says what each role may do.",
   args: [],
   options: connectionOptions,
   examples: [{ line: "holdfast whoami --json | jq -r .role", help: "viewer, operator or admin" }],

@@ -6,15 +6,20 @@ import { assertGenerated } from "@holdfast/testkit";
 import { fieldOptions } from "./action-options.ts";
 
 const TYPES = {
-  flag: "true or false",
+  flag: "boolean",
+  text: "string",
   count: "number",
-  time: "date",
-  value: "[value](#values)",
-  deployment: "text",
+  time: "timestamp",
+  value: "[value](http-api.md#values)",
+  deployment: "string",
   restartPoint: 'number, `"failed"` or `"all-failed"`',
   editedResult: '`{"command", "value"}` or `{"step", "value"}`',
   patch: "JSON Merge Patch",
 };
+
+const ONLY = { one: "single invocation only", many: "bulk only" };
+
+const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`;
 
 function table(head, rows) {
   const line = (cells) => `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
@@ -24,33 +29,42 @@ function table(head, rows) {
 function appliesTo(action) {
   const { appliesTo: statuses, isBulk, role } = actionInfo(action);
   const others = INVOCATION_STATUSES.filter((status) => !statuses.includes(status));
-  const which = others.length === 1 ? `not ${others[0]}` : statuses.join(", ");
-  return `${which}${isBulk ? "" : "; one at a time"}${role === "admin" ? "; for admins only" : ""}`;
+  const which = others.length === 1 ? `any status except ${others[0]}` : statuses.join(", ");
+  return `${which}${isBulk ? "" : " (no bulk action)"}${role === "admin" ? " (admins only)" : ""}`;
 }
 
-test("docs/http.md lists the actions and their fields", () => {
+test("docs/reference/http-api.md lists the actions and their fields", () => {
   const rows = ACTION_NAMES.map((action) => {
     const { summary, fields } = actionInfo(action);
     const body = Object.entries(fields).map(([name, { kind, help, only, isRequired }]) => {
-      const notes = [TYPES[kind] ?? kind, isRequired && "required", only && `for ${only}`];
+      const notes = [TYPES[kind] ?? kind, isRequired && "required", ONLY[only]];
       return `\`${name}\` (${notes.filter(Boolean).join("; ")}): ${help}`;
     });
-    return [`\`${action}\``, summary, appliesTo(action), body.join("<br>")];
+    return [`\`${action}\``, sentence(summary), appliesTo(action), body.join("<br>")];
   });
   assertGenerated(
-    "docs/http.md",
-    table(["action", "does", "applies to", "fields of the body"], rows),
+    "docs/reference/admin-api.md",
+    table(["Action", "Description", "Applies to", "Body fields"], rows),
     "actions",
   );
 });
 
-test("docs/cli.md lists the action commands and their options", () => {
+test("docs/reference/cli.md lists the action commands and their options", () => {
   const rows = ACTION_NAMES.map((action) => {
     const { summary, description } = actionInfo(action);
     const options = Object.entries(fieldOptions(action)).map(
       ([name, { value }]) => `\`--${name}${value === undefined ? "" : ` ${value}`}\``,
     );
-    return [`\`invocations ${action}\``, `${summary}. ${description}`, appliesTo(action), options.join(", ")];
+    return [
+      `\`invocations ${action}\``,
+      `${sentence(summary)} ${description}`,
+      appliesTo(action),
+      options.join(", "),
+    ];
   });
-  assertGenerated("docs/cli.md", table(["command", "does", "applies to", "options"], rows), "actions");
+  assertGenerated(
+    "docs/reference/cli.md",
+    table(["Command", "Description", "Applies to", "Options"], rows),
+    "actions",
+  );
 });

@@ -10,7 +10,7 @@ export const serverOptions = {
   log: {
     type: "string",
     value: "URL",
-    help: "share the log with other servers: postgres://… or nats://… (docs/cluster.md)",
+    help: "share the log with other servers: postgres://… or nats://… (docs/operations/high-availability.md)",
   },
   "ingress-port": {
     type: "string",
@@ -27,7 +27,7 @@ export const serverOptions = {
     type: "string",
     value: "KEY=VALUE",
     multiple: true,
-    help: "any setting; docs/configuration.md lists them",
+    help: "any setting; docs/reference/configuration.md lists them",
   },
 } as const satisfies OptionSpecs;
 

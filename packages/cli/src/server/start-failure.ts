@@ -120,7 +120,7 @@ function sharedLogFailure(cause: Error): CliError | undefined {
       exitCode: ExitCode.dataDamaged,
       hint:
         "The log's system has lost entries, or was set back. Restore it to a newer state. If a database that was replaced runs again, stop it. " +
-        "To go on from what is left, stop all servers and remove their data directories: docs/cluster.md says what to expect.",
+        "To go on from what is left, stop all servers and remove their data directories: docs/operations/high-availability.md says what to expect.",
       cause,
     });
   }

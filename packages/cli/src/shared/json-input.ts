@@ -22,7 +22,7 @@ export async function readValue(
     return decodeValue(new TextEncoder().encode(text));
   } catch (error) {
     throw usageError(`The ${what} cannot be read: ${messageOf(error)}`, {
-      hint: "An object with a single key that begins with $ is a special value, e.g. a date: see docs/decisions/protocol-values.md.",
+      hint: "An object with a single key that begins with $ is a special value, e.g. a date: see docs/internals/decisions/protocol-values.md.",
     });
   }
 }

@@ -59,7 +59,7 @@ const TABLE_TYPE = "application/vnd.holdfast.table+json";
 export interface BackupStream {
   /** The length of `contents`, in bytes. */
   readonly bytes: number;
-  /** A tar archive. See docs/backup.md. */
+  /** A tar archive. See docs/operations/backup.md. */
   readonly contents: ReadableStream<Uint8Array>;
 }
 

@@ -64,7 +64,7 @@ describe("the SQL and health pages", IN_BROWSER, () => {
     await heading(page, "This cannot be answered");
     await page.getByText(/there is no column "stats".*Did you mean "status"/).waitFor();
     await page.getByText("Examples").click();
-    await press(page, "What fails again and again, and why");
+    await press(page, "Handlers that are being retried, with their errors");
     await heading(page, "0 rows");
   });
 

@@ -1,6 +1,6 @@
 /**
  * The externally visible identity of an invocation: the keys of its steps, its random numbers, and the ids of its
- * awakeables. Normally all of these derive from its id. This file handles the exceptions, which docs/identities.md describes
+ * awakeables. Normally all of these derive from its id. This file handles the exceptions, which docs/concepts/idempotency.md describes
  * for users.
  *
  * An id that is derived from an idempotency key recurs when the key is reused after its retention. Such an invocation

@@ -1,7 +1,7 @@
 /**
  * Validates a stored value with a schema. The schema runs in the first attempt that reads the value, and its result is
  * recorded in a note that later attempts reuse. The value is validated again only if the schema may have changed
- * (docs/schemas.md).
+ * (docs/guides/schemas.md).
  */
 import { encodeValue, type Failure, type Result, type SchemaNote } from "@holdfast/protocol";
 

@@ -1,6 +1,6 @@
 /**
  * Encrypts values in the handler's process, so that the engine, its disk and its backups contain only ciphertext for them.
- * docs/encryption.md lists what stays unencrypted.
+ * docs/guides/encryption.md lists what stays unencrypted.
  *
  * The stored form is JSON, so that every component that forwards values (ingress, admin API, clients) can handle it:
  *     ["$encrypted","v1","<key id>","<nonce, ciphertext and tag in base64>"]

@@ -1,7 +1,7 @@
 /**
  * Implements `transaction`, a step whose result is committed together with the user's own changes. It takes two journal
  * steps. The first inserts a ticket (`tickets.ts`), and the second uses it (`ticket-use.ts`). See
- * docs/decisions/sdk-transactions.md for the rationale.
+ * docs/internals/decisions/transactions.md for the rationale.
  */
 import { TICKET_PREFIX, UNDO_PREFIX } from "@holdfast/protocol";
 

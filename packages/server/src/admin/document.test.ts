@@ -5,15 +5,14 @@ import { it } from "node:test";
 import { adminRoutes } from "./admin.ts";
 import { FILTER_NAMES } from "./invocations/invocation-search.ts";
 
-const document = readFileSync(new URL("../../../../docs/http.md", import.meta.url), "utf8");
+const document = readFileSync(new URL("../../../../docs/reference/admin-api.md", import.meta.url), "utf8");
 
-it("docs/http.md lists exactly the routes of the admin API", () => {
-  const admin = document.slice(document.indexOf("## Admin"));
-  const described = [...admin.matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm)].map(([, route]) => route);
+it("docs/reference/http-api.md lists exactly the routes of the admin API", () => {
+  const described = [...document.matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm)].map(([, route]) => route);
   assert.deepEqual(new Set(described), new Set(adminRoutes.documented));
   assert.equal(described.length, adminRoutes.documented.length);
 });
 
-it("docs/http.md lists every filter", () => {
+it("docs/reference/http-api.md lists every filter", () => {
   for (const filter of FILTER_NAMES) assert.ok(document.includes(`\`${filter}\``), filter);
 });

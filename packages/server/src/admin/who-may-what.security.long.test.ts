@@ -146,7 +146,7 @@ describe("every route", () => {
         const response = await ask(other, path, operation.startsWith("GET") ? undefined : {});
         const text = await response.text();
         assert.equal(response.status, 403, `${other}: ${operation}: ${text}`);
-        assert.match(text, new RegExp(`needs the role ${role}, and the token has the role ${other}`));
+        assert.match(text, new RegExp(`needs the role ${role}, but the token has the role ${other}`));
         refused += 1;
       }
     }

@@ -76,7 +76,7 @@ export class Alerts {
     const names = this.#senders.map(({ receiver }) => receiver.name);
     if (names.length === 0) {
       const hint =
-        "Set incidents.receivers or incidents.webhook, and restart the server. See docs/alerts.md.";
+        "Set incidents.receivers or incidents.webhook, and restart the server. See docs/operations/alerts.md.";
       throw new HoldfastError("not-found", {}, { message: "No alert receiver is configured", hint });
     }
     if (name === undefined || names.includes(name)) return name === undefined ? names : [name];

@@ -40,7 +40,7 @@ export type HoldfastOptions = {
   /** Overrides the default timeouts, retries, retention, and size limits of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
-  /** A table in your database whose rows start invocations. See docs/outbox.md. */
+  /** A table in your database whose rows start invocations. See docs/guides/outbox.md. */
   readonly outbox?: OutboxOptions;
   /** How long `close` waits for running steps, as a duration such as "30s" or a number of milliseconds. Default: "10s". */
   readonly drainTimeout?: string | number;
@@ -164,7 +164,7 @@ export class Holdfast extends LocalClient {
 
   /**
    * Returns the engine's metrics in the Prometheus text format, or in the newer OpenMetrics format if you pass
-   * `openmetrics`. See docs/metrics.md for the list of metrics.
+   * `openmetrics`. See docs/reference/metrics.md for the list of metrics.
    *
    * @example
    * response.setHeader("content-type", "text/plain").end(await engine.metrics());

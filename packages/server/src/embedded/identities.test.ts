@@ -1,4 +1,4 @@
-/** Runs the scenarios in docs/identities.md, and tests that page's other guarantees for consecutive runs. */
+/** Runs the scenarios in docs/concepts/idempotency.md, and tests that page's other guarantees for consecutive runs. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -10,7 +10,7 @@ import { createTestEngine } from "./test-engine.ts";
 import { Bank, restart, restartFailures } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
-const PAGE = readFileSync(new URL("../../../../docs/identities.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../../../docs/concepts/idempotency.md", import.meta.url), "utf8");
 const ONCE_MORE = { action: "restart" } as const;
 
 async function open() {

@@ -27,7 +27,7 @@ export type ConsoleOptions = {
   readonly host?: string;
   /** The bearer token for the admin role. */
   readonly token?: string;
-  /** Additional server settings, e.g. `"admin.tokens"` or `"backup.to"`. See docs/configuration.md. */
+  /** Additional server settings, e.g. `"admin.tokens"` or `"backup.to"`. See docs/reference/configuration.md. */
   readonly settings?: { readonly [Key in ConsoleSetting]?: string | number | readonly string[] };
 };
 

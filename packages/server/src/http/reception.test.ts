@@ -64,7 +64,7 @@ describe("probes", () => {
     const { json, headers } = await ask("/readyz");
     assert.deepEqual(
       [json.error, json.message, headers.get("retry-after")],
-      ["not-ready", `The server takes no work now: ${STARTING}`, "1"],
+      ["not-ready", `The server is not accepting work: ${STARTING}`, "1"],
     );
   });
 

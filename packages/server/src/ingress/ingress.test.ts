@@ -248,7 +248,7 @@ describe("idempotency keys", () => {
     await harness.engine.propose({ kind: "kill", id: first.json.invocationId });
     const { docs, hint } = assertProblem(await joined, 409, "killed", "invocation");
     assert.equal(docs, "docs/errors.md#killed");
-    assert.doesNotMatch(hint, /The handler ended/);
+    assert.doesNotMatch(hint, /The handler failed/);
   });
 
   it("wait for the replacement call if the completion of its predecessor is reported late", async (t) => {

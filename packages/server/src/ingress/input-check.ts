@@ -27,7 +27,7 @@ export type SchemaProblem = { readonly at: string; readonly message: string };
 
 const PROBLEMS_MAX = 20;
 /**
- * Matches keys that may encode a value without a JSON form (docs/http.md, Values), and characters beyond U+FFFF, which
+ * Matches keys that may encode a value without a JSON form (docs/reference/http-api.md, Values), and characters beyond U+FFFF, which
  * libraries and patterns count as either one or two characters. For such input, checking the JSON text against the schema is
  * not conclusive.
  */

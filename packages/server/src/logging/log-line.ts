@@ -1,4 +1,4 @@
-/** Defines a line of the server log and formats it as text or JSON. docs/server-log.md lists the kinds. */
+/** Defines a line of the server log and formats it as text or JSON. docs/operations/logging.md lists the kinds. */
 
 import { shortText, shownLine } from "@holdfast/protocol";
 

@@ -1,5 +1,5 @@
 /**
- * Defines all metrics. `/metrics`, its documentation (docs/metrics.md) and the alert and dashboard tests are derived from
+ * Defines all metrics. `/metrics`, its documentation (docs/reference/metrics.md) and the alert and dashboard tests are derived from
  * this table. Names and labels are part of the public API, because users' dashboards depend on them.
  */
 
@@ -19,30 +19,31 @@ const HANDLER = ["service", "handler"];
 const cluster = {
   holdfast_cluster_leading: {
     kind: "gauge",
-    meaning: "1 on the server that leads, 0 on those that follow",
-    advice: "The sum over all servers is 1, and 0 for a moment when another one takes over",
+    meaning: "1 on the leader, 0 on a follower",
+    advice: "The sum over all servers is 1. It is briefly 0 during a failover",
   },
   holdfast_cluster_epoch: {
     kind: "gauge",
-    meaning: "How many times a server has begun to lead; only on the one that leads, like the next three",
-    advice: "Grows without a planned hand-over: a server has died, or could not reach the shared log",
+    meaning: "Number of times that a server has become the leader. Reported only by the leader",
+    advice:
+      "An increase without a planned handover means that a server crashed or could not reach the shared log",
   },
   holdfast_cluster_servers: {
     kind: "gauge",
-    meaning: "Servers that lead or follow",
-    advice: "With 1, nobody takes over when this one dies",
+    meaning: "Number of servers, including the leader. Reported only by the leader",
+    advice: "If the value is 1, no server can take over when the leader fails",
   },
   holdfast_cluster_behind_entries: {
     kind: "gauge",
-    meaning: "Entries of the log that the slowest follower has not read",
+    meaning: "Number of log entries that the slowest follower has not read. Reported only by the leader",
     advice:
-      "Some hundred are normal under load. If it keeps growing, that server would take longer to take over",
+      "A few hundred are normal under load. If the value keeps growing, a failover to that follower takes longer",
   },
   holdfast_cluster_checkpoint_behind_entries: {
     kind: "gauge",
-    meaning: "Entries behind the newest checkpoint that all servers can read",
+    meaning: "Number of log entries after the newest shared checkpoint. Reported only by the leader",
     advice:
-      "Falls every 100,000 entries. If it does not, the server's log says why, and the shared log is not trimmed",
+      "The value drops every 100,000 entries. If it does not, the shared log is not being trimmed; check the server log for the reason",
   },
 } as const satisfies Record<string, Family>;
 
@@ -50,49 +51,54 @@ const invocations = {
   holdfast_invocations: {
     kind: "gauge",
     labels: [...HANDLER, "status"],
-    meaning: "Invocations by status, with the completed ones that are kept",
+    meaning: "Number of invocations by status, including retained completed invocations",
     advice:
-      "Grows in `running`: handlers are slow. In `completed`: see `holdfast_retention_bytes`. Otherwise the next line says what they wait for",
+      "Growth in `running` means that handlers are slow. For `completed`, see `holdfast_retention_bytes`. For other statuses, " +
+      "see `holdfast_waiting_invocations`",
   },
   holdfast_waiting_invocations: {
     kind: "gauge",
     labels: ["reason"],
-    meaning: "Invocations that wait, by what they wait for",
-    advice: "See [the reasons](#reasons-for-waiting), with what to do for each",
+    meaning: "Number of waiting invocations, by the reason for the wait",
+    advice: "See [Reasons for waiting](#reasons-for-waiting)",
   },
   holdfast_oldest_waiting_seconds: {
     kind: "gauge",
     labels: ["reason"],
     meaning:
-      "Time since the oldest invocation that waits for this reason was accepted, or was due if it was scheduled, as of the newest checkpoint",
+      "Age of the oldest invocation that waits for this reason, as of the newest checkpoint. The age counts from acceptance, " +
+      "or from the due time of a scheduled invocation",
     advice:
-      "`holdfast invocations list --status queued --order asc` shows it. For `event` a high age can be right: handlers may sleep for months",
+      "To find the oldest queued invocation, run `holdfast invocations list --status queued --order asc`. A high age can be " +
+      "normal for `event`, because handlers may sleep for months",
   },
   holdfast_accepted_invocations_total: {
     kind: "counter",
     labels: HANDLER,
-    meaning: "Invocations created: by callers, by handlers, and by restarts",
-    advice: "A jump is load. Nothing at all: see whether callers reach the ingress",
+    meaning: "Number of invocations created by callers, handlers and restarts",
+    advice:
+      "A jump indicates more load. If the counter stops growing, check that callers can reach the ingress",
   },
   holdfast_ended_invocations_total: {
     kind: "counter",
     labels: [...HANDLER, "outcome"],
     meaning:
-      "Invocations that ended, with outcome `succeeded`, `failed`, `cancelled` (also by a debounce or a singleton) or `killed`",
-    advice: "`failed` grows: `holdfast invocations list --result failure` shows the errors",
+      "Number of completed invocations, by outcome: `succeeded`, `failed`, `cancelled` (including by debounce or singleton) or `killed`",
+    advice: "If `failed` grows, list the errors with `holdfast invocations list --result failure`",
   },
   holdfast_invocation_duration_seconds: {
     kind: "histogram",
     labels: HANDLER,
-    meaning: "Time from the acceptance of an invocation, or from when it was due, to its end, with all waits",
-    advice: "Compare with the duration of attempts: if only this one grows, invocations wait",
+    meaning: "Time from the acceptance or due time of an invocation to its completion, including all waits",
+    advice:
+      "If this duration grows and `holdfast_attempt_duration_seconds` does not, invocations are spending more time waiting",
   },
   holdfast_suspensions_total: {
     kind: "counter",
     labels: ["event"],
     meaning:
-      "Suspensions, by what the handler waits for: `sleep`, `call`, `attach`, `promise`, `signal`, `step`, or `any` of several",
-    advice: "Says what most of the invocations wait for that have the reason `event`",
+      "Number of suspensions, by the awaited event: `sleep`, `call`, `attach`, `promise`, `signal`, `step`, or `any` of several",
+    advice: "Use this metric to break down the waiting reason `event`",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
@@ -101,27 +107,30 @@ const attempts = {
     kind: "counter",
     labels: [...HANDLER, "outcome"],
     meaning:
-      "Attempts that ended: `completed`, `suspended`, `failed` by the handler, `lost` with the connection or for want of one, `aborted` by the engine",
+      "Number of finished attempts, by outcome: `completed`, `suspended`, `failed` (handler error), `lost` (connection lost or " +
+      "unavailable) or `aborted` (by the engine)",
     advice:
-      "`failed` and `lost` are tried again. `holdfast invocations list --status backing-off` shows the errors; for `lost`, see the handlers' processes",
+      "The engine retries `failed` and `lost` attempts. List the errors with `holdfast invocations list --status backing-off`. " +
+      "For `lost`, check the handler processes",
   },
   holdfast_attempt_duration_seconds: {
     kind: "histogram",
     labels: HANDLER,
-    meaning: "Time from the start of an attempt to its end",
-    advice: "Grows: the handler, or what it calls, has become slow",
+    meaning: "Duration of an attempt",
+    advice: "An increase means that the handler or one of its dependencies has become slower",
   },
   holdfast_running_attempts: {
     kind: "gauge",
-    meaning: "Attempts under way",
-    advice: "Near `session.attemptsMax`, further ones wait for the reason `attempt-limit`",
+    meaning: "Number of running attempts",
+    advice: "At `session.attemptsMax`, further attempts wait with the reason `attempt-limit`",
   },
   holdfast_steps_total: {
     kind: "counter",
     labels: [...HANDLER, "outcome"],
-    meaning: "Executions of steps: `succeeded`, `failed` for good, or `retried` after an error",
+    meaning:
+      "Number of step executions, by outcome: `succeeded`, `failed` (permanently) or `retried` (after an error)",
     advice:
-      "`retried` grows: something that the steps call has trouble. `holdfast invocations describe ID` shows the step and its error",
+      "If `retried` grows, a dependency of the steps is failing. `holdfast invocations describe ID` shows the step and its error",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
@@ -130,149 +139,164 @@ const handlers = {
     kind: "gauge",
     labels: ["deployment", "host"],
     meaning:
-      "1 if the handlers of a deployment can be reached, otherwise 0. Only deployments that new or unfinished invocations need",
+      "1 if the deployment is reachable, otherwise 0. Reported only for deployments that new or in-flight invocations need",
     advice:
-      "0: start the process at that address, or see why it does not answer. `holdfast health` names its services",
+      "If the value is 0, start the process at that address or find out why it does not respond. `holdfast health` lists the affected services",
   },
   holdfast_blocked_invocations: {
     kind: "gauge",
-    meaning: "Unfinished invocations whose handlers cannot be reached",
+    meaning: "Number of in-flight invocations whose handlers are unreachable",
     advice:
-      "They go on by themselves when the handlers are back. If those never come back, resume them on another deployment",
+      "These invocations resume automatically when the handlers are reachable again. If the handlers will not return, resume " +
+      "the invocations on another deployment",
   },
   holdfast_unserved_invocations: {
     kind: "gauge",
     labels: ["cause"],
     meaning:
-      "Unfinished invocations that wait for a version that nobody serves: `removed` or `unreachable` deployment, `handler-gone`, `mismatch`",
+      "Number of in-flight invocations whose code version is unavailable, by cause: `removed` or `unreachable` deployment, " +
+      "`handler-gone` or `mismatch`",
     advice:
-      "`holdfast deployments unserved` lists them, each with its way out ([changing code](changing-code.md))",
+      "`holdfast deployments unserved` lists these invocations with a suggested fix. See [Versioning](../guides/versioning.md)",
   },
   holdfast_handler_connections: {
     kind: "gauge",
-    meaning: "Open connections to processes that handlers are served from with `serve`",
-    advice: "One for each process. Fewer than you run: one of them is not reached ([replicas](replicas.md))",
+    meaning: "Number of open connections to handler processes that use `serve`",
+    advice:
+      "Expect one connection per process. A lower value means that the server is not reaching one of your " +
+      "[replicas](../operations/deploying-handlers.md)",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
 const callers = {
   holdfast_waiting_callers: {
     kind: "gauge",
-    meaning: "Callers that wait for the end of an invocation",
+    meaning: "Number of callers that are waiting for an invocation to complete",
     advice:
-      "Near `ingress.waitingCallsMax`, further ones are refused. Long waits are better sent, and attached to later",
+      "At `ingress.waitingCallsMax`, further calls are rejected. For long-running work, use a send and attach to the invocation later",
   },
   holdfast_ingress_requests_total: {
     kind: "counter",
     labels: ["status"],
-    meaning: "Requests that the ingress answered, by HTTP status",
-    advice: "5xx: a handler failed, or the next line says why the server refused",
+    meaning: "Number of ingress responses, by HTTP status",
+    advice:
+      "A 5xx status means that a handler failed or that the server rejected the request. For rejections, see " +
+      "`holdfast_ingress_refused_requests_total`",
   },
   holdfast_ingress_refused_requests_total: {
     kind: "counter",
     labels: ["error"],
-    meaning: "Requests that the ingress refused, by error code",
-    advice: "[errors.md](errors.md) has each code with the way out",
+    meaning: "Number of requests that the ingress rejected, by error code",
+    advice: "Look up the code in the [error reference](../errors.md)",
   },
   holdfast_ingress_connections: {
     kind: "gauge",
-    meaning: "Open connections of callers",
-    advice: "Near `ingress.connectionsMax`, further ones are refused",
+    meaning: "Number of open connections to the ingress",
+    advice: "At `ingress.connectionsMax`, further connections are rejected",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
 const storage = {
   holdfast_disk_full: {
     kind: "gauge",
-    meaning: "1 while the log finds no room on the disk, otherwise 0. New calls are refused then",
-    advice: "Free some space. The server goes on by itself, and nothing that it accepted is lost",
+    meaning: "1 while the disk has no room for the log and new calls are rejected, otherwise 0",
+    advice: "Free disk space. The server resumes automatically, and no accepted work is lost",
   },
   holdfast_disk_free_bytes: {
     kind: "gauge",
     meaning: "Free space on the disk of the data directory",
-    advice: "Shrinks: see which of the next four lines grows, or whether it is another program",
+    advice:
+      "If free space shrinks, check the sizes of the log, the store and the retained invocations. If they are stable, another " +
+      "program is using the disk",
   },
   holdfast_disk_size_bytes: {
     kind: "gauge",
-    meaning: "Size of that disk",
-    advice: "Changes only with the disk",
+    meaning: "Total size of the disk of the data directory",
+    advice: "The value changes only when the disk is resized or replaced",
   },
   holdfast_log_size_bytes: {
     kind: "gauge",
-    meaning: "Files of the log",
-    advice: "Some segments are normal (`log.segmentBytes`). Grows without end: checkpoints do not succeed",
+    meaning: "Size of the log files",
+    advice:
+      "A few segments (`log.segmentBytes`) are normal. Unbounded growth means that checkpoints are failing",
   },
   holdfast_store_size_bytes: {
     kind: "gauge",
-    meaning: "Files of the checkpoint store",
-    advice: "Invocations, state and results that are kept. Shorten the retention, or get a larger disk",
+    meaning: "Size of the checkpoint store",
+    advice:
+      "The store holds invocations, state and retained results. If it grows too large, shorten the retention or use a larger disk",
   },
   holdfast_retention_bytes: {
     kind: "gauge",
-    meaning: "Completed invocations that are kept",
-    advice: "At the budget, the oldest are removed before their time (`retention.diskBudgetBytes`)",
+    meaning: "Size of the retained completed invocations",
+    advice:
+      "When the size reaches `retention.diskBudgetBytes`, the oldest invocations are removed before their retention period ends",
   },
   holdfast_retention_budget_bytes: {
     kind: "gauge",
-    meaning: "Setting `retention.diskBudgetBytes`; 0 is no limit",
-    advice: "Raise it if results have to be kept for longer",
+    meaning: "Value of `retention.diskBudgetBytes`. 0 means no limit",
+    advice: "Raise the budget if you need to keep results longer",
   },
   holdfast_log_append_seconds: {
     kind: "histogram",
-    meaning: "Time until a batch of records is durable: a write and a sync",
-    advice: "Every call waits for some of these. Grows: the disk is slow or shared",
+    meaning: "Time to write and sync a batch of records",
+    advice: "Every call waits for several appends. An increase means that the disk is slow or shared",
   },
   holdfast_log_appended_bytes_total: {
     kind: "counter",
     meaning: "Bytes of records made durable",
-    advice: "Grows faster than calls do: inputs, results or state have become larger",
+    advice:
+      "If this counter grows faster than the number of calls, then inputs, results or state have become larger",
   },
   holdfast_log_pending_bytes: {
     kind: "gauge",
-    meaning: "Bytes of records that are accepted and not durable yet",
-    advice: "Near `batch.pendingBytesMax`, new calls are refused: the disk does not keep up",
+    meaning: "Bytes of records that are accepted but not yet durable",
+    advice:
+      "A high value means that the disk is not keeping up. At `batch.pendingBytesMax`, new calls are rejected",
   },
   holdfast_checkpoint_seconds: {
     kind: "histogram",
-    meaning: "Time that a checkpoint takes",
-    advice: "Grows with the rows that changed. Minutes: the disk is slow",
+    meaning: "Duration of a checkpoint",
+    advice:
+      "The duration grows with the number of changed rows. Checkpoints that take minutes indicate a slow disk",
   },
   holdfast_checkpoint_age_seconds: {
     kind: "gauge",
-    meaning: "Time since the first change that no checkpoint has; 0 if there is none",
+    meaning: "Age of the oldest change that is not in a checkpoint, or 0 if there is none",
     advice:
-      "More than some `checkpoint.interval`: `holdfast health` says why. The next start has to read more of the log",
+      "If the age is several times `checkpoint.interval`, run `holdfast health` for the reason. The next startup has to read more of the log",
   },
   holdfast_checkpoint_pending_bytes: {
     kind: "gauge",
-    meaning: "Bytes of the log that no checkpoint covers",
-    advice: "Beyond twice `checkpoint.logBytes`, callers are slowed down until the store has caught up",
+    meaning: "Bytes of the log that are not covered by a checkpoint",
+    advice: "Above twice `checkpoint.logBytes`, the server throttles callers until the store has caught up",
   },
   holdfast_checkpoint_failures_total: {
     kind: "counter",
-    meaning: "Checkpoints that could not be written and were tried again",
-    advice: "The log of the server has the error, usually a full disk",
+    meaning: "Number of checkpoints that failed and were retried",
+    advice: "Check the server log for the error. The usual cause is a full disk",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
 const schedules = {
   holdfast_schedules: {
     kind: "gauge",
-    meaning: "Schedules, with those that are paused or have ended",
-    advice: "`holdfast schedules list` shows them",
+    meaning: "Number of schedules, including paused and ended schedules",
+    advice: "List them with `holdfast schedules list`",
   },
   holdfast_schedule_times_total: {
     kind: "counter",
     labels: ["outcome"],
     meaning:
-      "Due times of all schedules that `ran`, were `skipped` or were `missed`. It goes on over restarts",
-    advice: "`skipped` grows: a schedule is paused, or a run has not ended when the next one is due",
+      "Number of occurrences of all schedules, by outcome: `ran`, `skipped` or `missed`. This counter is not reset by a restart",
+    advice: "If `skipped` grows, a schedule is paused, or a run is still in flight when the next one is due",
   },
   holdfast_schedule_missed_time_seconds: {
     kind: "gauge",
-    meaning: "When a schedule last noted a missed time, in seconds since 1970; 0 if none has",
+    meaning: "Unix time at which a schedule last recorded a missed occurrence, or 0 if none has",
     advice:
-      "`holdfast schedules list --missed` shows which, `describe` why, and `backfill` runs what was missed",
+      "`holdfast schedules list --missed` lists the affected schedules. Use `schedules describe` to see the reason and " +
+      "`schedules backfill` to run the missed occurrences",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
@@ -281,14 +305,14 @@ const rules = {
     kind: "gauge",
     labels: ["rule", "state"],
     meaning:
-      "Invocations that are `running` and `waiting` under the rule of a service, handler or key; for the first 100 rules",
+      "Number of `running` and `waiting` invocations under the rule of a service, handler or key. Reported for the first 100 rules",
     advice:
-      "`waiting` keeps growing: more comes than the rule lets through. `holdfast rules list` also has the rules of scopes",
+      "If `waiting` keeps growing, calls arrive faster than the rule allows. `holdfast rules list` also shows the rules of scopes",
   },
   holdfast_pauses: {
     kind: "gauge",
-    meaning: "Rules with the limit 0",
-    advice: "`holdfast health` says what is paused and why, and `holdfast services resume` ends it",
+    meaning: "Number of pauses, which are rules with a limit of 0",
+    advice: "`holdfast health` shows what is paused and why. To end a pause, run `holdfast services resume`",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
@@ -297,91 +321,97 @@ const process = {
     kind: "gauge",
     labels: ["code"],
     meaning:
-      "What is wrong with the server or around it, by code. `degraded` and `failed` are about the server itself",
-    advice: "`holdfast health` has a sentence for each that says what to do",
+      "Current problems of the server or its environment, by code. The codes `degraded` and `failed` refer to the server itself",
+    advice: "`holdfast health` describes each problem and suggests a fix",
   },
   holdfast_incidents: {
     kind: "gauge",
     meaning:
-      "Incidents, counted as in the next row but without its limit. Absent from `engine.metrics()`, like the next",
-    advice: "Where it is absent, the alert rules judge handlers and queues by their counters",
+      "Number of incidents, counted as for `holdfast_incident` but not limited to 100. Not reported by `engine.metrics()`",
+    advice: "If this metric is absent, the alert rules use the counters of handlers and queues instead",
   },
   holdfast_incident: {
     kind: "gauge",
     labels: ["kind", "severity", "service", "handler", "key", "page"],
     meaning:
-      "A series for each incident, for the worst 100, from its first minute until it has been healed for five: the invocations that it hits",
-    advice: "`page` is its address in the console; `holdfast incidents` says the same",
+      "Number of invocations affected by an incident. The 100 most severe incidents have a series, from their first minute " +
+      "until five minutes after they are resolved. Not reported by `engine.metrics()`",
+    advice:
+      "The label `page` is the URL of the incident in the console. `holdfast incidents` shows the same information",
   },
   holdfast_backup_time_seconds: {
     kind: "gauge",
     meaning:
-      "When the newest scheduled backup was begun, in seconds since 1970. Absent without `backup.to`, and before the first",
-    advice: "Older than `backup.interval`: `holdfast health` says why the next one fails",
+      "Unix time at which the newest scheduled backup started. Reported only with `backup.to`, after the first backup",
+    advice:
+      "If the backup is older than `backup.interval`, run `holdfast health` to see why backups are failing",
   },
   holdfast_outbox_started_total: {
     kind: "counter",
-    meaning:
-      "Rows of the outbox whose invocations were started. Absent without `outbox.url`, like the next two",
-    advice: "Stands still while rows wait: `holdfast health` says why",
+    meaning: "Number of outbox rows whose invocations were started. Reported only with `outbox.url`",
+    advice: "If the counter stops growing while rows are waiting, run `holdfast health` for the reason",
   },
   holdfast_outbox_rows: {
     kind: "gauge",
     labels: ["state"],
     meaning:
-      "Rows in the outbox that are `waiting` or were `refused`, as counted every 5 s while its database answers",
-    advice:
-      "The column `error` of a refused row says why: [outbox.md](outbox.md#rows-that-cannot-be-started)",
+      "Number of outbox rows that are `waiting` or `refused`, counted every 5 seconds while the database is reachable. " +
+      "Reported only with `outbox.url`",
+    advice: "The `error` column of a rejected row contains the reason. See [Outbox](../guides/outbox.md)",
   },
   holdfast_outbox_oldest_seconds: {
     kind: "gauge",
-    meaning: "Age of the oldest waiting row at that count",
-    advice: "Grows: rows come faster than they are taken, or another engine has claimed the row and is gone",
+    meaning: "Age of the oldest waiting outbox row at the last count. Reported only with `outbox.url`",
+    advice:
+      "An increase means that rows arrive faster than they are processed, or that another engine claimed the row and then stopped",
   },
   holdfast_info: {
     kind: "gauge",
     labels: ["version", "node"],
-    meaning: "1, with the versions of Holdfast and Node",
-    advice: "Shows upgrades beside the other curves",
+    meaning: "Always 1. The labels contain the versions of Holdfast and Node",
+    advice: "Use this metric to mark upgrades on your graphs",
   },
   holdfast_start_time_seconds: {
     kind: "gauge",
-    meaning: "Start of the process, in seconds since 1970",
-    advice: "Changes often: the process crashes, and the end of its log says why",
+    meaning: "Unix time at which the process started",
+    advice:
+      "Frequent changes mean that the process is crashing. Check the end of the server log for the reason",
   },
   holdfast_cpu_seconds_total: {
     kind: "counter",
-    meaning: "Processor time of the process, with all of its threads",
-    advice: "Near one second a second, the engine's thread may be the limit: see the delay of the event loop",
+    meaning: "CPU time of the process, across all threads",
+    advice:
+      "At a rate near 1, the engine's thread may be the bottleneck. Check `holdfast_event_loop_delay_seconds`",
   },
   holdfast_memory_bytes: {
     kind: "gauge",
     meaning: "Resident memory of the process",
     advice:
-      "Near the limit of the machine or container, the process is killed, and recovers at its next start",
+      "If the process reaches the memory limit of the machine or container, it is killed. It recovers at its next start",
   },
   holdfast_heap_used_bytes: {
     kind: "gauge",
-    meaning: "JavaScript objects in use",
+    meaning: "Size of the JavaScript heap in use",
     advice:
-      "Grows for hours: many invocations run at the same time, or the program around the engine has a leak",
+      "Growth over several hours means that many invocations run concurrently, or that the program that embeds the engine has a memory leak",
   },
   holdfast_heap_limit_bytes: {
     kind: "gauge",
-    meaning: "Most that those may take before the process ends",
-    advice: "Raise it with `NODE_OPTIONS=--max-old-space-size=MIB`",
+    meaning: "Maximum size of the JavaScript heap. The process exits if it needs more",
+    advice: "Raise the limit with `NODE_OPTIONS=--max-old-space-size=MIB`",
   },
   holdfast_event_loop_delay_seconds: {
     kind: "histogram",
-    meaning: "How late the engine's thread is, measured ten times a second",
+    meaning: "Event loop delay of the engine's thread, sampled ten times per second",
     advice:
-      "Everything waits for it. Often above 0.1: the thread is full, or a handler in the same process computes without a pause",
+      "This delay affects all work. Frequent values above 0.1 mean that the thread is saturated, or that a handler in the same " +
+      "process is blocking it",
   },
   holdfast_clock_ahead_seconds: {
     kind: "gauge",
-    meaning: "How far the engine's clock is ahead of the machine's, which was set back",
+    meaning: "How far the engine's clock is ahead of the system clock after the system clock was set back",
     advice:
-      "Waits keep their length, but times that are shown are off by this. Set the machine's clock right, and let NTP keep it",
+      "Timers keep their duration, but displayed times are off by this amount. Correct the system clock and keep it synchronized with NTP",
   },
 } as const satisfies Readonly<Record<string, Family>>;
 
@@ -391,10 +421,10 @@ export const FAMILY_GROUPS = {
   "Attempts and steps": attempts,
   Schedules: schedules,
   "Limit rules": rules,
-  "Handlers' processes": handlers,
+  "Handler processes": handlers,
   Callers: callers,
-  "Log, checkpoints, disk": storage,
-  "Several servers": cluster,
+  "Log, checkpoints and disk": storage,
+  Cluster: cluster,
   Process: process,
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Family>>>>;
 

@@ -11,8 +11,8 @@ import { metricsDocument } from "./metrics-document.ts";
 
 const ROOT = new URL("../../../../", import.meta.url);
 
-test("docs/metrics.md contains the current table of metrics", () => {
-  assertGenerated("docs/metrics.md", metricsDocument(), "metrics");
+test("docs/reference/metrics.md contains the current table of metrics", () => {
+  assertGenerated("docs/reference/metrics.md", metricsDocument(), "metrics");
 });
 
 test("metric names follow the naming conventions", () => {
@@ -28,7 +28,7 @@ for (const file of [
   "deploy/prometheus/holdfast-alerts.yml",
   "deploy/prometheus/holdfast-alerts.test.yml",
   "deploy/grafana/holdfast-dashboard.json",
-  "docs/metrics.md",
+  "docs/reference/metrics.md",
 ]) {
   test(`${file} uses metrics and labels that exist`, () => {
     const text = readFileSync(new URL(file, ROOT), "utf8").replaceAll('\\"', '"');

@@ -38,6 +38,6 @@ export function readOutboxAddress(given: string, name: string): OutboxAddress {
   return { dialect, url, table, schema };
 }
 
-export function invalidOutbox(message: string, hint = "docs/outbox.md has examples."): HoldfastError {
+export function invalidOutbox(message: string, hint = "docs/guides/outbox.md has examples."): HoldfastError {
   return new HoldfastError("config-invalid", {}, { message, hint });
 }

@@ -2,7 +2,7 @@
  * The clock of one partition. It never goes backward and never stops. It equals the wall clock as long as the wall clock
  * only moves forward. If the wall clock is set back, this clock keeps counting and stays ahead from then on. If the latest
  * log record is ahead of the wall clock at startup, this clock continues from that record. See
- * docs/decisions/engine-clock.md.
+ * docs/internals/decisions/state-machine.md#the-engine-clock-never-goes-backward.
  */
 
 import type { Clock } from "../base/clock.ts";

@@ -1,4 +1,4 @@
-/** Creates ids for new invocations, either randomly or from an idempotency key. docs/identities.md explains when and why. */
+/** Creates ids for new invocations, either randomly or from an idempotency key. docs/concepts/idempotency.md explains when and why. */
 
 import { createHmac, hash, randomFillSync } from "node:crypto";
 

@@ -1,6 +1,6 @@
 /**
  * Translates the SQL that Restate's clients send, which is in DataFusion's dialect, to SQLite's dialect. Only the constructs
- * that those clients use are translated. docs/sql.md lists them.
+ * that those clients use are translated. docs/reference/sql.md lists them.
  */
 
 import { FIRST_OF_GROUP, isTimeUnit } from "./sql-functions.ts";

@@ -359,7 +359,7 @@ describe("the SQL dialect", () => {
       ordinal_position: 1,
       data_type: "UInt64",
       is_nullable: "YES",
-      description: "hash of the key; for Restate's tools",
+      description: "Hash of the key. Provided for Restate's tools",
     });
     const qualified = "SELECT count(*) AS n FROM restate.public.sys_invocation WHERE target_service_name = ?";
     assert.deepEqual(await harness.rows(qualified, ["nobody"]), [{ n: 0 }]);

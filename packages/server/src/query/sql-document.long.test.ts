@@ -8,8 +8,8 @@ import { QueryHarness, type Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
 import { views } from "./views/views.ts";
 
-test("docs/sql.md matches the view definitions", () => {
-  assertGenerated("docs/sql.md", sqlDocument());
+test("docs/reference/sql.md matches the view definitions", () => {
+  assertGenerated("docs/reference/sql.md", sqlDocument());
 });
 
 test("every column of every view can be selected on an empty server", async (t) => {
@@ -17,7 +17,7 @@ test("every column of every view can be selected on an empty server", async (t) 
   for (const { name } of views) assert.deepEqual(await harness.rows(`SELECT * FROM ${name}`), []);
 });
 
-test("every example query in docs/sql.md returns the rows that it describes", async (t) => {
+test("every example query in docs/reference/sql.md returns the rows that it describes", async (t) => {
   const { harness, ids } = await startWorld(t);
   // Replace the values in the examples with values that exist in this test world.
   const present = [

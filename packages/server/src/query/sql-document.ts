@@ -1,22 +1,22 @@
-/** Generates docs/sql.md from a template and the view definitions. */
+/** Generates docs/reference/sql.md from a template and the view definitions. */
 
 import { QUERY_EXAMPLES } from "@holdfast/protocol";
 
 import { views } from "./views/views.ts";
 import { vqueueViews } from "./views/vqueue-views.ts";
 
-const HEADER = `# SQL over the engine's state
+const HEADER = `# SQL reference
 
-<!-- Made from packages/server/src/query. Change it there; UPDATE=1 with its tests rewrites this page. -->
+<!-- Generated from packages/server/src/query. Edit the source, then run its tests with UPDATE=1. -->
 
-One SELECT over invocations, journals, state and everything else the engine knows:
+You can query invocations, journals, state and other engine data with a SQL \`SELECT\` statement:
 
 \`\`\`sh
 holdfast sql "SELECT id, target, status FROM sys_invocation"
 curl localhost:9070/query --json '{"query":"SELECT id, target, status FROM sys_invocation"}'
 \`\`\`
 
-A query changes nothing. It sees the state of one moment, with everything that was acknowledged before the query was sent.
+Queries are read-only. Each query sees a consistent snapshot that includes everything the server acknowledged before you sent the query.
 
 ## Examples
 
@@ -24,64 +24,72 @@ ${QUERY_EXAMPLES.map(({ title, sql }) => `${title}:\n\n\`\`\`sql\n${sql}\n\`\`\`
 
 ## SQL dialect
 
-The dialect is SQLite's, with joins, subqueries, WITH, window functions and JSON functions (\`json_extract\`, \`json_each\`). For Restate's clients, which write for
-DataFusion, it also understands:
+Queries use the SQLite dialect, including joins, subqueries, \`WITH\`, window functions, and JSON functions such as \`json_extract\` and
+\`json_each\`. Restate's clients write queries for DataFusion, so the server also supports:
 
-- \`SHOW TABLES\`, \`SHOW COLUMNS FROM view\`, \`DESCRIBE view\`, \`information_schema.tables\` and \`information_schema.columns\`;
-- \`restate.public.sys_invocation\` and \`public.sys_invocation\` for the view;
-- the column \`index\` without quotes, \`ILIKE\`, \`CAST(x AS STRING)\`, and \`first_value(x ORDER BY y)\` as an aggregate;
-- \`now()\`, \`now() - interval '1 hour'\`, \`to_timestamp('2026-11-23T10:00:00Z')\`, \`date_trunc('hour', created_at)\`. Shorter:
-  \`ago('1h')\`.
+- \`SHOW TABLES\`, \`SHOW COLUMNS FROM view\`, \`DESCRIBE view\`, \`information_schema.tables\` and \`information_schema.columns\`
+- qualified view names, such as \`restate.public.sys_invocation\` and \`public.sys_invocation\`
+- the column name \`index\` without quotes, \`ILIKE\`, \`CAST(x AS STRING)\`, and \`first_value(x ORDER BY y)\` as an aggregate
+- \`now()\`, \`now() - interval '1 hour'\`, \`to_timestamp('2026-11-23T10:00:00Z')\` and \`date_trunc('hour', created_at)\`
 
-| type or feature | here |
+\`ago('1h')\` is a shorthand for \`now() - interval '1 hour'\`.
+
+| Type or feature | Behavior |
 |---|---|
-| times and durations | texts in ISO 8601 (\`2026-11-23T02:06:11.310Z\`, \`PT86400S\`). \`julianday(b) - julianday(a)\` is the difference in days |
-| comparisons with times | with \`ago('1h')\`, \`datetime('now', '-1 day')\`, \`'2026-12-19 23:59:59'\` (UTC), \`'2026-12-19T23:59:59+01:00'\`, a day or another time. Anything else is refused |
-| booleans | 0 and 1 in expressions; \`WHERE completed\` and \`completed = true\` work |
-| lists | JSON texts |
-| \`partition_key\` | compared as a signed number |
-| types in results | as in the view if the column has the same name there. Conditions (\`d.id IS NOT NULL AS is_there\`) are booleans |
-| columns with the same name | become one field of a JSON row: rename them with \`AS\` |
-| \`LIKE\` | ignores the case of ASCII letters |
-| \`x::type\`, \`array_agg\`, other intervals than after \`now()\`, other functions of DataFusion | not supported |
-| \`EXPLAIN\`, and everything else that is not a SELECT | refused |
-| \`Suspended\` in \`sys_journal_events\` | does not occur: the status alone shows a suspension |
+| Times and durations | Values are ISO 8601 strings, such as \`2026-11-23T02:06:11.310Z\` and \`PT86400S\`. \`julianday(b) - julianday(a)\` returns the difference in days. |
+| Time comparisons | You can compare a time with \`ago('1h')\`, \`datetime('now', '-1 day')\`, \`'2026-12-19 23:59:59'\` (UTC), \`'2026-12-19T23:59:59+01:00'\`, a date, or another time. Other comparisons are rejected. |
+| Booleans | Booleans are 0 and 1 in expressions. Both \`WHERE completed\` and \`completed = true\` work. |
+| Lists | Lists are JSON strings. |
+| \`partition_key\` | Values are compared as signed numbers. |
+| Result types | A result column has the type of the view column with the same name. A condition such as \`d.id IS NOT NULL AS is_there\` is a boolean. |
+| Duplicate column names | Columns with the same name are merged into one field of a JSON row. Rename them with \`AS\`. |
+| \`LIKE\` | Matching is case-insensitive for ASCII letters. |
 
-## Speed and limits
+The server rejects \`EXPLAIN\` and any other statement that is not a \`SELECT\`. It does not support \`x::type\`, \`array_agg\`, other DataFusion
+functions, or intervals that do not follow \`now()\`.
 
-- Columns that a query does not name cost nothing. \`id = '…'\` and \`status = '…'\` use an index; other conditions read every row. \`invoked_by_id = …\` reads every row once for the whole statement.
-- If something has changed since the last checkpoint, the engine first takes one. That is cheap for a person, but do not query in a loop without a pause.
-- A query runs in a separate process of low priority. It is ended at \`query.timeLimit\`, \`query.memoryBytesMax\`, \`query.rowsMax\` or
-  \`query.resultBytesMax\`, and the error names the limit. \`query.runningMax\` queries run at a time, \`query.waitingMax\` wait.
-- Messages and names are [shortened](http.md#long-texts-and-values) to 20,000 characters, in conditions as well. Payloads are whole:
-  leave their columns out, or select by \`raw_length\` or \`value_length\`, where they have megabytes.
-- While the store cannot be written, a query fails after its time limit, and so do those that wait behind it. Lists
-  (\`holdfast invocations list\`) still work.
-- An engine without a data directory has no queries.
+Unlike in Restate, \`sys_journal_events\` has no \`Suspended\` events. Use the invocation's status to find suspended invocations.
+
+## Performance and limits
+
+- The server computes only the columns that a query uses.
+- The conditions \`id = '…'\` and \`status = '…'\` use an index. Other conditions scan every row. \`invoked_by_id = …\` scans the rows once for
+  the whole statement.
+- If data has changed since the last checkpoint, the engine takes a checkpoint before it runs the query. This is cheap enough for
+  interactive use, but do not run queries in a tight loop.
+- Each query runs in a separate low-priority process. The server stops a query that exceeds \`query.timeLimit\`, \`query.memoryBytesMax\`,
+  \`query.rowsMax\` or \`query.resultBytesMax\`, and the error names the limit.
+- Up to \`query.runningMax\` queries run concurrently, and up to \`query.waitingMax\` more can wait.
+- Messages and names are [truncated](admin-api.md#truncation) to 20,000 characters, including in conditions.
+- Payloads are not truncated. If your payloads are large, omit their columns, or filter by \`raw_length\` or \`value_length\`.
+- While the store cannot be written, queries fail with a timeout, including queries that are waiting to run.
+  \`holdfast invocations list\` still works.
+- An engine without a data directory does not support queries.
 
 ## POST /query
 
-The body is \`{"query": "SELECT … WHERE status = ?", "parameters": ["paused"]}\`, with a value for each \`?\`. The paths are \`/query\` and
-\`/v2/query\` to \`/v5/query\`. The response is sent when it is complete. Its form depends on the header \`accept\`:
+Send the query to \`/query\` on the admin port. The paths \`/v2/query\` to \`/v5/query\` are equivalent. The body has the form
+\`{"query": "SELECT … WHERE status = ?", "parameters": ["paused"]}\`, with one parameter for each \`?\`. The server responds when the whole
+result is ready. The \`accept\` header selects the format:
 
-| \`accept\` | response |
+| \`accept\` | Response |
 |---|---|
-| \`application/json\`, exactly | \`{"rows": [{"id": "inv_1…"}]}\`: without NULL values, bytes in hexadecimal, whole numbers with all their digits |
+| Exactly \`application/json\` | \`{"rows": [{"id": "inv_1…"}]}\`. NULL values are omitted, bytes are hexadecimal, and integers keep all their digits. |
 | \`application/vnd.holdfast.table+json\` | \`{"columns": ["id"], "rows": [["inv_1…"]]}\` |
-| anything else | an Arrow IPC stream, \`application/vnd.apache.arrow.stream\` |
+| Any other value | An Arrow IPC stream (\`application/vnd.apache.arrow.stream\`) |
 
-With a token of the role [viewer](http.md#who-may-what), columns that are marked as payloads are NULL, in conditions as well.
+For a token with the role [viewer](../operations/security.md#roles), the columns marked "payload" are NULL, including in conditions.
 
 ## Views
 
 `;
 
 const EMPTY_HEADER = `
-### Views without rows
+### Empty views
 
-Restate's tools also read these. They are empty, because there are no vqueues here.
+These views exist because Restate's tools read them. They are always empty, because Holdfast has no vqueues.
 
-| view | meaning | columns |
+| View | Description | Columns |
 |---|---|---|
 `;
 
@@ -92,12 +100,12 @@ export function sqlDocument(): string {
       ({ name: column, type, meaning: about, isPayload }) =>
         `| \`${column}\` | ${type} | ${about}${isPayload === true ? " (payload)" : ""} |\n`,
     );
-    return `\n### ${name}\n\n${meaning}\n\n| column | type | meaning |\n|---|---|---|\n${rows.join("")}`;
+    return `\n### ${name}\n\n${meaning}\n\n| Column | Type | Description |\n|---|---|---|\n${rows.join("")}`;
   });
   const empty = vqueueViews.map(({ name, meaning, columns }) => {
     const names = columns.map((column) => `\`${column.name}\``);
     return `| \`${name}\` | ${meaning} | ${names.join(" ")} |\n`;
   });
   const contents = filled.map(({ name, meaning }) => `| [${name}](#${name}) | ${meaning} |\n`);
-  return `${HEADER}| view | rows |\n|---|---|\n${contents.join("")}${sections.join("")}${EMPTY_HEADER}${empty.join("")}`;
+  return `${HEADER}| View | Contents |\n|---|---|\n${contents.join("")}${sections.join("")}${EMPTY_HEADER}${empty.join("")}`;
 }

@@ -1,4 +1,4 @@
-/** Defines a view: its columns, their meaning and how each is computed. `docs/sql.md` is generated from the definitions. */
+/** Defines a view: its columns, their meaning and how each is computed. `docs/reference/sql.md` is generated from the definitions. */
 
 import { detailed } from "../base/shown-length.ts";
 import type { ColumnType, Readable } from "./cell.ts";

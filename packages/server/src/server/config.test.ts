@@ -223,6 +223,6 @@ test("every environment variable name maps to exactly one setting", () => {
   assert.equal(new Set(names).size, names.length);
 });
 
-test("docs/configuration.md matches the table of settings", () => {
-  assertGenerated("docs/configuration.md", configurationDocument());
+test("docs/reference/configuration.md matches the table of settings", () => {
+  assertGenerated("docs/reference/configuration.md", configurationDocument());
 });

@@ -133,7 +133,7 @@ function settingFor(key: string, where: string): Setting {
   throw invalid(
     `${where} sets "${key}", which is no setting`,
     suggestion === undefined
-      ? "See docs/configuration.md for all settings."
+      ? "See docs/reference/configuration.md for all settings."
       : `Did you mean "${suggestion}"?`,
   );
 }

@@ -1,4 +1,4 @@
-/** Generates `docs/configuration.md` from the table of settings. */
+/** Generates `docs/reference/configuration.md` from the table of settings. */
 
 import { shownSetting } from "@holdfast/protocol";
 
@@ -6,28 +6,32 @@ import { environmentName, settings, type Setting } from "./settings.ts";
 
 const HEADER = `# Configuration
 
-Settings come from these places; later ones override earlier ones:
+The server reads its settings from the following sources. A later source overrides an earlier one.
 
-1. the defaults below
-2. a JSON file: \`--config FILE\` or \`HOLDFAST_CONFIG\`
-3. environment variables, named in the last column
-4. arguments: \`--set ingress.bodyBytesMax=20MiB\`
+1. The defaults listed on this page
+2. A JSON file, specified with \`--config FILE\` or \`HOLDFAST_CONFIG\`
+3. Environment variables
+4. Command-line arguments, such as \`--set ingress.bodyBytesMax=20MiB\`
 
-Write durations with their unit, "10m" or "3d": a number alone is milliseconds, and gives a warning. Sizes can be written as "10MiB",
-lists with commas or as JSON. An unknown key is an error with a suggestion. A setting with an error is a
-limit, and the error names it. \`holdfast config\` shows the values in force and where they were set.
+Run \`holdfast config\` to see the effective value of each setting and where it was set.
 
-An unknown variable \`HOLDFAST_…\` is ignored with a warning, unless it is a letter or two from a setting: that is an error. The variables of
-the command line, and those that Kubernetes sets for services, are ignored silently.
+Write a duration with a unit, such as \`10m\` or \`3d\`. A number without a unit means milliseconds and produces a warning. You can write
+a size with a unit, such as \`10MiB\`. Write a list as comma-separated values or as a JSON array.
 
-**File descriptors.** Each connection takes one. On Linux the server keeps 64 for its log, its checkpoint and connections to handlers. If
-\`ulimit -n\` is too low for \`ingress.connectionsMax\` and \`admin.connectionsMax\`, it lowers them, three parts for the ingress to one for the
-admin API, and prints a warning at the start.
+An unknown setting is an error, and the message suggests the closest match. An unknown \`HOLDFAST_…\` variable is ignored with a warning.
+However, a variable that differs from a setting by only one or two letters is treated as a typo and is an error. The server silently
+ignores the CLI's variables and the variables that Kubernetes sets for services.
+
+If a setting is a limit, the "Error" column shows the error that a request gets when it exceeds the limit.
+
+**File descriptors.** Each connection uses one file descriptor. On Linux, the server reserves 64 descriptors for its log, its checkpoint
+and its connections to handlers. If \`ulimit -n\` is too low for \`ingress.connectionsMax\` and \`admin.connectionsMax\`, the server lowers both
+limits and logs a warning at startup. It gives three quarters of the available descriptors to the ingress and one quarter to the admin API.
 
 This page is generated from \`packages/server/src/server/settings.ts\`.
 `;
 
-const TABLE = "| key | default | meaning | error | environment |\n|---|---|---|---|---|\n";
+const TABLE = "| Setting | Default | Description | Error | Environment variable |\n|---|---|---|---|---|\n";
 
 /** Returns the document, with one section for each top-level key prefix. */
 export function configurationDocument(): string {
@@ -35,13 +39,14 @@ export function configurationDocument(): string {
   let section = "";
   for (const [key, setting] of Object.entries(settings as Record<string, Setting>)) {
     const [word = key] = key.split(".");
-    if (word !== section) text += `\n## ${word}\n\n${TABLE}`;
+    if (word !== section) text += `\n## \`${word}\`\n\n${TABLE}`;
     section = word;
     const error =
       setting.type === "number" && setting.code !== undefined
-        ? `[${setting.code}](errors.md#${setting.code})`
+        ? `[${setting.code}](../errors.md#${setting.code})`
         : "";
-    text += `| \`${key}\` | ${showDefault(setting)} | ${setting.meaning} | ${error} | \`${environmentName(key)}\` |\n`;
+    const meaning = setting.meaning.replaceAll(/docs\/([\w/#.-]+\w)/g, "[$&](../$1)");
+    text += `| \`${key}\` | ${showDefault(setting)} | ${meaning}. | ${error} | \`${environmentName(key)}\` |\n`;
   }
   return text;
 }

@@ -51,8 +51,11 @@ describe("variables of Restate's test harnesses", () => {
     assert.deepEqual(warnings, []);
   });
 
-  it("are exactly those listed in docs/test-harnesses.md", () => {
-    const document = readFileSync(new URL("../../../../docs/test-harnesses.md", import.meta.url), "utf8");
+  it("are exactly those listed in docs/reference/restate-test-harnesses.md", () => {
+    const document = readFileSync(
+      new URL("../../../../docs/reference/restate-test-harnesses.md", import.meta.url),
+      "utf8",
+    );
     const rows = [...document.matchAll(/^\| `(RESTATE_\w+)` \|/gm)].map(([, name]) => name);
     assert.deepEqual(rows, Object.keys(environment));
   });

@@ -1,6 +1,6 @@
 /**
  * Defines every server setting in one table: its key, its default, its meaning and the error for exceeding it. `config.ts`
- * reads the values, and `docs/configuration.md` and `GET /limits` are generated from the table. An embedded engine has the
+ * reads the values, and `docs/reference/configuration.md` and `GET /limits` are generated from the table. An embedded engine has the
  * same defaults, so the defaults of engine settings are imported from the engine.
  */
 
@@ -100,49 +100,82 @@ function port(defaultPort: number, meaning: string): NumberSetting {
 }
 
 export const settings = {
-  data: text("holdfast-data", "Directory of log and checkpoints. One process at a time"),
+  data: text(
+    "holdfast-data",
+    "Directory for the log and the checkpoints. Only one process can use it at a time",
+  ),
 
-  "ingress.host": text("127.0.0.1", "Address the ingress listens on"),
-  "ingress.port": port(8080, "Port of the ingress; 0 takes a free one"),
+  "ingress.host": text("127.0.0.1", "Address that the ingress listens on"),
+  "ingress.port": port(8080, "Port of the ingress. 0 selects a free port"),
   "ingress.hosts": list(
     [],
-    "More names that the Host header may have. Empty, and not on a loopback address: any name",
+    "Additional host names to accept in the Host header. If the list is empty and ingress.host is not a loopback address, " +
+      "any name is accepted",
     "host",
   ),
   "ingress.tls.certFile": text(
     "",
-    "Certificate of the ingress in PEM, followed by those that lead to its authority. The port then accepts only https",
+    "PEM file with the TLS certificate of the ingress, followed by its intermediate certificates. If set, the port accepts only HTTPS",
   ),
   "ingress.tls.keyFile": text(
     "",
-    "Private key of that certificate, PEM without a passphrase. Empty: it is in the same file",
+    "PEM file with the private key of the ingress, without a passphrase. If empty, the key is read from the certificate file",
   ),
   "ingress.tls.minVersion": choice(
     "tlsv1.2",
     ["tlsv1.2", "tlsv1.3"],
-    "Oldest version of TLS that clients may use",
+    "Minimum TLS version that clients of the ingress may use",
   ),
-  "ingress.bodyBytesMax": bytes(call.bodyBytesMax, "Body of one request", "body-too-large"),
+  "ingress.bodyBytesMax": bytes(call.bodyBytesMax, "Maximum size of a request body", "body-too-large"),
   "ingress.receivingBytesMax": bytes(
     256 * MIB,
-    "Bodies being received at a time, by ingress and admin together; each received piece counts 512 bytes more",
+    "Maximum total size of the bodies that the ingress and the admin API are receiving concurrently. Each received chunk " +
+      "counts as 512 additional bytes",
     "overloaded",
   ),
-  "ingress.headerBytesMax": bytes(32 * KIB, "All headers of one request", "header-too-large"),
-  "ingress.headersMax": count(100, "Number of headers of one request", "header-too-large"),
-  "ingress.urlBytesMax": bytes(8 * KIB, "Path and query of one request", "url-too-long"),
-  "ingress.keyBytesMax": bytes(call.keyBytesMax, "Key of an object or workflow", "key-invalid"),
+  "ingress.headerBytesMax": bytes(
+    32 * KIB,
+    "Maximum total size of the headers of a request",
+    "header-too-large",
+  ),
+  "ingress.headersMax": count(100, "Maximum number of headers in a request", "header-too-large"),
+  "ingress.urlBytesMax": bytes(
+    8 * KIB,
+    "Maximum size of the path and query string of a request",
+    "url-too-long",
+  ),
+  "ingress.keyBytesMax": bytes(
+    call.keyBytesMax,
+    "Maximum size of an object key or workflow key",
+    "key-invalid",
+  ),
   "ingress.idempotencyKeyBytesMax": bytes(
     call.idempotencyKeyBytesMax,
-    "Idempotency key",
+    "Maximum size of an idempotency key",
     "idempotency-key-invalid",
   ),
-  "ingress.jsonDepthMax": count(call.jsonDepthMax, "Nesting of a JSON body", "body-invalid-json"),
-  "ingress.connectionsMax": count(10_000, "Open connections", "overloaded"),
-  "ingress.waitingCallsMax": count(100_000, "Calls waiting for their result at a time", "overloaded"),
-  "ingress.requestTimeout": duration(60 * SECOND, "Time for a request to arrive", SECOND),
-  "ingress.idleTimeout": duration(75 * SECOND, "Time until an idle connection is closed", SECOND),
-  "ingress.corsOrigins": list([], 'Origins whose pages may call; "*" for all', "origin"),
+  "ingress.jsonDepthMax": count(
+    call.jsonDepthMax,
+    "Maximum nesting depth of a JSON body",
+    "body-invalid-json",
+  ),
+  "ingress.connectionsMax": count(10_000, "Maximum number of open connections to the ingress", "overloaded"),
+  "ingress.waitingCallsMax": count(
+    100_000,
+    "Maximum number of calls that wait for their result concurrently",
+    "overloaded",
+  ),
+  "ingress.requestTimeout": duration(
+    60 * SECOND,
+    "Timeout for receiving the headers and body of a request",
+    SECOND,
+  ),
+  "ingress.idleTimeout": duration(75 * SECOND, "Time after which an idle connection is closed", SECOND),
+  "ingress.corsOrigins": list(
+    [],
+    'Origins that may send cross-origin (CORS) requests. "*" allows all origins',
+    "origin",
+  ),
   "ingress.storedHeaders": list(
     [
       "content-type",
@@ -158,245 +191,291 @@ export const settings = {
       "!x-api-key",
       "!x-auth-*",
     ],
-    "Request headers that are stored in the journal and given to handlers. Credentials never are",
+    "Request headers that are stored in the journal and passed to handlers. Credentials are never stored",
   ),
 
   "ingress.auth": choice(
     "off",
     ["off", "token", "jwt"],
-    "Who may call: everyone (off), callers with one of ingress.tokens (token), or with a signed JWT (jwt)",
+    "Authentication of callers: none (off), a token from ingress.tokens (token), or a signed JWT (jwt)",
   ),
   "ingress.tokens": secret(
-    list([], "Callers and their tokens, each as NAME=SHA256 with the token's hash in hex"),
+    list([], "Tokens of callers, each as NAME=SHA256, where SHA256 is the hash of the token in hex"),
   ),
-  "ingress.jwt.jwksUrl": text("", "Address of the issuer's public keys; https, or http on this machine"),
-  "ingress.jwt.issuer": text("", "The iss that every token must have"),
-  "ingress.jwt.audiences": list([], "A token's aud must be one of them"),
-  "ingress.jwt.algorithms": list(jwtAlgorithms, "Algorithms that a token may be signed with"),
-  "ingress.jwt.clockSkew": duration(60 * SECOND, "Accepted difference to the issuer's clock"),
+  "ingress.jwt.jwksUrl": text(
+    "",
+    "URL of the issuer's public keys (JWKS). It must use https, unless it points to this machine",
+  ),
+  "ingress.jwt.issuer": text("", "Required value of the iss claim"),
+  "ingress.jwt.audiences": list([], "Accepted values of the aud claim"),
+  "ingress.jwt.algorithms": list(jwtAlgorithms, "Accepted signature algorithms"),
+  "ingress.jwt.clockSkew": duration(
+    60 * SECOND,
+    "Tolerated difference between the server's clock and the issuer's clock",
+  ),
   "ingress.principalRateMax": count(
     10_000,
-    "Requests a second from one caller, with ingress.auth",
+    "Maximum number of requests per second from one authenticated caller. Applies only with ingress.auth",
     "rate-limited",
   ),
-  "ingress.authFailuresMax": count(60, "Invalid tokens a minute from one address", "rate-limited"),
+  "ingress.authFailuresMax": count(
+    60,
+    "Maximum number of invalid tokens per minute from one client address",
+    "rate-limited",
+  ),
   "ingress.trustedProxies": list(
     [],
-    'Proxies whose X-Forwarded-For says what that address is: "loopback", "private", addresses, blocks such as 10.1.0.0/16',
+    'Proxies whose X-Forwarded-For header is trusted for the client address: "loopback", "private", IP addresses, or CIDR ' +
+      "blocks such as 10.1.0.0/16",
   ),
 
   "admin.host": text(
     "127.0.0.1",
-    "Address the admin API listens on. Addresses other than loopback need a token (admin.token, admin.tokens) or admin.open",
+    "Address that the admin API listens on. A non-loopback address requires a token (admin.token or admin.tokens) or admin.open",
   ),
-  "admin.port": port(9070, "Port of the admin API; 0 takes a free one"),
-  "admin.hosts": list([], "More names that the Host header may have", "host"),
+  "admin.port": port(9070, "Port of the admin API. 0 selects a free port"),
+  "admin.hosts": list([], "Additional host names to accept in the Host header", "host"),
   "admin.token": secret(
     text(
       "",
-      "Bearer token of the role admin. Without it and admin.tokens, admin requests need none, on loopback addresses only",
+      "Bearer token with the role admin. If neither this setting nor admin.tokens is set, the admin API requires no token and " +
+        "listens only on a loopback address",
     ),
   ),
   "admin.tokens": secret(
     list(
       [],
-      "Tokens of people and programs, each as NAME:ROLE=SHA256 with the token's hash in hex; roles are viewer, operator and admin (docs/http.md#who-may-what)",
+      "Named tokens for people and programs, each as NAME:ROLE=SHA256, where SHA256 is the hash of the token in hex. The roles " +
+        "are viewer, operator and admin (docs/operations/security.md#roles)",
     ),
   ),
   "admin.open": choice(
     "off",
     ["off", "on"],
-    "Allows other machines to use the admin API without a token. They can register code and read everything: for tests only",
+    "Allows other machines to use the admin API without a token. Any client can then register code and read all data, so use " +
+      "this only for tests",
   ),
   "admin.tls.certFile": text(
     "",
-    "Certificate of the admin API, like ingress.tls.certFile. It may be the same file",
+    "PEM file with the TLS certificate of the admin API. It may be the same file as ingress.tls.certFile",
   ),
   "admin.tls.keyFile": text(
     "",
-    "Private key of that certificate, PEM without a passphrase. Empty: it is in the same file",
+    "PEM file with the private key of the admin API, without a passphrase. If empty, the key is read from the certificate file",
   ),
   "admin.tls.minVersion": choice(
     "tlsv1.2",
     ["tlsv1.2", "tlsv1.3"],
-    "Oldest version of TLS that clients may use",
+    "Minimum TLS version that clients of the admin API may use",
   ),
   "admin.http2": choice(
     "off",
     ["off", "on"],
-    "Accepts HTTP/2 as well: with TLS, and from clients that begin with it without TLS, as the test harness for Rust does",
+    "Also accepts HTTP/2, both over TLS and in cleartext with prior knowledge. Restate's test harness for Rust requires this",
   ),
-  "admin.bodyBytesMax": bytes(10 * MIB, "Body of one admin request", "body-too-large"),
-  "admin.connectionsMax": count(1_000, "Open connections", "overloaded"),
+  "admin.bodyBytesMax": bytes(10 * MIB, "Maximum size of the body of an admin request", "body-too-large"),
+  "admin.connectionsMax": count(1_000, "Maximum number of open connections to the admin API", "overloaded"),
 
   "audit.keptFor": duration(
     365 * DAY,
-    "How long the record of who did what is kept (docs/http.md#who-did-what)",
+    "Retention period of the audit log (docs/operations/security.md#audit-log)",
   ),
-  "audit.entriesMax": count(10_000, "Entries of that record. Beyond this number the oldest are removed"),
+  "audit.entriesMax": count(
+    10_000,
+    "Maximum number of entries in the audit log. The oldest entries are removed first",
+  ),
 
   "incidents.receivers": secret(
     list(
       [],
-      "Receivers of alerts, each as NAME=URL followed by options: Slack, Discord, Teams, Google Chat, PagerDuty or a webhook (docs/alerts.md)",
+      "Alert receivers, each as NAME=URL followed by options: Slack, Discord, Teams, Google Chat, PagerDuty or a webhook " +
+        "(docs/operations/alerts.md)",
     ),
   ),
   "incidents.webhook": secret(
-    text("", "URL and options of one more receiver, which has the name webhook. Empty: none"),
+    text("", "URL and options of an additional alert receiver, which is named webhook"),
   ),
   "incidents.consoleUrl": text(
     "",
-    "Public URL of the console, for the links in alerts and metrics. Empty: the URL of the admin port",
+    "Public URL of the console, used for links in alerts and metrics. If empty, the URL of the admin port is used",
   ),
 
-  "query.timeLimit": limit("ms", 30 * SECOND, "Time for one query", "query-limit-exceeded"),
-  "query.rowsMax": count(100_000, "Rows in a query's result", "query-limit-exceeded"),
-  "query.resultBytesMax": bytes(32 * MIB, "Size of a query's result", "query-limit-exceeded"),
+  "query.timeLimit": limit("ms", 30 * SECOND, "Timeout of a SQL query", "query-limit-exceeded"),
+  "query.rowsMax": count(100_000, "Maximum number of rows in a query result", "query-limit-exceeded"),
+  "query.resultBytesMax": bytes(32 * MIB, "Maximum size of a query result", "query-limit-exceeded"),
   "query.memoryBytesMax": limit(
     "bytes",
     512 * MIB,
-    "Memory of the process that runs a query; at least 128 MiB",
+    "Memory limit of the process that runs a query. The minimum is 128 MiB",
     "query-limit-exceeded",
   ),
-  "query.runningMax": count(2, "Queries running at a time, each in a process of its own"),
-  "query.waitingMax": count(16, "More queries that may wait", "overloaded"),
+  "query.runningMax": count(2, "Maximum number of concurrent queries. Each query runs in its own process"),
+  "query.waitingMax": count(16, "Maximum number of queries that wait to run", "overloaded"),
 
   "ids.secret": secret(
     text(
       "",
-      "Makes ids that are derived from idempotency keys unguessable. A server with another one than its data does not start",
+      "Secret that makes ids derived from idempotency keys unguessable. The server does not start if its data was written with " +
+        "a different secret",
     ),
   ),
   "ids.formerSecret": secret(
     text(
       "",
-      "To change ids.secret: the one before, or none if there was none. Keys that were used with it go on counting (docs/http.md#change-the-secret-of-ids)",
+      "Previous value of ids.secret during a rotation, or none if no secret was set. Idempotency keys used before the rotation " +
+        "remain valid (docs/operations/security.md#rotate-the-id-secret)",
     ),
   ),
 
   "deployments.allowedNetworks": list(
     [],
-    'Addresses that deployments may have: "loopback", "private", addresses, blocks such as 10.1.0.0/16. Empty: all that are not denied',
+    'Networks in which deployments are allowed: "loopback", "private", IP addresses, or CIDR blocks such as 10.1.0.0/16. If ' +
+      "empty, every address that is not denied is allowed",
   ),
   "deployments.deniedNetworks": list(
     [],
-    'Addresses that they may not have. In production, deny "loopback" and "private", or set the allowed ones',
+    'Networks in which deployments are not allowed. In production, deny "loopback" and "private", or set deployments.allowedNetworks',
   ),
 
   "identity.sign": choice(
     "on",
     ["on", "off"],
-    "Signs requests to handlers, so that they can accept only this engine (identityKeys of serve)",
+    "Signs requests to handlers, so that handlers can accept requests only from this engine (see the identityKeys option of serve)",
   ),
   "identity.keyFile": text(
     "",
-    "Ed25519 private key, PEM, mode 0600; created if it is missing. Empty: identity.pem in data",
+    "PEM file with the Ed25519 signing key, with mode 0600. The file is created if it is missing. If empty, identity.pem in " +
+      "the data directory is used",
   ),
 
   "tracing.endpoint": text(
     "",
-    "Collector to which spans of every invocation are sent over OTLP: http://host:4317 for gRPC, http://host:4318/v1/traces for HTTP (or otlp+http://host:4318). Empty: none",
+    "OpenTelemetry collector that receives spans over OTLP: http://host:4317 for gRPC, or http://host:4318/v1/traces (or " +
+      "otlp+http://host:4318) for HTTP. If empty, no spans are exported",
   ),
-  "tracing.headers": secret(list([], "Headers of requests to the collector, NAME=VALUE each")),
+  "tracing.headers": secret(list([], "Headers to send to the collector, each as NAME=VALUE")),
   "tracing.serviceName": text("holdfast", "Name of the server in traces (service.name)"),
 
-  "logging.level": choice("info", LOG_LEVELS, "Least severe lines of the server's messages on stderr"),
+  "logging.level": choice(
+    "info",
+    LOG_LEVELS,
+    "Minimum severity of the messages that the server logs to stderr",
+  ),
   "logging.format": choice(
     "auto",
     ["auto", "text", "json"],
-    "Their form. auto: text on a terminal, JSON elsewhere",
+    "Format of log messages. auto selects text on a terminal and JSON otherwise",
   ),
 
   "log.url": secret(
     text(
       "",
-      "Address of a log that several servers share, so that another one goes on when a machine dies (docs/cluster.md): postgres://…, nats://…. Empty: the log is in data",
+      "URL of a log that several servers share for failover: postgres://… or nats://… (docs/operations/high-availability.md). " +
+        "If empty, the log is stored in the data directory",
     ),
   ),
   "log.segmentBytes": bytes(SEGMENT_BYTES_DEFAULT, "Size of a log segment"),
   "batch.bytesMax": bytes(
     engine.batchBytesMax,
-    "Size at which a batch of records is written without waiting for more",
+    "Size at which a batch of records is written without waiting for more records",
   ),
   "batch.pendingBytesMax": bytes(
     engine.pendingBytesMax,
-    "Accepted data that is not yet durable; more is refused",
+    "Maximum size of accepted data that is not yet durable. Above this size, new work is rejected",
     "overloaded",
   ),
-  "checkpoint.dirtyRows": count(checkpoint.dirtyRows, "Changed rows after which a checkpoint is taken"),
+  "checkpoint.dirtyRows": count(checkpoint.dirtyRows, "Number of changed rows that triggers a checkpoint"),
   "checkpoint.logBytes": bytes(
     checkpoint.logBytes,
-    "Log size since the last checkpoint after which one is taken",
+    "Growth of the log since the last checkpoint that triggers a new checkpoint",
   ),
   "checkpoint.interval": duration(
     checkpoint.intervalMs,
-    "Longest time from a change to the next checkpoint",
+    "Maximum time between a change and the next checkpoint",
     100,
   ),
 
   "cluster.name": text(
     "",
-    "Name of this server among those with the same log.url. Empty: that of the machine",
+    "Name of this server among the servers with the same log.url. If empty, the host name is used",
   ),
   "cluster.host": text(
     "",
-    "Address at which the other servers reach this one. Empty: the one with which it has reached the shared log",
+    "Address at which the other servers reach this server. If empty, the local address of the connection to the shared log is used",
   ),
-  "cluster.port": port(0, "Port for the other servers; 0 takes a free one"),
+  "cluster.port": port(0, "Port on which the other servers reach this server. 0 selects a free port"),
   "cluster.takeOverAfter": duration(
     1_500,
-    "Time without a sign of the leading server after which another one takes over",
+    "Time without a heartbeat from the leader after which another server takes over",
     SECOND,
   ),
   "cluster.checkpoints": text(
     "",
-    "Where checkpoints are kept that outlive all servers: s3://bucket/prefix (with backup.endpoint and backup.region). Empty: in the system of the shared log",
+    "Location of the shared checkpoints: s3://bucket/prefix (with backup.endpoint and backup.region). If empty, they are " +
+      "stored in the system that holds the shared log",
   ),
 
   "outbox.url": secret(
     text(
       "",
-      "Database with a table whose rows start invocations (docs/outbox.md): postgres://…, mysql://…, sqlite:PATH. Empty: none",
+      "URL of the database that holds the outbox table: postgres://…, mysql://… or sqlite:PATH (docs/guides/outbox.md). If " +
+        "empty, the outbox is disabled",
     ),
   ),
   "outbox.table": text(
     OUTBOX_DEFAULTS.table,
-    "Name of that table, or SCHEMA.NAME. It is created if it is missing",
+    "Name of the outbox table, as NAME or SCHEMA.NAME. The table is created if it is missing",
   ),
-  "outbox.interval": duration(OUTBOX_DEFAULTS.intervalMs, "Polling interval while that table is empty", 1),
+  "outbox.interval": duration(
+    OUTBOX_DEFAULTS.intervalMs,
+    "Polling interval while the outbox table is empty",
+    1,
+  ),
   "outbox.largeIntegers": choice(
     "reject",
     ["reject", "accept"],
-    "What happens to a row whose input has an integer that a JavaScript handler would round",
+    "Whether to reject or accept a row whose input contains an integer that a JavaScript handler would round",
   ),
 
   "backup.to": text(
     "",
-    "Where backups are kept that the server makes by itself: s3://bucket/prefix, or a directory. Empty: it makes none",
+    "Destination of scheduled backups: s3://bucket/prefix or a directory. If empty, scheduled backups are disabled",
   ),
-  "backup.interval": duration(1 * DAY, "Time from one backup to the next", MINUTE),
-  "backup.keep": count(7, "Backups that are kept; the oldest are removed"),
-  "backup.endpoint": text("", "Address of the S3-compatible store. Empty: AWS_ENDPOINT_URL, or AWS"),
-  "backup.region": text("", "Its region. Empty: AWS_REGION, or us-east-1"),
-  "backup.rateMax": bytes(64 * MIB, "Bytes a second that a backup reads, so that the server stays quick"),
+  "backup.interval": duration(1 * DAY, "Interval between scheduled backups", MINUTE),
+  "backup.keep": count(7, "Number of scheduled backups to keep. Older backups are removed"),
+  "backup.endpoint": text(
+    "",
+    "URL of the S3-compatible store. If empty, AWS_ENDPOINT_URL is used, or else AWS",
+  ),
+  "backup.region": text(
+    "",
+    "Region of the S3-compatible store. If empty, AWS_REGION is used, or else us-east-1",
+  ),
+  "backup.rateMax": bytes(
+    64 * MIB,
+    "Maximum number of bytes per second that a backup reads. The limit keeps the server responsive",
+  ),
 
   "session.messageBytesMax": bytes(
     engine.messageBytesMax,
-    "One message between engine and handler",
+    "Maximum size of a message between the engine and a handler",
     "message-too-large",
   ),
-  "session.attemptsMax": count(engine.attemptsMax, "Attempts running at a time; more wait"),
+  "session.attemptsMax": count(
+    engine.attemptsMax,
+    "Maximum number of concurrent attempts. Further attempts wait",
+  ),
   "session.inactivityTimeout": duration(
     fold.inactivityTimeoutMs,
-    "Time without a message after which a handler is asked to suspend",
+    "Time without a message after which the engine asks a handler to suspend",
   ),
   "session.abortTimeout": duration(
     fold.abortTimeoutMs,
-    "Time after that until its attempt is aborted. With the default, a running step may take longer",
+    "Time after the inactivity timeout at which the attempt is aborted. With the default value, a running step is not aborted",
   ),
   "session.drainTimeout": duration(
     5_000,
-    "How long a server that stops waits for running steps. 0: it aborts them",
+    "Time that the server waits for running steps during shutdown. 0 aborts them immediately",
   ),
 
   "restate.protocolVersionMax": {
@@ -406,69 +485,83 @@ export const settings = {
     min: PROTOCOL_VERSION_MIN,
     max: PROTOCOL_VERSION_MAX,
     meaning:
-      "Newest version of Restate's service protocol to use with its SDKs, 5 to 7. Invocations keep the version they started with",
+      "Highest version of Restate's service protocol to use with Restate's SDKs, from 5 to 7. An invocation keeps the version " +
+      "that it started with",
   },
   "restate.environment": choice(
     "off",
     ["off", "on"],
-    "Reads the environment variables of Restate's test harnesses (docs/test-harnesses.md)",
+    "Reads the environment variables that Restate's test harnesses set (docs/reference/restate-test-harnesses.md)",
   ),
 
-  "retry.initialInterval": duration(retry.initialIntervalMs, "Wait before the second attempt"),
+  "retry.initialInterval": duration(retry.initialIntervalMs, "Delay before the first retry"),
   "retry.factor": {
     type: "number",
     unit: "count",
     default: retry.factor,
     min: 1,
     max: 100,
-    meaning: "Growth of the wait with each attempt",
+    meaning: "Factor by which the delay grows with each retry (exponential backoff)",
   },
-  "retry.maxInterval": duration(retry.maxIntervalMs, "Longest wait between attempts"),
+  "retry.maxInterval": duration(retry.maxIntervalMs, "Maximum delay between attempts"),
   "retry.maxAttempts": count(
     retry.maxAttempts,
-    "Attempts without progress before retry.onMaxAttempts applies",
+    "Number of attempts without progress after which retry.onMaxAttempts applies",
   ),
   "retry.crashesMax": count(
     engine.crashesMax,
-    "Crashes of the engine in a row after which an invocation that ran in each, and finished no step, is suspected of causing them",
+    "Number of consecutive engine crashes after which an invocation is suspected of causing them, if it was running in each " +
+      "crash and finished no step",
   ),
   "retry.onMaxAttempts": choice(
     retry.onMaxAttempts,
     ["pause", "kill"],
-    "After the last attempt: pause the invocation until it is resumed, or end it as failed",
+    "Action after the last attempt: pause the invocation until it is resumed (pause), or fail it (kill)",
   ),
 
   "retention.journal": duration(
     fold.journalRetentionMs,
-    "How long a completed invocation and its journal are kept",
+    "Retention period of a completed invocation and its journal",
   ),
   "retention.idempotency": duration(
     fold.idempotencyRetentionMs,
-    "How long a result is kept for its idempotency key",
+    "Retention period of the result of a call with an idempotency key",
   ),
   "retention.workflow": duration(
     fold.workflowRetentionMs,
-    "How long a workflow's result, state and promises are kept, and promises that were settled before it started",
+    "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
   ),
   "retention.diskBudgetBytes": bytes(
     engine.diskBudgetBytes,
-    "Disk space for completed invocations. The oldest are removed first, but none that an idempotency key or workflow needs",
+    "Disk space for completed invocations. The oldest are removed first, except those that an idempotency key or a workflow still needs",
   ),
   "retention.interval": duration(
     RETENTION_INTERVAL_MS,
-    "Time between two searches for expired invocations",
+    "Interval between scans for expired invocations",
     100,
   ),
 
   "limits.journalEntriesMax": count(
     fold.journalEntriesMax,
-    "Entries of one journal; a longer one pauses its invocation",
+    "Maximum number of entries in a journal. An invocation that exceeds it is paused",
     "journal-too-long",
   ),
-  "limits.journalBytesMax": bytes(fold.journalBytesMax, "Bytes of one journal", "journal-too-long"),
-  "limits.stateValueBytesMax": bytes(fold.stateValueBytesMax, "One state value", "message-too-large"),
-  "limits.stateBytesMax": bytes(fold.stateBytesMax, "All state of one key", "message-too-large"),
-  "limits.inboxMax": count(fold.inboxMax, "Invocations waiting for one object key", "overloaded"),
+  "limits.journalBytesMax": bytes(fold.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
+  "limits.stateValueBytesMax": bytes(
+    fold.stateValueBytesMax,
+    "Maximum size of a state value",
+    "message-too-large",
+  ),
+  "limits.stateBytesMax": bytes(
+    fold.stateBytesMax,
+    "Maximum total size of the state of one key",
+    "message-too-large",
+  ),
+  "limits.inboxMax": count(
+    fold.inboxMax,
+    "Maximum number of invocations that wait for one object key",
+    "overloaded",
+  ),
 } as const satisfies Record<string, Setting>;
 
 export type SettingKey = keyof typeof settings;

@@ -71,7 +71,10 @@ export async function openEntries(address: string): Promise<EntryStore> {
   const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));
   if (system === undefined) {
     const known = SYSTEMS.map(({ schemes }) => `${schemes[0]}//`).join(" or ");
-    throw invalid(`log.url does not begin with ${known}`, "docs/cluster.md has examples.");
+    throw invalid(
+      `log.url does not begin with ${known}`,
+      "docs/operations/high-availability.md has examples.",
+    );
   }
   try {
     return await system.open(address);

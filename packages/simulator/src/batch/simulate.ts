@@ -26,7 +26,7 @@ export type SimulateOptions = {
   readonly minutes?: string | undefined;
   readonly jobs?: string | undefined;
   readonly base?: string | undefined;
-  /** If true, writes the figures to docs/reliability.md. */
+  /** If true, writes the figures to docs/internals/testing.md. */
   readonly write: boolean;
 };
 
@@ -64,5 +64,9 @@ export async function simulate(options: SimulateOptions): Promise<number> {
 }
 
 function tableOf(summary: Summary): string {
-  return ["| | |", "|---|---|", ...summary.map(([name, what]) => `| ${name} | ${what} |`)].join("\n");
+  return [
+    "| Measure | Result |",
+    "|---|---|",
+    ...summary.map(([name, what]) => `| ${name} | ${what} |`),
+  ].join("\n");
 }

@@ -26,7 +26,7 @@ export function summaryOf(report: BatchReport, base: string): Summary {
   return [
     ["seeds", `${report.seeds} of base ${base}, ${report.repeated} of them run twice`],
     ["simulated", `${hours(report.virtualMs)} hours in ${hours(report.cpuMs)} CPU hours: ${speed}`],
-    ["until healed", `${hours(report.busyMs)} of these hours: ${busySpeed} per CPU hour`],
+    ["until recovery", `${hours(report.busyMs)} of these hours: ${busySpeed} per CPU hour`],
     ["events", `${report.events}, ${Math.round(report.events / (report.cpuMs / 1_000))} per CPU second`],
     ["faults", `${faults}: ${counts(report.faults)}`],
     ["checks", `${checks} of ${Object.keys(report.checks).length} invariants`],

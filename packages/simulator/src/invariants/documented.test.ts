@@ -3,9 +3,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
 const ROOT = new URL("../../../../", import.meta.url);
-const page = readFileSync(new URL("docs/hacking.md", ROOT), "utf8");
+const page = readFileSync(new URL("docs/internals/testing.md", ROOT), "utf8");
 
-test("docs/hacking.md lists exactly the invariants that the simulator checks", () => {
+test("docs/internals/testing.md lists exactly the invariants that the simulator checks", () => {
   const source = new URL("packages/simulator/src/", ROOT);
   const checked = readdirSync(source, { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".ts") && !path.endsWith(".test.ts"))

@@ -1,5 +1,5 @@
 /**
- * Checks the idempotency keys that steps pass to external systems (docs/identities.md).
+ * Checks the idempotency keys that steps pass to external systems (docs/concepts/idempotency.md).
  *
  * - EXT-1: A step has the same key in every execution.
  * - EXT-4: Another invocation reuses a key only if it continues the first invocation or serves the same request.

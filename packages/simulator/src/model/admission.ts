@@ -1,5 +1,5 @@
 /**
- * Models what happens to a call before it is queued (docs/scopes.md): first the delay and debounce, then its group's
+ * Models what happens to a call before it is queued (docs/guides/flow-control.md): first the delay and debounce, then its group's
  * singleton rule, and then the deadline by which it must start.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Models calls, sends and attaches. Rules (docs/decisions/engine-deadlocks.md):
+ * Models calls, sends and attaches. Rules (docs/internals/decisions/state-machine.md#calls-that-would-deadlock-fail-immediately):
  *
  * - The callee's id is delivered immediately. Its outcome is delivered when it is available.
  * - An idempotency key belongs to one input, and a workflow is called once. A restarted caller joins the calls that it had

@@ -243,7 +243,7 @@ export function promisesClosed({ service, key }: { readonly service: string; rea
 }
 
 /**
- * Applies retention (docs/configuration.md). The journal has its own retention period. The outcome is kept for as long as a
+ * Applies retention (docs/reference/configuration.md). The journal has its own retention period. The outcome is kept for as long as a
  * workflow key or an idempotency key refers to it. With zero retention, the record that completes an invocation also removes
  * it.
  */

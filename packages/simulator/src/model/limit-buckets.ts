@@ -1,5 +1,5 @@
 /**
- * Models concurrency limits and rate limits (docs/decisions/engine-limit-buckets.md; docs/glossary.md "limit bucket", "limit
+ * Models concurrency limits and rate limits (docs/internals/decisions/flow-control.md; docs/concepts/glossary.md "limit bucket", "limit
  * rule", "ready"). The model has no counters and recounts running and waiting invocations each time. It stores only the
  * debts of rate limits and the due times of their timers.
  */

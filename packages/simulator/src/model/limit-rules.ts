@@ -1,5 +1,5 @@
 /**
- * Models which limit rules apply to a call, and how rules are changed (docs/scopes.md). Buckets have the same names as the
+ * Models which limit rules apply to a call, and how rules are changed (docs/guides/flow-control.md). Buckets have the same names as the
  * product's rows.
  */
 

@@ -1,4 +1,4 @@
-/** Models how invocations enter and leave the queues of limit rules (docs/decisions/engine-limit-buckets.md). */
+/** Models how invocations enter and leave the queues of limit rules (docs/internals/decisions/flow-control.md). */
 
 import type { RecordBody } from "@holdfast/engine";
 

@@ -1,4 +1,4 @@
-/** Models operator actions and retention (docs/http.md "Actions"). */
+/** Models operator actions and retention (docs/reference/http-api.md "Actions"). */
 
 import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";

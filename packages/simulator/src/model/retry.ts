@@ -15,7 +15,7 @@ import { policyFor } from "./services.ts";
 const LOST_INTERVAL_MAX_MS = 10_000;
 /**
  * The longest backoff, excluding jitter, during which an invocation keeps its concurrency slot
- * (docs/decisions/engine-limit-buckets.md).
+ * (docs/internals/decisions/flow-control.md).
  */
 const SLOT_KEPT_MS = 2_000;
 

@@ -1,5 +1,5 @@
 /**
- * Models the state of schedules (docs/schedules.md). A schedule keeps a list of all its occurrences. Its counts and its
+ * Models the state of schedules (docs/guides/schedules.md). A schedule keeps a list of all its occurrences. Its counts and its
  * running and waiting occurrences are derived from that list.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Models how records change schedules (docs/schedules.md). Like the state machine, the model has no calendar logic and takes
+ * Models how records change schedules (docs/guides/schedules.md). Like the state machine, the model has no calendar logic and takes
  * all times from the records.
  */
 

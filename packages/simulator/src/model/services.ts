@@ -1,5 +1,5 @@
 /**
- * Models deployments and their services (docs/glossary.md, docs/errors.md). New invocations start on the newest revision of
+ * Models deployments and their services (docs/concepts/glossary.md, docs/errors.md). New invocations start on the newest revision of
  * a service. An invocation stays on the deployment of its first attempt. Handler options take precedence over service
  * options, which take precedence over the engine's settings. The corresponding engine test is
  * `records/register-deployment.test.ts`.

@@ -1,6 +1,6 @@
 /**
  * Models promises that are settled before their workflow starts. Each is kept for the workflow's retention period
- * (docs/http.md), measured from when it was settled.
+ * (docs/reference/http-api.md), measured from when it was settled.
  */
 
 import { objectName } from "../object-name.ts";

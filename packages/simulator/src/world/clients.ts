@@ -101,7 +101,7 @@ export class Clients {
         return;
       case "status":
         this.#about(operation.of, (id) => {
-          // An admin API view may show state that is not durable yet. See docs/decisions/http-reads-wait-for-durability.md.
+          // An admin API view may show state that is not durable yet. See docs/internals/decisions/log.md#reads-wait-for-durability.
           this.#ask({ verb: "view", to: ADMIN, call: get(`/invocations/${id}`), invocation: id });
         });
         return;

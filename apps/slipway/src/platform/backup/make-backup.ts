@@ -1,5 +1,5 @@
 /**
- * Creates a backup. Snapshots the rows and the engine at the same instant, then the files. docs/decisions/slipway-backup.md
+ * Creates a backup. Snapshots the rows and the engine at the same instant, then the files. docs/internals/decisions/slipway-storage.md#a-backup-is-a-crash-consistent-snapshot
  * explains why work resumes correctly from that state.
  */
 

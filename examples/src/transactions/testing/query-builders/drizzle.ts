@@ -1,4 +1,4 @@
-// Lets `transaction` work with Drizzle.
+// A `transaction` adapter for Drizzle.
 
 import type { DatabaseAdapter } from "@holdfast/sdk";
 import type { MySqlTransactionConfig } from "drizzle-orm/mysql-core";

@@ -1,4 +1,4 @@
-// Lets `transaction` work with Prisma.
+// A `transaction` adapter for Prisma.
 
 import { UsageError, type DatabaseAdapter } from "@holdfast/sdk";
 

@@ -14,7 +14,7 @@ const URL_FORM = /^[a-z]+:\/\//i;
 export const copy: Command = defineCommand({
   description:
     "Work that is under way goes on at the new place, and the old one refuses to start. Stop the server of a directory before you copy " +
-    "it. The servers of a shared log go on until the copy has everything, and stop then. docs/cluster.md says what to expect.",
+    "it. The servers of a shared log go on until the copy has everything, and stop then. docs/operations/high-availability.md says what to expect.",
   args: [
     { name: "from", help: "a data directory, or the address of a shared log" },
     { name: "to", help: "the other one of both" },

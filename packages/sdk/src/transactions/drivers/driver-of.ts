@@ -31,7 +31,9 @@ function recognize(db: object): Driver {
   if (has("connect", "query"))
     throw notADatabase("was given one connection, on which the transactions of all invocations would mix");
   if (has("exec", "prepare") && "isTransaction" in db) return sqlite(db as SqliteDatabase);
-  throw notADatabase("was given another object. docs/transactions.md shows adapters for query builders");
+  throw notADatabase(
+    "was given another object. docs/guides/transactions.md shows adapters for query builders",
+  );
 }
 
 function notADatabase(instead: string): UsageError {

@@ -29,7 +29,7 @@ export type Cause = {
 
 /**
  * A step or handler whose name starts or ends with one of these words is assumed only to report what happened.
- * docs/identities.md lists them.
+ * docs/concepts/idempotency.md lists them.
  */
 export const REPORT_WORDS = [
   "alert",

@@ -69,7 +69,7 @@ export function adminOpenApi(routes: readonly DescribedRoute[], options: Documen
     info: {
       title: "Restate's admin API, served by Holdfast",
       version: options.version,
-      description: "What differs from Restate is in docs/restate-admin.md.",
+      description: "What differs from Restate is in docs/reference/restate-admin-api.md.",
     },
     servers: [{ url: `/v${options.apiVersion}` }],
     ...(options.needsToken ? { security: [{ token: [] }] } : {}),

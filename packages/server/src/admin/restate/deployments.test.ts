@@ -285,7 +285,7 @@ describe("deployments", () => {
       };
       const refused = await harness.send("PATCH", `/deployments/${id}`, { overwrite: true });
       harness.engine.discover = discover;
-      assertRefusal(refused, 409, null, /changed by other requests.* repeat the request/i);
+      assertRefusal(refused, 409, null, /changed by other requests.* retry the request/i);
       assert.deepEqual(harness.engine.tables.deployments.get(id)?.headers, { "x-other": String(others) });
     });
   });

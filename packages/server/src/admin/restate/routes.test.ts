@@ -6,7 +6,10 @@ import { CLUSTER_NAME } from "../../invoker/restate/cluster-name.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
 
-const document = readFileSync(new URL("../../../../../docs/restate-admin.md", import.meta.url), "utf8");
+const document = readFileSync(
+  new URL("../../../../../docs/reference/restate-admin-api.md", import.meta.url),
+  "utf8",
+);
 const TOKEN = "sesame";
 
 let harness: AdminHarness;
@@ -20,7 +23,7 @@ after(async () => {
   await guarded.close();
 });
 
-it("docs/restate-admin.md lists exactly the served routes", () => {
+it("docs/reference/restate-admin-api.md lists exactly the served routes", () => {
   const described = [...document.matchAll(/^\| `([A-Z]+ \/[^`]*)` \|/gm)].map(([, route]) => route);
   assert.deepEqual(new Set(described), new Set(restateRoutes.documented));
   assert.equal(described.length, restateRoutes.documented.length);
@@ -80,7 +83,7 @@ describe("paths", () => {
       const answer = await harness.send(method, path, method === "GET" ? undefined : {});
       assert.equal(answer.status, status, answer.text);
       assert.deepEqual(Object.keys(answer.json), ["message", "restate_code"]);
-      if (status === 501) assert.match(answer.json.message, /docs\/restate-admin\.md/);
+      if (status === 501) assert.match(answer.json.message, /docs\/reference\/restate-admin-api\.md/);
     });
   }
 

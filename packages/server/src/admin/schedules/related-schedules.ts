@@ -85,7 +85,7 @@ function isSameCall(a: Candidate, b: Candidate): boolean {
 
 /**
  * Returns true if one schedule may be a renamed version of the other. The relation is symmetric. The cases are listed in
- * docs/schedules.md.
+ * docs/guides/schedules.md.
  */
 function mayBeRenamed(a: Candidate, b: Candidate): boolean {
   const areDeclared = a.isDeclared && b.isDeclared;

@@ -53,17 +53,17 @@ function read(
 }
 
 function never(name: string, type: ColumnType): Column {
-  return { name, type, meaning: "always NULL: for Restate's tools", sql: "NULL" };
+  return { name, type, meaning: "Always NULL. Provided for Restate's tools", sql: "NULL" };
 }
 
 export const partitionKey: Column = read(
   "partition_key",
   "unsigned",
-  "first part of the id; for Restate's tools",
+  "First part of the invocation ID. Provided for Restate's tools",
   ({ id }) => partitionKeyOfInvocation(id),
 );
 
-export const id: Column = sql("id", "text", "id of the invocation", "i.id");
+export const id: Column = sql("id", "text", "ID of the invocation", "i.id");
 
 /** Truncates the key. The ingress limits the length of keys, but a handler can call with a key of any length. */
 const KEY = detailedSql("i.key");
@@ -72,51 +72,54 @@ const target: readonly Column[] = [
   sql(
     "target",
     "text",
-    "service/handler, or service/key/handler",
+    "Target of the call, as service/handler or service/key/handler",
     `CASE i.key WHEN '' THEN g.service || '/' || g.handler ELSE g.service || '/' || ${KEY} || '/' || g.handler END`,
   ),
-  sql("target_service_name", "text", "service", "g.service"),
-  sql("target_service_key", "text", "key of the object or workflow", `NULLIF(${KEY}, '')`),
-  sql("target_handler_name", "text", "handler", "g.handler"),
+  sql("target_service_name", "text", "Name of the service", "g.service"),
+  sql("target_service_key", "text", "Key of the object or workflow", `NULLIF(${KEY}, '')`),
+  sql("target_handler_name", "text", "Name of the handler", "g.handler"),
   read(
     "target_service_ty",
     "text",
-    "service, virtual_object or workflow",
+    "Type of the service: service, virtual_object or workflow",
     ({ target: { kind, service } }, { tables }) =>
       tables.service(service)?.manifest.kind === "workflow" ? "workflow" : SERVICE_TYPES[kind],
   ),
 ];
 
 const origin: readonly Column[] = [
-  read("idempotency_key", "text", "idempotency key of the call", ({ idempotencyKey }) => idempotencyKey),
+  read("idempotency_key", "text", "Idempotency key of the call", ({ idempotencyKey }) => idempotencyKey),
   read(
     "invoked_by",
     "text",
-    "ingress, service (a handler), schedule, outbox or restart_as_new",
+    "Origin of the invocation: ingress, service (a handler), schedule, outbox or restart_as_new",
     ({ source }) =>
       source.kind === "invocation" ? "service" : source.kind === "restart" ? "restart_as_new" : source.kind,
   ),
   read(
     "invoked_by_service_name",
     "text",
-    "service of the caller, as long as the caller is kept",
+    "Service of the calling invocation, while that invocation is retained",
     ({ source }, snapshot) => callerOf(source, snapshot)?.target.service,
   ),
-  read("invoked_by_id", "text", "invocation that made the call", ({ source }) =>
+  read("invoked_by_id", "text", "ID of the calling invocation", ({ source }) =>
     source.kind === "invocation" ? source.id : undefined,
   ),
   never("invoked_by_subscription_id", "text"),
   read(
     "invoked_by_target",
     "text",
-    "target of the caller, as long as the caller is kept",
+    "Target of the calling invocation, while that invocation is retained",
     ({ source }, snapshot) => {
       const caller = callerOf(source, snapshot);
       return caller === undefined ? undefined : targetText(caller);
     },
   ),
-  read("restarted_from", "text", "invocation that this one restarts", ({ source }) =>
-    source.kind === "restart" ? source.id : undefined,
+  read(
+    "restarted_from",
+    "text",
+    "ID of the original invocation, if this invocation is a restart",
+    ({ source }) => (source.kind === "restart" ? source.id : undefined),
   ),
 ];
 
@@ -124,50 +127,58 @@ const execution: readonly Column[] = [
   sql(
     "pinned_deployment_id",
     "text",
-    "deployment of all its attempts, from the first on",
+    "ID of the deployment that the invocation is pinned to, starting with its first attempt",
     "NULLIF(g.deployment, '')",
   ),
   read(
     "pinned_service_protocol_version",
     "integer",
-    "version of Restate's protocol that its attempts speak; NULL where it is another protocol",
+    "Version of Restate's protocol that the attempts use. NULL for other protocols",
     ({ restateVersion }) => (restateVersion === 0 ? undefined : restateVersion),
   ),
   never("trace_id", "text"),
-  read("journal_size", "integer", "entries in the journal", ({ journalLength }) => journalLength),
-  read("journal_commands_size", "integer", "commands among them", ({ commandCount }) => commandCount),
+  read("journal_size", "integer", "Number of entries in the journal", ({ journalLength }) => journalLength),
+  read(
+    "journal_commands_size",
+    "integer",
+    "Number of commands in the journal",
+    ({ commandCount }) => commandCount,
+  ),
 ];
 
 const times: readonly Column[] = [
-  sql("created_at", "instant", "when it was accepted", instantSql("i.created_at")),
+  sql("created_at", "instant", "Time at which the invocation was accepted", instantSql("i.created_at")),
   never("created_using_restate_version", "text"),
-  sql("modified_at", "instant", "when its row last changed", instantSql("i.modified_at")),
+  sql("modified_at", "instant", "Time of the last change to the invocation", instantSql("i.modified_at")),
   read(
     "inboxed_at",
     "instant",
-    "since when it waits for its key or for a concurrency slot; NULL once it has started",
+    "Time at which the invocation began waiting for its key or a concurrency slot. NULL once it has started",
     (row) =>
       row.attempt === 0 && (row.status === "queued" || row.status === "ready")
         ? instantCell(row.modifiedAt)
         : undefined,
   ),
-  read("scheduled_at", "instant", "when it was scheduled", (row) =>
+  read("scheduled_at", "instant", "Time at which a delayed invocation was submitted", (row) =>
     row.scheduledAt === 0 ? undefined : instantCell(row.createdAt),
   ),
-  read("scheduled_start_at", "instant", "when it is scheduled to start", ({ scheduledAt }) =>
-    instantCell(scheduledAt),
+  read(
+    "scheduled_start_at",
+    "instant",
+    "Time at which a delayed invocation is due to start",
+    ({ scheduledAt }) => instantCell(scheduledAt),
   ),
-  read("running_at", "instant", "when its first attempt began", ({ startedAt }) => instantCell(startedAt)),
+  read("running_at", "instant", "Start time of the first attempt", ({ startedAt }) => instantCell(startedAt)),
   sql(
     "completed_at",
     "instant",
-    "when it completed",
+    "Time at which the invocation completed",
     `CASE WHEN i.duration IS NOT NULL THEN ${instantSql("(i.created_at + i.duration)")} END`,
   ),
-  read("completion_retention", "duration", "how long the outcome is kept", (row, snapshot) =>
+  read("completion_retention", "duration", "Retention period of the outcome", (row, snapshot) =>
     durationCell(outcomeRetentionMs(row, settingsOf(row, snapshot))),
   ),
-  read("journal_retention", "duration", "how long the journal is kept after that", (row, snapshot) =>
+  read("journal_retention", "duration", "Retention period of the journal after completion", (row, snapshot) =>
     durationCell(settingsOf(row, snapshot).journalRetentionMs),
   ),
 ];
@@ -176,13 +187,13 @@ const waits: readonly Column[] = [
   read(
     "suspended_waiting_for_completions",
     "integers",
-    "completion ids that it waits for while suspended",
+    "Completion IDs that a suspended invocation is waiting for",
     (row) => listOf(row, (awaiting) => awaiting.completions),
   ),
   read(
     "suspended_waiting_for_signals",
     "integers",
-    "signal indexes that it waits for while suspended",
+    "Signal indexes that a suspended invocation is waiting for",
     (row) => listOf(row, (awaiting) => awaiting.signals),
   ),
   never("suspended_waiting_future_json", "text"),
@@ -192,8 +203,13 @@ const waits: readonly Column[] = [
 export const durableColumns: readonly Column[] = [
   never("vqueue_id", "text"),
   ...target,
-  read("scope", "text", "scope that it was called under", ({ target: { scope } }) => scope),
-  read("limit_key", "text", "limit key that divides the scope", ({ target: { limitKey } }) => limitKey),
+  read("scope", "text", "Scope of the call", ({ target: { scope } }) => scope),
+  read(
+    "limit_key",
+    "text",
+    "Limit key of the call, which subdivides the scope",
+    ({ target: { limitKey } }) => limitKey,
+  ),
   ...origin,
   ...execution,
   ...times,
@@ -205,7 +221,7 @@ export const attemptColumns: readonly Column[] = [
   read(
     "retry_count",
     "integer",
-    "attempts since the last progress, with the one under way; NULL when none is under way or due",
+    "Number of attempts since the last progress, including a running attempt. NULL unless the invocation is running or backing off",
     (row) =>
       row.status === "running"
         ? row.retryCount + 1
@@ -213,16 +229,19 @@ export const attemptColumns: readonly Column[] = [
           ? row.retryCount
           : undefined,
   ),
-  read("last_start_at", "instant", "when its first attempt began, while it has one under way or due", (row) =>
-    isInvoked(row) ? instantCell(row.startedAt) : undefined,
+  read(
+    "last_start_at",
+    "instant",
+    "Start time of the first attempt. NULL unless the invocation is running or backing off",
+    (row) => (isInvoked(row) ? instantCell(row.startedAt) : undefined),
   ),
-  read("next_retry_at", "instant", "when the next attempt begins, while it backs off", (row) =>
+  read("next_retry_at", "instant", "Time of the next attempt, while the invocation is backing off", (row) =>
     row.status === "backing-off" ? instantCell(row.nextRetryAt) : undefined,
   ),
-  read("last_attempt_deployment_id", "text", "deployment of its newest attempt", (row) =>
+  read("last_attempt_deployment_id", "text", "ID of the deployment of the latest attempt", (row) =>
     isInvoked(row) && row.attempt > 0 ? row.deployment : undefined,
   ),
-  read("last_attempt_server", "text", "SDK of its newest attempt", (row, { tables }) =>
+  read("last_attempt_server", "text", "SDK of the latest attempt", (row, { tables }) =>
     isInvoked(row) && row.deployment !== undefined
       ? tables.deployments.peek(row.deployment)?.manifest.sdk
       : undefined,
@@ -230,13 +249,13 @@ export const attemptColumns: readonly Column[] = [
   read(
     "last_failure",
     "text",
-    "why the newest attempt failed, if none has made progress since",
+    "Error message of the last failed attempt, unless the invocation has made progress since then",
     (row) => newestFailure(row)?.message,
   ),
   read(
     "last_failure_error_code",
     "text",
-    "Restate's code for it, or the code of docs/errors.md where Restate has none",
+    "Restate's error code for the last failure. If Restate has none, the code from docs/errors.md",
     (row) => {
       const failure = newestFailure(row);
       return failure === undefined ? undefined : documentationCode(failure);
@@ -257,21 +276,21 @@ const NOTHING = { unreachable: new Set<string>(), awaited: new Map<string, never
 export const waitingFor: Column = read(
   "waiting_for",
   "text",
-  "why it does not run, as in invocations list; of a running one, its last request",
+  "Description of what the invocation is waiting for, as in holdfast invocations list. For a running invocation, its last request",
   (row, { tables }) => reasonFor({ ...NOTHING, tables, now: Date.now() }, row)?.text,
 );
 
 export const tags: Column = read(
   "tags",
   "text",
-  "its tags as a JSON object, NULL without any: tags ->> 'customer'",
+  "Tags as a JSON object, or NULL if there are none. Read one tag with tags ->> 'customer'",
   ({ extras }) => (extras?.tags === undefined ? undefined : JSON.stringify(extras.tags)),
 );
 
 export const failureGroup: Column = read(
   "failure_group",
   "text",
-  "the same for failures with one cause, as in invocations failures",
+  "ID shared by failures with the same cause, as in holdfast invocations failures",
   (row, { tables }) => {
     const seen = failureSeen(row, () => tables.journalFromEnd(row));
     return seen === undefined ? undefined : failureGroupOf(row, seen);
@@ -281,15 +300,15 @@ export const failureGroup: Column = read(
 export const reason: Column = sql(
   "reason",
   "text",
-  "the same in one word: decision, retry, key, …; a deployment that cannot be reached is not known here",
+  "Category of the wait, such as decision, retry or key. This column does not detect unreachable deployments",
   "NULLIF(g.reason, '')",
 );
 
 export const outcomeColumns: readonly Column[] = [
-  read("completion_result", "text", "success or failure, once it completed", ({ result }) =>
+  read("completion_result", "text", "Result of a completed invocation: success or failure", ({ result }) =>
     result === undefined ? undefined : result.kind === "failure" ? "failure" : "success",
   ),
-  read("completion_failure", "text", "its failure, as [code] message", ({ result }) =>
+  read("completion_failure", "text", "Failure of a completed invocation, as [code] message", ({ result }) =>
     result?.kind === "failure" ? failureText(result.failure) : undefined,
   ),
 ];
@@ -307,7 +326,7 @@ function related(
   what: "entry" | "command",
   of: (found: Related) => Readable,
 ): Column {
-  const meaning = `${what} that the last failure is about: ${name.split("_").at(-1)}`;
+  const meaning = `The ${name.split("_").at(-1)} of the ${what} that the last failure relates to`;
   const valueOf = ({ row, number }: InvocationRow, snapshot: SnapshotRows): Readable => {
     const failure = newestFailure(row);
     if (failure === undefined || failure.relatedCommandIndex < 0) return undefined;

@@ -24,7 +24,8 @@ const status: ColumnOf<InvocationRow> = {
   name: "status",
   type: "text",
   meaning:
-    "pending (waits for its key, or for a slot in its scope), scheduled, ready (has started, and waits for a slot), running (an attempt is under way), backing-off, suspended, paused or completed",
+    "One of pending (waiting for its key or its first concurrency slot), scheduled, ready (started earlier and waiting for a " +
+    "slot), running, backing-off, suspended, paused or completed",
   sql: "g.status",
 };
 
@@ -32,7 +33,7 @@ const rawStatus: ColumnOf<InvocationRow> = {
   name: "status",
   type: "text",
   meaning:
-    "scheduled, inboxed (pending), invoked (ready, running or backing off), suspended, paused or completed",
+    "One of scheduled, inboxed (pending), invoked (ready, running or backing off), suspended, paused or completed",
   sql: "g.status",
 };
 
@@ -82,7 +83,7 @@ export const SEARCHED_STATUSES: ReadonlySet<string> = new Set([
 
 export const invocationView = defineView<InvocationRow>({
   name: "sys_invocation",
-  meaning: "Every invocation that is under way or still kept.",
+  meaning: "All in-flight invocations and all retained completed invocations.",
   columns: [
     id,
     ...durableColumns,
@@ -101,7 +102,7 @@ export const invocationView = defineView<InvocationRow>({
 
 export const invocationStatusView = defineView<InvocationRow>({
   name: "sys_invocation_status",
-  meaning: "The same invocations, without what is about their attempts.",
+  meaning: "The rows of sys_invocation, without the columns about attempts.",
   columns: [partitionKey, id, rawStatus, ...outcomeColumns, ...durableColumns],
   branches: statusBranches(
     { inboxed: ["queued"], invoked: ["running", "backing-off"] },
@@ -113,14 +114,14 @@ export const invocationStatusView = defineView<InvocationRow>({
 
 export const invocationStateView = defineView<InvocationRow>({
   name: "sys_invocation_state",
-  meaning: "Invocations with an attempt under way or due.",
+  meaning: "Invocations that are running or backing off.",
   columns: [
     partitionKey,
     id,
     {
       name: "in_flight",
       type: "boolean",
-      meaning: "whether an attempt is under way",
+      meaning: "Whether an attempt is running",
       sql: "g.status = 'running'",
     },
     ...attemptColumns,

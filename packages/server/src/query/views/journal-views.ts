@@ -22,28 +22,28 @@ const JOURNAL_VERSION = 2;
 
 export const journalView = defineView<EntryRow>({
   name: "sys_journal",
-  meaning: "Entries of journals.",
+  meaning: "Journal entries, with one row per entry.",
   columns: [
     {
       name: "partition_key",
       type: "unsigned",
-      meaning: "first part of the id; for Restate's tools",
+      meaning: "First part of the invocation ID. Provided for Restate's tools",
       read: ({ journal }) => partitionKeyOfInvocation(journal.invocation.id),
     },
-    { name: "id", type: "text", meaning: "invocation whose journal it is", sql: "i.id" },
-    { name: "index", type: "integer", meaning: "place in the journal, from 0", sql: "e.value" },
+    { name: "id", type: "text", meaning: "ID of the invocation", sql: "i.id" },
+    { name: "index", type: "integer", meaning: "Position in the journal, starting at 0", sql: "e.value" },
     {
       name: "entry_type",
       type: "text",
-      meaning: '"Command: Run", "Notification: Run" and so on',
+      meaning: 'Type of the entry, such as "Command: Run" or "Notification: Run"',
       read: ({ entry }) =>
         `${isCommandType(entry.type) ? "Command" : "Notification"}: ${entryKind(entry.type)}`,
     },
-    { name: "name", type: "text", meaning: "name that the handler gave the command", read: nameOf },
+    { name: "name", type: "text", meaning: "Name that the handler gave the command", read: nameOf },
     {
       name: "completed",
       type: "boolean",
-      meaning: "whether a command that waits for something has it; NULL for others",
+      meaning: "Whether the command has received its result. NULL for entries that expect no result",
       read: ({ message, entry, journal }) =>
         isCommandType(entry.type) && message !== undefined && "completionId" in message
           ? journal.isCompleted(message.completionId)
@@ -52,7 +52,7 @@ export const journalView = defineView<EntryRow>({
     {
       name: "invoked_id",
       type: "text",
-      meaning: "invocation that a call or send made",
+      meaning: "ID of the invocation that a call or send created",
       read: ({ message, journal }) =>
         message !== undefined && "invocationIdCompletionId" in message
           ? journal.invocationId(message.invocationIdCompletionId)
@@ -61,7 +61,7 @@ export const journalView = defineView<EntryRow>({
     {
       name: "invoked_target",
       type: "text",
-      meaning: "target of a call or send",
+      meaning: "Target of a call or send",
       read: ({ message }) =>
         message?.type === MessageType.Call || message?.type === MessageType.OneWayCall
           ? [message.service, message.key, message.handler].filter((part) => part !== "").join("/")
@@ -70,42 +70,52 @@ export const journalView = defineView<EntryRow>({
     {
       name: "sleep_wakeup_at",
       type: "instant",
-      meaning: "when a sleep ends",
+      meaning: "Time at which a sleep ends",
       read: ({ message }) =>
         message?.type === MessageType.Sleep ? instantCell(message.wakeUpAt) : undefined,
     },
-    { name: "promise_name", type: "text", meaning: "promise that the command is about", read: promiseOf },
+    {
+      name: "promise_name",
+      type: "text",
+      meaning: "Name of the promise that the command refers to",
+      read: promiseOf,
+    },
     {
       name: "raw",
       type: "binary",
-      meaning: "the entry as it is stored",
+      meaning: "Stored bytes of the entry",
       isPayload: true,
       read: ({ entry }) => entry.body,
     },
     {
       name: "raw_length",
       type: "integer",
-      meaning: "its length in bytes",
+      meaning: "Length of the stored entry in bytes",
       read: ({ entry }) => entry.body.length,
     },
-    { name: "version", type: "integer", meaning: "always 2", sql: String(JOURNAL_VERSION) },
+    {
+      name: "version",
+      type: "integer",
+      meaning: "Journal format version, which is always 2",
+      sql: String(JOURNAL_VERSION),
+    },
     {
       name: "entry_json",
       type: "text",
-      meaning: "the entry as JSON; bytes are lists of numbers",
+      meaning: "The entry as JSON, with bytes as arrays of numbers",
       isPayload: true,
       read: (row, { tables }) => entryJson({ ...row, tables }, "whole"),
     },
     {
       name: "entry_lite_json",
       type: "text",
-      meaning: "the same without payloads",
+      meaning: "The entry as JSON, without payloads",
       read: (row, { tables }) => entryJson({ ...row, tables }, "lite"),
     },
     {
       name: "appended_at",
       type: "instant",
-      meaning: "when it was recorded",
+      meaning: "Time at which the entry was recorded",
       read: ({ entry }) => instantCell(entry.at),
     },
   ],
@@ -120,38 +130,37 @@ export const journalView = defineView<EntryRow>({
 
 export const journalEventView = defineView<EventRow>({
   name: "sys_journal_events",
-  meaning:
-    "Events of invocations that are not in their journals. The same event several times in a row is one row.",
+  meaning: "Invocation events that are not journal entries. Consecutive identical events share one row.",
   columns: [
     {
       name: "partition_key",
       type: "unsigned",
-      meaning: "first part of the id; for Restate's tools",
+      meaning: "First part of the invocation ID. Provided for Restate's tools",
       read: ({ invocation }) => partitionKeyOfInvocation(invocation.id),
     },
-    { name: "id", type: "text", meaning: "invocation", sql: "i.id" },
+    { name: "id", type: "text", meaning: "ID of the invocation", sql: "i.id" },
     {
       name: "after_journal_entry_index",
       type: "integer",
-      meaning: "last entry of the journal then",
+      meaning: "Index of the last journal entry at the time of the event",
       read: ({ event }) => Math.max(0, event.afterEntry - 1),
     },
     {
       name: "appended_at",
       type: "instant",
-      meaning: "when it happened, the last time",
+      meaning: "Time of the most recent occurrence of the event",
       read: ({ event }) => instantCell(event.at),
     },
     {
       name: "event_type",
       type: "text",
-      meaning: "TransientError (a failed attempt), Paused, Resumed, CancelRequested or Restarted",
+      meaning: "One of TransientError (a failed attempt), Paused, Resumed, CancelRequested or Restarted",
       read: ({ event }) => eventType(event),
     },
     {
       name: "event_json",
       type: "text",
-      meaning: "its details, as JSON",
+      meaning: "Details of the event as JSON",
       read: ({ event, invocation, number }, snapshot) =>
         eventJson(event, invocation, (commandIndex) => snapshot.journal(number).command(commandIndex)),
     },

@@ -17,48 +17,48 @@ const LEVELS = ["Scope", "Level1", "Level2"];
 
 export const ruleView = defineView<LimitRule>({
   name: "sys_rules",
-  meaning: "Limit rules: how many invocations run at once, and how fast they start, where a pattern matches.",
+  meaning: "Limit rules, which set the concurrency limit and rate limit for a pattern.",
   columns: [
     {
       name: "pattern",
       type: "text",
-      meaning: 'as s, s/a or s/a/b; "*" stands for any part. Or as handler:mail/*',
+      meaning: 'Pattern of the rule, such as s, s/a, s/a/b or handler:mail/*. A "*" matches any one part',
       sql: "r.value",
     },
     {
       name: "concurrency",
       type: "integer",
-      meaning: "how many; NULL for any number",
+      meaning: "Concurrency limit. NULL if unlimited",
       read: ({ concurrency }) => concurrency,
     },
     {
       name: "description",
       type: "text",
-      meaning: "its description",
+      meaning: "Description of the rule",
       read: ({ description }) => (description === "" ? undefined : description),
     },
     {
       name: "disabled",
       type: "boolean",
-      meaning: "whether it is ignored",
+      meaning: "Whether the rule is disabled",
       read: ({ disabled }) => disabled,
     },
     {
       name: "version",
       type: "integer",
-      meaning: "changes with every change of what it allows",
+      meaning: "Version of the rule, which changes whenever its limits change",
       read: ({ version }) => version,
     },
     {
       name: "last_modified",
       type: "instant",
-      meaning: "when that was",
+      meaning: "Time of the last version change",
       read: ({ modifiedAt }) => instantCell(modifiedAt),
     },
     {
       name: "limits",
       type: "text",
-      meaning: "all that it sets, in words",
+      meaning: "Text summary of all settings of the rule",
       read: (rule) => ruleText(ruleOptionsOf(rule)),
     },
   ],
@@ -69,42 +69,48 @@ export const ruleView = defineView<LimitRule>({
 
 export const bucketView = defineView<Bucket>({
   name: "sys_user_limits",
-  meaning: "Scopes and parts of limit keys in which invocations run or wait for a slot.",
+  meaning: "Scopes and limit keys that have running or waiting invocations.",
   columns: [
-    { name: "partition_key", type: "unsigned", meaning: "always 0: for Restate's tools", sql: "0" },
-    { name: "scope", type: "text", meaning: "the scope", read: ({ parts }) => parts[0] },
-    { name: "l1", type: "text", meaning: "first part of the limit key", read: ({ parts }) => parts[1] },
-    { name: "l2", type: "text", meaning: "second part of the limit key", read: ({ parts }) => parts[2] },
+    { name: "partition_key", type: "unsigned", meaning: "Always 0. Provided for Restate's tools", sql: "0" },
+    { name: "scope", type: "text", meaning: "Name of the scope", read: ({ parts }) => parts[0] },
+    { name: "l1", type: "text", meaning: "First part of the limit key", read: ({ parts }) => parts[1] },
+    { name: "l2", type: "text", meaning: "Second part of the limit key", read: ({ parts }) => parts[2] },
     {
       name: "level",
       type: "text",
-      meaning: "Scope, Level1 or Level2: how many parts there are",
+      meaning: "Level of the row: Scope, Level1 (one limit key part) or Level2 (two parts)",
       read: ({ parts }) => LEVELS[parts.length - 1],
     },
-    { name: "usage", type: "integer", meaning: "invocations that run", read: ({ row }) => row.running },
+    {
+      name: "usage",
+      type: "integer",
+      meaning: "Number of running invocations",
+      read: ({ row }) => row.running,
+    },
     {
       name: "concurrency_limit",
       type: "integer",
-      meaning: "how many may; NULL for any number",
+      meaning: "Concurrency limit. NULL if unlimited",
       read: ({ rule }) => rule?.concurrency,
     },
     {
       name: "rule_pattern",
       type: "text",
-      meaning: "rule that applies: the most specific one that matches",
+      meaning: "Pattern of the most specific matching rule",
       read: ({ rule }) => rule?.pattern,
     },
     {
       name: "available",
       type: "integer",
-      meaning: "how many more may run",
+      meaning: "Number of free concurrency slots",
       read: ({ row, rule }) =>
         rule?.concurrency === undefined ? undefined : Math.max(0, rule.concurrency - row.running),
     },
     {
       name: "num_waiters",
       type: "integer",
-      meaning: "invocations that wait for a slot here, above or below",
+      meaning:
+        "Number of invocations that are waiting for a slot at this level, a higher level or a lower level",
       read: ({ row }) => row.waiting,
     },
   ],

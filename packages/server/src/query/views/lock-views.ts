@@ -30,8 +30,8 @@ const partitionKey: Column = partitionKeyColumn(({ row: { target } }) => target.
 
 const address: readonly Column[] = [
   partitionKey,
-  { name: "service_name", type: "text", meaning: "object or workflow", sql: "g.service" },
-  { name: "service_key", type: "text", meaning: "its key", sql: "i.key" },
+  { name: "service_name", type: "text", meaning: "Name of the object or workflow", sql: "g.service" },
+  { name: "service_key", type: "text", meaning: "Key of the object or workflow", sql: "i.key" },
 ];
 
 /** The row lookup that these views share. It uses the invocation's row number. */
@@ -42,10 +42,10 @@ const invocationRow = {
 
 export const keyedServiceStatusView = defineView<InvocationRow>({
   name: "sys_keyed_service_status",
-  meaning: "Keys whose lock is held.",
+  meaning: "Object keys that are currently locked.",
   columns: [
     ...address,
-    { name: "invocation_id", type: "text", meaning: "invocation that holds the lock", sql: "i.id" },
+    { name: "invocation_id", type: "text", meaning: "ID of the invocation that holds the lock", sql: "i.id" },
   ],
   branches: held,
   ...invocationRow,
@@ -53,21 +53,26 @@ export const keyedServiceStatusView = defineView<InvocationRow>({
 
 export const lockView = defineView<InvocationRow>({
   name: "sys_locks",
-  meaning: "The same locks, as newer tools of Restate ask for them.",
+  meaning: "The locks of sys_keyed_service_status, in the format that newer Restate tools expect.",
   columns: [
     partitionKey,
     {
       name: "scope",
       type: "text",
-      meaning: "scope that the key lies in, if any",
+      meaning: "Scope of the key, if any",
       read: ({ row }) => row.target.scope,
     },
-    { name: "lock_name", type: "text", meaning: "service/key", sql: "g.service || '/' || i.key" },
-    { name: "acquired_by", type: "text", meaning: "invocation that holds the lock", sql: "i.id" },
+    {
+      name: "lock_name",
+      type: "text",
+      meaning: "Name of the lock, as service/key",
+      sql: "g.service || '/' || i.key",
+    },
+    { name: "acquired_by", type: "text", meaning: "ID of the invocation that holds the lock", sql: "i.id" },
     {
       name: "acquired_at",
       type: "instant",
-      meaning: "since when: its first attempt begins as it gets the lock",
+      meaning: "Time at which the lock was acquired, which is the start of the holder's first attempt",
       read: ({ row }) => instantCell(row.startedAt),
     },
   ],
@@ -77,20 +82,20 @@ export const lockView = defineView<InvocationRow>({
 
 export const inboxView = defineView<InvocationRow>({
   name: "sys_inbox",
-  meaning: "Invocations that wait for the lock of their key.",
+  meaning: "Invocations that are waiting for the lock on their key.",
   columns: [
     ...address,
-    { name: "id", type: "text", meaning: "invocation that waits", sql: "i.id" },
+    { name: "id", type: "text", meaning: "ID of the waiting invocation", sql: "i.id" },
     {
       name: "sequence_number",
       type: "integer",
-      meaning: "its place: the lowest of a key is next",
+      meaning: "Position in the queue. For each key, the lowest number runs next",
       read: ({ row }) => row.inboxSeq,
     },
     {
       name: "created_at",
       type: "instant",
-      meaning: "when the invocation was accepted",
+      meaning: "Time at which the invocation was accepted",
       sql: instantSql("i.created_at"),
     },
   ],

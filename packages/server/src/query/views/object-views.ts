@@ -25,13 +25,13 @@ function address<Row extends Addressed>(): ReadonlyArray<ColumnOf<Row>> {
     {
       name: "service_name",
       type: "text",
-      meaning: "object or workflow",
+      meaning: "Name of the object or workflow",
       sql: "holdfast_address('service', CAST(o.key AS BLOB))",
     },
     {
       name: "service_key",
       type: "text",
-      meaning: "its key",
+      meaning: "Key of the object or workflow",
       sql: "holdfast_address('key', CAST(o.key AS BLOB))",
     },
   ];
@@ -42,37 +42,42 @@ function scope<Row>(): ColumnOf<Row> {
   return {
     name: "scope",
     type: "text",
-    meaning: "scope that the key lies in, if any",
+    meaning: "Scope of the key, if any",
     sql: "holdfast_address('scope', CAST(o.key AS BLOB))",
   };
 }
 
 export const stateView = defineView<StateEntry>({
   name: "state",
-  meaning: "State of objects and workflows: a row for each entry.",
+  meaning: "State of objects and workflows, with one row per state entry.",
   columns: [
     ...address<StateEntry>(),
     scope(),
-    { name: "key", type: "text", meaning: "name of the entry", sql: detailedSql("e.value") },
-    { name: "key_length", type: "integer", meaning: "its length in bytes", sql: "octet_length(e.value)" },
+    { name: "key", type: "text", meaning: "Name of the state entry", sql: detailedSql("e.value") },
+    {
+      name: "key_length",
+      type: "integer",
+      meaning: "Length of the name in bytes",
+      sql: "octet_length(e.value)",
+    },
     {
       name: "value_utf8",
       type: "text",
-      meaning: "value, where it is text",
+      meaning: "The value as text, if it is valid UTF-8",
       isPayload: true,
       read: ({ value }) => textOf(value),
     },
     {
       name: "value",
       type: "binary",
-      meaning: "value, as it is stored",
+      meaning: "Stored bytes of the value",
       isPayload: true,
       read: ({ value }) => value,
     },
     {
       name: "value_length",
       type: "integer",
-      meaning: "length of the value in bytes",
+      meaning: "Length of the value in bytes",
       read: ({ value }) => value.length,
     },
   ],
@@ -88,28 +93,28 @@ export const stateView = defineView<StateEntry>({
 
 export const promiseView = defineView<NamedPromise>({
   name: "sys_promise",
-  meaning: "Durable promises of workflows that are settled or waited for.",
+  meaning: "Durable workflow promises that are settled or awaited.",
   columns: [
     ...address<NamedPromise>(),
     scope(),
-    { name: "key", type: "text", meaning: "name of the promise", sql: detailedSql("e.value") },
+    { name: "key", type: "text", meaning: "Name of the promise", sql: detailedSql("e.value") },
     {
       name: "completed",
       type: "boolean",
-      meaning: "whether it is settled",
+      meaning: "Whether the promise is settled",
       read: ({ promise }) => promise.result !== undefined,
     },
     {
       name: "completion_success_value",
       type: "binary",
-      meaning: "what it was resolved with",
+      meaning: "Value of a resolved promise",
       isPayload: true,
       read: ({ promise }) => successOf(promise),
     },
     {
       name: "completion_success_value_utf8",
       type: "text",
-      meaning: "the same, where it is text",
+      meaning: "Value of a resolved promise as text, if it is valid UTF-8",
       isPayload: true,
       read: ({ promise }) => {
         const value = successOf(promise);
@@ -119,7 +124,7 @@ export const promiseView = defineView<NamedPromise>({
     {
       name: "completion_failure",
       type: "text",
-      meaning: "what it was rejected with, as [code] message",
+      meaning: "Failure of a rejected promise, as [code] message",
       read: ({ promise: { result } }) =>
         result?.kind === "failure" ? failureText(result.failure) : undefined,
     },

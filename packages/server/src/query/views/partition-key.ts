@@ -18,7 +18,7 @@ export function partitionKeyColumn<Row>(keyOf: (row: Row) => string): ColumnOf<R
   return {
     name: "partition_key",
     type: "unsigned",
-    meaning: "hash of the key; for Restate's tools",
+    meaning: "Hash of the key. Provided for Restate's tools",
     read: (row) => signed(partitionKeyOf(keyOf(row))),
   };
 }

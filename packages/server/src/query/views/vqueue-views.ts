@@ -12,7 +12,7 @@ function emptyView(name: string, meaning: string, columns: Columns): View {
     columns: Object.entries(columns).map(([column, type]) => ({
       name: column,
       type,
-      meaning: "there are no rows",
+      meaning: "This view is always empty",
       sql: "NULL",
     })),
     branches: { whole: { from: "(SELECT NULL) AS n", where: "FALSE" } },
@@ -57,14 +57,14 @@ const ENTRY_PROGRESS: Columns = {
 };
 
 export const vqueueViews: readonly View[] = [
-  emptyView("sys_vqueues", "entries of vqueues", {
+  emptyView("sys_vqueues", "Entries of vqueues", {
     id: "text",
     entry_id: "text",
     entry_kind: "text",
     run_at: "instant",
     ...ENTRY_PROGRESS,
   }),
-  emptyView("sys_vqueue_entry_status", "how far those entries are", {
+  emptyView("sys_vqueue_entry_status", "Progress of vqueue entries", {
     entry_id: "text",
     entry_kind: "text",
     vqueue_id: "text",
@@ -75,7 +75,7 @@ export const vqueueViews: readonly View[] = [
     ...durations(GATES.map((gate) => `total_blocked_on_${gate}`)),
     ...durations(GATES.map((gate) => `latest_attempt_blocked_on_${gate}`)),
   }),
-  emptyView("sys_vqueue_meta", "vqueues", {
+  emptyView("sys_vqueue_meta", "Metadata of vqueues", {
     partition_key: "unsigned",
     id: "text",
     service_name: "text",
@@ -106,7 +106,7 @@ export const vqueueViews: readonly View[] = [
       "avg_blocked_on_lock",
     ]),
   }),
-  emptyView("sys_scheduler", "what is next in each vqueue", {
+  emptyView("sys_scheduler", "Next entry of each vqueue", {
     id: "text",
     status: "text",
     blocked_on: "text",
