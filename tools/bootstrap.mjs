@@ -37,7 +37,7 @@ const [verb, ...args] = process.argv.slice(2);
 
 if (ownMajor < BOOTSTRAP_MAJOR_MIN) {
   fail(
-    `Holdfast needs Node ${BOOTSTRAP_MAJOR_MIN} or newer to install itself; this is ${process.versions.node}.`,
+    `Holdfast needs Node ${BOOTSTRAP_MAJOR_MIN} or newer to install its dependencies, but the current version is ${process.versions.node}.`,
   );
 }
 const entry = Object.hasOwn(ENTRIES, verb ?? "") ? ENTRIES[verb] : undefined;
@@ -70,12 +70,14 @@ async function install() {
 
   // If two commands start concurrently in a fresh clone, the second waits for the first to finish installing.
   const turn = join(root, ".install-turn");
-  const waiting = showProgress(() => "Waiting for the installation that another command has begun");
+  const waiting = showProgress(() => "Waiting for another command to finish installing dependencies");
   while (!takeTurn(turn)) await sleep(INSTALL_POLL_MS);
   clearInterval(waiting);
   process.once("exit", () => rmSync(turn, { force: true }));
   if (!isInstalled()) {
-    console.error("Installing dependencies and the pinned Node (once per change of package-lock.json)…");
+    console.error(
+      "Installing dependencies and the pinned Node (required whenever package-lock.json changes)…",
+    );
     const installing = showProgress(describeInstallation);
     await installLocked();
     clearInterval(installing);
@@ -103,7 +105,7 @@ function describeInstallation() {
     .filter(([, { os, cpu }]) => fits(os, process.platform) && fits(cpu, process.arch))
     .map(([path]) => path);
   const arrived = wanted.filter((path) => existsSync(join(root, path, "package.json")));
-  return `${arrived.length} of ${wanted.length} packages have arrived`;
+  return `${arrived.length} of ${wanted.length} packages installed`;
 }
 
 /** Returns true if npm's own list shows that all locked packages are installed, except for those for other platforms. */
@@ -156,9 +158,9 @@ async function installLocked() {
   for (const stream of [npm.stdout, npm.stderr])
     stream.setEncoding("utf8").on("data", (text) => (output += text));
   const [status, signal] = await once(npm, "close").catch((error) =>
-    fail(`npm could not be started: ${error.message}`),
+    fail(`Could not start npm: ${error.message}`),
   );
-  if (signal !== null) fail(`npm ci was ended by ${signal}.`);
+  if (signal !== null) fail(`npm ci was terminated by ${signal}.`);
   if (status !== 0) fail(`${output}npm ci failed with exit code ${status}.`);
 }
 
@@ -183,7 +185,7 @@ function findNode() {
   }
   if (ownMajor >= NODE_MAJOR_MIN) return process.execPath;
   return fail(
-    `There is no packaged Node for ${process.platform}-${process.arch} and this one is ${process.versions.node}. ` +
+    `No Node package is available for ${process.platform}-${process.arch}, and the current version is ${process.versions.node}. ` +
       `Install Node ${NODE_MAJOR_MIN} or newer and run the same command again.`,
   );
 }

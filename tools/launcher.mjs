@@ -49,7 +49,7 @@ export function run(node, nodeArgs, { isSlipway, env }) {
       tell(isSlipway ? "SIGKILL" : "SIGTERM");
   }, PARENT_POLL_MS);
 
-  child.on("error", (error) => fail(`${node} could not be started: ${error.message}`));
+  child.on("error", (error) => fail(`Could not start ${node}: ${error.message}`));
   child.on("exit", (code, signal) => {
     clearInterval(watch);
     if (signal === null) process.exit(code ?? 1);

@@ -31,24 +31,24 @@ export interface Options {
   readonly durationMs: number;
 }
 
-export const HELP = `Measures Holdfast and its peers side by side and prints medians and ratios.
+export const HELP = `Benchmarks Holdfast against comparable systems and prints medians and ratios.
 
   npm run bench -- [options]
 
-It takes about half an hour on two cores. Measured only when they are named, because they take as long alone:
-sleepers, and cluster (servers that share a log).
+A full run takes about 30 minutes on two cores. The sleepers and cluster (servers that share a log) scenarios
+take about as long again, so they run only if you select them with --only.
 
-  --quick              the same, shorter and smaller: less than five minutes
-  --only NAME[,NAME]   only these scenarios; --help lists them
-  --contenders A[,B]   of ${CONTENDER_NAMES.join(", ")}
-  --rounds N           how often every measurement is repeated; default ${ROUNDS}
-  --duration MS        length of one measurement; default ${DURATION_MS}, quick ${QUICK_DURATION_MS}
-  --sleepers N         how many invocations sleep in sleepers and cluster-join
-  --stored N           how many completed invocations are in the store in the scenario of that name
-  --postgres URL       the PostgreSQL that DBOS uses; default HOLDFAST_BENCH_POSTGRES, else one is started
-  --json FILE          writes all results to FILE, after each scenario
-  --out DIR            the same to DIR/NAME.json, named after the day and the machine
-  --report DIR         writes the tables of docs/internals/benchmarks.md from all results in DIR, measuring nothing
+  --quick              run shorter, smaller measurements (under five minutes)
+  --only NAME[,NAME]   run only these scenarios; --help lists them
+  --contenders A[,B]   systems to measure: ${CONTENDER_NAMES.join(", ")}
+  --rounds N           number of times to repeat each measurement; default ${ROUNDS}
+  --duration MS        duration of each measurement; default ${DURATION_MS}, quick ${QUICK_DURATION_MS}
+  --sleepers N         number of sleeping invocations in sleepers and cluster-join
+  --stored N           number of completed invocations in the stored scenario
+  --postgres URL       PostgreSQL server for DBOS; default HOLDFAST_BENCH_POSTGRES, or a temporary server
+  --json FILE          write all results to FILE after each scenario
+  --out DIR            write all results to DIR/NAME.json, named after the date and machine
+  --report DIR         update docs/internals/benchmarks.md from the results in DIR, without measuring
   --help`;
 
 export function readOptions(

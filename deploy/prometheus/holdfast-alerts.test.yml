@@ -25,7 +25,7 @@ tests:
     promql_expr_test:
       - { expr: "count(ALERTS) or vector(0)", eval_time: 1h, exp_samples: [{ labels: "{}", value: 0 }] }
 
-  - name: what needs a person at once
+  - name: downtime, a full disk, restarts and rejected calls raise pages
     interval: 1m
     input_series:
       - { series: 'up{job="holdfast",instance="a"}', values: "1 0x10" }
@@ -48,7 +48,7 @@ tests:
           - { labels: '{alertname="HoldfastRestartsOften", instance="b"}', value: 1 }
           - { labels: '{alertname="HoldfastRefusesCalls", instance="b"}', value: 1 }
 
-  - name: what can wait for the morning
+  - name: non-urgent problems raise tickets
     interval: 1m
     input_series:
       - { series: 'holdfast_disk_free_bytes{instance="low"}', values: "90x60" }
@@ -78,7 +78,7 @@ tests:
           - { labels: '{alertname="HoldfastProblem", instance="a"}', value: 1 }
           - { labels: '{alertname="HoldfastAlone", instance="a"}', value: 1 }
 
-  - name: a time that a new server has missed before its first scrape raises an alert for an hour
+  - name: an occurrence that a new server missed before its first scrape raises an alert for an hour
     interval: 1m
     input_series:
       - { series: 'holdfast_schedule_missed_time_seconds{instance="new"}', values: "_x10 590x80" }
@@ -92,7 +92,7 @@ tests:
         eval_time: 80m
         exp_samples: []
 
-  - name: an incident names service, key and page; a note raises no alert, and a problem of the server no second one
+  - name: incident alerts include the service, key and console URL, and exclude notes and server problems
     interval: 1m
     input_series:
       - series: 'holdfast_incident{kind="failing",severity="page",service="billing",handler="charge",page="http://c/#/incidents/1"}'
@@ -114,18 +114,18 @@ tests:
                 page: "http://c/#/incidents/1",
               }
             exp_annotations:
-              summary: "billing/charge: failing, and 180 invocations are hit"
-              action: "http://c/#/incidents/1 says who is hit, and has the way out. So does holdfast incidents."
+              summary: 'billing/charge: "failing" incident affecting 180 invocations'
+              action: "For the impact and suggested fix, open http://c/#/incidents/1 or run `holdfast incidents`."
       - alertname: HoldfastIncidentCanWait
         eval_time: 1m
         exp_alerts:
           - exp_labels:
               { kind: queue, severity: ticket, service: accounts, key: ada, page: "http://c/#/incidents/2" }
             exp_annotations:
-              summary: "accounts/ada: queue, and 38 invocations are hit"
-              action: "http://c/#/incidents/2 says who is hit, and has the way out. So does holdfast incidents."
+              summary: 'accounts/ada: "queue" incident affecting 38 invocations'
+              action: "For the impact and suggested fix, open http://c/#/incidents/2 or run `holdfast incidents`."
 
-  - name: an engine without incidents has rules of its own for handlers and queues, and a server is not told twice
+  - name: handler and queue rules fire for an embedded engine, but not for a server that reports incidents
     interval: 1m
     input_series:
       - { series: 'holdfast_incidents{instance="server"}', values: "0x60" }
@@ -149,7 +149,7 @@ tests:
           - { labels: '{alertname="HoldfastAttemptsFail", instance="program"}', value: 1 }
           - { labels: '{alertname="HoldfastQueueStuck", instance="program"}', value: 1 }
 
-  - name: the rest of what needs a person at once
+  - name: health, outbox, memory and leader problems raise pages
     interval: 1m
     input_series:
       - { series: 'holdfast_problems{instance="a",code="degraded"}', values: "1x20" }

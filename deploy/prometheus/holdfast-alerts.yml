@@ -8,22 +8,22 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} does not answer Prometheus"
-          action: "See whether the process runs, and the end of its log. With status 401, give Prometheus the value of admin.token."
+          summary: "{{ $labels.instance }} is not responding to Prometheus scrapes"
+          action: "Check that the process is running, and read the end of its log. If scrapes fail with status 401, configure Prometheus with the value of admin.token."
 
       - alert: HoldfastRestartsOften
         expr: changes(holdfast_start_time_seconds[30m]) > 2
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} started {{ $value }} times in half an hour"
-          action: "The end of the log before each start says why it stopped."
+          summary: "{{ $labels.instance }} started {{ $value }} times in the last 30 minutes"
+          action: "Read the log lines before each restart to find out why the server stopped."
 
       - alert: HoldfastDiskFull
         expr: holdfast_disk_full == 1
         labels: { severity: page }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full, and new calls are refused"
-          action: "Free some space. The server goes on by itself."
+          summary: "The disk on {{ $labels.instance }} is full, and new calls are being rejected"
+          action: "Free up disk space. The server resumes automatically."
 
       - alert: HoldfastDiskFillsUp
         expr: >-
@@ -35,24 +35,24 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free, or it will be full in a day"
-          action: "Compare holdfast_log_size_bytes and holdfast_store_size_bytes with an earlier day. Shorten the retention, or get a larger disk."
+          summary: "The disk on {{ $labels.instance }} is almost full or will fill up within a day ({{ $value | humanizePercentage }} free)"
+          action: "Compare holdfast_log_size_bytes and holdfast_store_size_bytes with their earlier values. Shorten the retention period, or increase the disk size."
 
       - alert: HoldfastCheckpointLate
         expr: holdfast_checkpoint_age_seconds > 600
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} has had no checkpoint for {{ $value | humanizeDuration }}"
-          action: "holdfast health has the error. The log grows until a checkpoint succeeds."
+          summary: "{{ $labels.instance }} has not completed a checkpoint for {{ $value | humanizeDuration }}"
+          action: "Run `holdfast health` to see the error. The log grows until a checkpoint succeeds."
 
       - alert: HoldfastDiskSlow
         expr: histogram_quantile(0.99, rate(holdfast_log_append_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "Writes of {{ $labels.instance }} take {{ $value | humanizeDuration }} until they are durable"
-          action: "Every call waits for that. See what else uses the disk."
+          summary: "Log writes on {{ $labels.instance }} take {{ $value | humanizeDuration }} to become durable (p99)"
+          action: "This latency affects every call. Check whether other processes are using the disk."
 
       # Covers failing or unavailable handlers, blocked queues, deadlocks, hung steps, and forgotten runs and sends (docs/operations/incidents.md). The
       # server has already applied its own delay. Problems of the server itself have separate rules, which also apply to followers.
@@ -62,8 +62,8 @@ groups:
         annotations:
           summary: >-
             {{ $labels.service }}{{ with $labels.key }}/{{ . }}{{ end }}{{ with $labels.handler }}/{{ . }}{{ end }}:
-            {{ $labels.kind }}, and {{ $value }} invocations are hit
-          action: "{{ $labels.page }} says who is hit, and has the way out. So does holdfast incidents."
+            "{{ $labels.kind }}" incident affecting {{ $value }} invocation{{ if ne $value 1.0 }}s{{ end }}
+          action: "For the impact and suggested fix, open {{ $labels.page }} or run `holdfast incidents`."
 
       - alert: HoldfastIncidentCanWait
         expr: holdfast_incident{severity="ticket", kind!~"server|disk"}
@@ -71,8 +71,8 @@ groups:
         annotations:
           summary: >-
             {{ $labels.service }}{{ with $labels.key }}/{{ . }}{{ end }}{{ with $labels.handler }}/{{ . }}{{ end }}:
-            {{ $labels.kind }}, and {{ $value }} invocations are hit
-          action: "{{ $labels.page }} says who is hit, and has the way out. So does holdfast incidents."
+            "{{ $labels.kind }}" incident affecting {{ $value }} invocation{{ if ne $value 1.0 }}s{{ end }}
+          action: "For the impact and suggested fix, open {{ $labels.page }} or run `holdfast incidents`."
 
       # The next four rules, and the key queues in the fifth, apply only to metrics without incidents, such as those from an embedded
       # engine.metrics().
@@ -81,16 +81,16 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} invocations of {{ $labels.instance }} wait for handlers that cannot be reached"
-          action: "holdfast health names the address. Start the process there, or resume the invocations on another deployment."
+          summary: "{{ $labels.instance }} has {{ $value }} invocation{{ if ne $value 1.0 }}s{{ end }} waiting for unreachable handlers"
+          action: "Run `holdfast health` to find the address. Start the handler process at that address, or resume the invocations on another deployment."
 
       - alert: HoldfastInvocationsPaused
         expr: holdfast_waiting_invocations{reason="paused"} > 0 unless on (instance) holdfast_incidents
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} invocations of {{ $labels.instance }} are paused"
-          action: "holdfast invocations list --status paused shows why. Mend the cause, then holdfast invocations resume --status paused."
+          summary: "{{ $labels.instance }} has {{ $value }} paused invocation{{ if ne $value 1.0 }}s{{ end }}"
+          action: "Run `holdfast invocations list --status paused` to find the cause. Fix it, then run `holdfast invocations resume --status paused`."
 
       - alert: HoldfastInvocationsFail
         expr: >-
@@ -100,8 +100,8 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of {{ $labels.service }}/{{ $labels.handler }} end with a failure"
-          action: "holdfast invocations list --result failure --after 1h shows the errors."
+          summary: "{{ $value | humanizePercentage }} of {{ $labels.service }}/{{ $labels.handler }} invocations are failing"
+          action: "Run `holdfast invocations list --result failure --after 1h` to see the errors."
 
       - alert: HoldfastAttemptsFail
         expr: >-
@@ -111,8 +111,8 @@ groups:
         for: 15m
         labels: { severity: ticket }
         annotations:
-          summary: "Most attempts of {{ $labels.service }}/{{ $labels.handler }} fail and are repeated"
-          action: "holdfast invocations list --status backing-off shows the errors."
+          summary: "Most attempts to run {{ $labels.service }}/{{ $labels.handler }} are failing and being retried"
+          action: "Run `holdfast invocations list --status backing-off` to see the errors."
 
       - alert: HoldfastQueueStuck
         expr: >-
@@ -121,8 +121,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "An invocation of {{ $labels.instance }} has been in a queue for {{ $value | humanizeDuration }}"
-          action: "holdfast invocations list --status queued,ready --order asc shows it, and describe what it waits for."
+          summary: "An invocation on {{ $labels.instance }} has been queued for {{ $value | humanizeDuration }}"
+          action: "Run `holdfast invocations list --status queued,ready --order asc` to find it, and `holdfast invocations describe ID` to see what it is waiting for."
 
       - alert: HoldfastRefusesCalls
         expr: >-
@@ -132,23 +132,23 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} refuses calls with {{ $labels.error }}"
-          action: "docs/errors.md has the error with the way out."
+          summary: "{{ $labels.instance }} is rejecting calls with the error {{ $labels.error }}"
+          action: "Look up the error code in docs/errors.md for the suggested fix."
 
       - alert: HoldfastThreadBusy
         expr: histogram_quantile(0.95, rate(holdfast_event_loop_delay_seconds_bucket[5m])) > 0.1
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The main thread of {{ $labels.instance }} is {{ $value | humanizeDuration }} late"
-          action: "The load is too high for one process, or a handler in it computes without a pause."
+          summary: "The event loop delay on {{ $labels.instance }} is {{ $value | humanizeDuration }} (p95)"
+          action: "Check whether the load is too high for one process, or an in-process handler is blocking the event loop."
 
       - alert: HoldfastMemoryLow
         expr: holdfast_heap_used_bytes / holdfast_heap_limit_bytes > 0.85
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its JavaScript memory"
+          summary: "{{ $labels.instance }} is using {{ $value | humanizePercentage }} of its JavaScript heap limit"
           action: "Raise the limit with NODE_OPTIONS=--max-old-space-size=MIB, or lower session.attemptsMax."
 
       - alert: HoldfastDegraded
@@ -156,16 +156,16 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} is {{ $labels.code }}"
-          action: "holdfast health says why."
+          summary: "{{ $labels.instance }} is in a {{ $labels.code }} state"
+          action: "Run `holdfast health` to find the cause."
 
       - alert: HoldfastOutboxStuck
         expr: holdfast_problems{code="outbox-unreachable"} > 0 or on (instance) holdfast_outbox_oldest_seconds > 300
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} does not start the work that waits in its outbox"
-          action: "holdfast health says why. Nothing is lost: the rows wait in the table."
+          summary: "{{ $labels.instance }} is not processing the pending rows in its outbox"
+          action: "Run `holdfast health` to find the cause. No work is lost, because the rows remain in the outbox table."
 
       # These two alerts apply only to servers that share a log.
       - alert: HoldfastNobodyLeads
@@ -173,8 +173,8 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "No server of {{ $labels.job }} leads, so nothing is accepted"
-          action: "The end of each server's log says why it does not: the shared log cannot be reached, for example."
+          summary: "Cluster {{ $labels.job }} has no leader and cannot accept calls"
+          action: "Read the end of each server's log to find the cause. For example, the shared log may be unreachable."
 
       # Uses the timestamp instead of the counter, because occurrences are missed at server startup, before Prometheus has scraped the
       # counter.
@@ -182,16 +182,16 @@ groups:
         expr: holdfast_schedule_missed_time_seconds > 0 and time() - holdfast_schedule_missed_time_seconds < 3600
         labels: { severity: ticket }
         annotations:
-          summary: "A schedule of {{ $labels.instance }} has missed a time within the last hour"
-          action: "holdfast schedules list --missed shows which, describe says why, and backfill runs what was missed."
+          summary: "A schedule on {{ $labels.instance }} missed an occurrence in the last hour"
+          action: "Run `holdfast schedules list --missed` to find the schedule. Use `holdfast schedules describe` to see the cause, and `holdfast schedules backfill` to run the missed occurrences."
 
       - alert: HoldfastAlone
         expr: holdfast_cluster_servers == 1
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} is the only server left of its cluster"
-          action: "Nobody takes over when it dies. Start another one with the same --log; holdfast cluster shows those that follow."
+          summary: "{{ $labels.instance }} is the only server left in its cluster"
+          action: "No server can take over if this one fails. Start another server with the same --log option. Run `holdfast cluster` to list the followers."
 
       # A limit, budget, certificate or disk that will soon affect callers, or a clock that was set back.
       - alert: HoldfastProblem
@@ -200,4 +200,4 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} has a problem: {{ $labels.code }}"
-          action: "holdfast health says what to do."
+          action: "Run `holdfast health` to see the suggested fix."

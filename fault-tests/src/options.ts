@@ -14,16 +14,16 @@ export type Options = {
   readonly write: boolean;
 };
 
-export const HELP = `Runs real processes under real faults and verifies every acknowledgement.
+export const HELP = `Injects faults into real processes and verifies every acknowledgement.
 
   npm run test:faults -- [options]
 
-  --short         seconds instead of minutes for each experiment; what npm run test:long runs
-  --only NAME     only this experiment (repeatable); --help lists them
-  --seed N        repeats the choices of an earlier run
-  --rounds N      how often it is tried, for cluster and cluster-nats
-  --json FILE     writes all results to FILE
-  --write         puts the table into docs/internals/testing.md; with --only, its row
+  --short         run each experiment for seconds instead of minutes, as npm run test:long does
+  --only NAME     run only this experiment (repeatable); --help lists them
+  --seed N        repeat the random choices of an earlier run
+  --rounds N      number of rounds for cluster and cluster-nats
+  --json FILE     write all results to FILE
+  --write         update the table in docs/internals/testing.md; with --only, update only those rows
   --help`;
 
 const SEED_MAX = 2 ** 32 - 1;

@@ -14,17 +14,17 @@ export type Options = {
 
 const DEFAULT_MINUTES = 10;
 
-export const HELP = `Feeds mutated input to the decoders, to find crashes and hangs.
+export const HELP = `Feeds mutated input to the decoders to find crashes and hangs.
 
   npm run fuzz -- [options]
 
-  --target NAME[,NAME]  only these; --help lists them
+  --target NAME[,NAME]  run only these targets; --help lists them
   --minutes M           time for each target; default ${DEFAULT_MINUTES}
-  --runs N              ends a target after about so many inputs, if that is earlier
-  --seed N              another seed, other inputs; default 1
-  --jobs N              targets at a time; default 1
-  --write               keeps the inputs that cover most (fuzz/corpus) and writes the table in docs/internals/testing.md
-  --replay FILE         runs one input of one target, and shows what it finds
+  --runs N              stop a target after about N inputs, if that comes first
+  --seed N              random seed for generating inputs; default 1
+  --jobs N              number of targets to run concurrently; default 1
+  --write               save the highest-coverage inputs to fuzz/corpus and update docs/internals/testing.md
+  --replay FILE         run one input against one target and print the findings
   --help`;
 
 export function readOptions(args: readonly string[], known: readonly string[]): Options {

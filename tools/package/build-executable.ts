@@ -70,7 +70,9 @@ function hashOf(program: string): string {
 function writeNode(path: string): void {
   const node = readFileSync(process.execPath);
   if (!node.includes(FUSE)) {
-    throw new Error(`Cannot build on ${process.execPath}: this Node was built without single executables`);
+    throw new Error(
+      `Cannot build on ${process.execPath}: this Node build does not support single executable applications`,
+    );
   }
   writeFileSync(path, stripElf(node), { mode: EXECUTABLE_MODE });
   if (SYSTEM === "darwin") runQuietly("codesign", ["--remove-signature", path]);

@@ -69,6 +69,6 @@ function isHarmless({ id, location }: Message): boolean {
 
 function describe({ id, text, location }: Message): string {
   const place = location === null ? "" : `${location.file}:${location.line}: `;
-  const hint = id === "empty-import-meta" ? " (there are no files beside the executable)" : "";
+  const hint = id === "empty-import-meta" ? " (the executable cannot load files relative to itself)" : "";
   return `${place}${text}${hint}`;
 }

@@ -21,7 +21,7 @@ export const CONSOLE = {
   file: "console/page.json",
   folder: "packages/console/src",
   styles: "console.css",
-  withoutScript: "The console needs JavaScript. The command line does the same: holdfast help",
+  withoutScript: "The console requires JavaScript. To use the CLI instead, run: holdfast help",
 };
 
 /** @type {Page} */
@@ -30,7 +30,7 @@ export const DASHBOARD = {
   file: "slipway/page.json",
   folder: "apps/slipway/src/web/dashboard",
   styles: "dashboard.css",
-  withoutScript: "The dashboard needs JavaScript. The command line does the same: slipway --help",
+  withoutScript: "The dashboard requires JavaScript. To use the CLI instead, run: slipway --help",
 };
 
 /** The maximum compressed size of a page, which a browser must load before it shows anything. */
@@ -86,7 +86,7 @@ export async function bundlePage(
   const compressed = gzipSync(page, { level: 9 });
   if (compressed.length > BYTES_MAX) {
     throw new Error(
-      `The page of ${name} has ${compressed.length} bytes, compressed, and may have ${BYTES_MAX}`,
+      `The ${name} page is ${compressed.length} bytes compressed, which exceeds the limit of ${BYTES_MAX}`,
     );
   }
   return JSON.stringify({ policy: policyOf(program, styles), gzip: compressed.toString("base64") });
@@ -104,7 +104,7 @@ export function embedConsole(page) {
     setup({ onLoad }) {
       onLoad({ filter: /[\\/]console-page\.ts$/ }, async ({ path }) => {
         const source = await readFile(path, "utf8");
-        if (!PAGE_URL.test(source)) throw new Error(`${path} does not name the file of the page`);
+        if (!PAGE_URL.test(source)) throw new Error(`${path} does not reference the page's file`);
         return { contents: source.replace(PAGE_URL, () => JSON.stringify(page)), loader: "ts" };
       });
     },

@@ -108,5 +108,5 @@ function compile(root, files, workspaces, folder) {
   const { status, error, stdout } = spawnSync(process.execPath, [compiler, "--project", path], {
     encoding: "utf8",
   });
-  if (status !== 0) throw new Error(`No declarations: ${error?.message ?? stdout.trim()}`);
+  if (status !== 0) throw new Error(`Cannot generate type declarations: ${error?.message ?? stdout.trim()}`);
 }

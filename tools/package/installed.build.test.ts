@@ -66,7 +66,7 @@ export const results: Promise<string>[] = [
   Holdfast.open({ dir: "data", services: [shop] }).then((engine) => engine.call(shop.order, "a lamp")),
   createTestEngine({ services: [shop] }).then((engine) => engine.call(shop.order, "a lamp")),
 ];
-// @ts-expect-error A lamp is no number: the types are there, and are not any.
+// @ts-expect-error The input must be a string. This error shows that the types resolve and are not any.
 void connect().call(shop.order, 1);
 void [aesGcmCodec, fetchHandler, startServer, transaction];
 `;

@@ -46,7 +46,7 @@ const isInstallingCheckout =
   process.env["_PACOTE_NO_PREPARE_"] === undefined;
 
 const esbuild = await import("esbuild").catch(() => undefined);
-if (esbuild === undefined) notBuilt("esbuild is not installed. Run `npm ci` in the clone first");
+if (esbuild === undefined) notBuilt("esbuild is not installed. Run `npm ci` in the repository first");
 else {
   const page = PAGES.get(process.argv[2] ?? "");
   await (page === undefined ? make(esbuild.build) : makePage(esbuild.build, page));

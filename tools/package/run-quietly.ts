@@ -9,7 +9,7 @@ export function runQuietly(program: string, args: readonly string[], folder?: st
   if (error !== undefined) throw new Error(`Cannot run ${program}: ${error.message}`, { cause: error });
   if (status !== 0) {
     const end = signal ?? `exit code ${status}`;
-    throw new Error(`${[program, ...args].join(" ")} ended with ${end}:\n${stdout}${stderr}`);
+    throw new Error(`${[program, ...args].join(" ")} failed with ${end}:\n${stdout}${stderr}`);
   }
   return stdout;
 }

@@ -5,7 +5,7 @@ const sqlite = process.getBuiltinModule?.("node:sqlite");
 class MissingDatabase {
   constructor() {
     throw new Error(
-      `Holdfast keeps its data with node:sqlite, which this runtime (Node ${process.versions.node}) does not have. ` +
+      `Holdfast requires node:sqlite, which is not available in this runtime (Node ${process.versions.node}). ` +
         "Run the program with Node 24.15 or newer.",
     );
   }

@@ -7,7 +7,7 @@ import { parseSync } from "oxc-parser";
 export function wrapTopLevelAwait(path: string, source: string): string {
   const { body } = parseSync(path, source).program;
   const exported = body.find(({ type }) => type.startsWith("Export"));
-  if (exported !== undefined) throw new Error(`Cannot wrap ${path}: it has exports, and a program has none`);
+  if (exported !== undefined) throw new Error(`Cannot wrap ${path}: it has exports, which are not supported`);
 
   const imports = body.filter(({ type }) => type === "ImportDeclaration");
   const end = imports.at(-1)?.end ?? 0;

@@ -13,19 +13,19 @@ import { describeSelection, selectAreas } from "./selection.ts";
 import { checkFormat, checkLint, checkTidy, checkTypes } from "./static-checks.ts";
 import { runTestFiles } from "./test-files.ts";
 
-const HELP = `Runs the checks and tests. The last line counts them.
+const HELP = `Runs the checks and tests. The last line of output shows the totals.
 
   npm test                              the quick tests: unit, process
   npm run check                         the static checks: types, lint, format, tidy
   npm run test:long                     the long tests: build, long
   npm run test:all                      all of these
-  npm run test:long -- --changed        the areas that CI selects for this commit
+  npm run test:long -- --changed        only the areas that CI selects for this commit
   npm run test:long -- --area console   one area (repeatable)
-  npm run test:long -- --list           prints the areas instead of running them
-  npm run test:long -- --shard 2/5      only this share of the simulator's seeds
+  npm run test:long -- --list           list the areas without running them
+  npm run test:long -- --shard 2/5      only this shard of the simulator's seeds
   npm test -- --phase unit              one phase (repeatable)
   npm test -- --only journal            test files whose path contains the text (repeatable)
-  npm test -- --results FILE            also prints where the time went, and writes one JSON line per test
+  npm test -- --results FILE            also print timings, and write one JSON line per test to FILE
 
 --only and --results also work with the long tests.`;
 
@@ -140,7 +140,7 @@ async function runPhases(
   const skipped = total("skipped") > 0 ? `, ${total("skipped")} skipped` : "";
   if (total("passed") + total("failed") + total("skipped") === 0)
     console.log(
-      `No test matches in the phases ${names.join(", ")}. The long tests run with: npm run test:long`,
+      `No matching tests in these phases: ${names.join(", ")}. To run the long tests, use: npm run test:long`,
     );
   console.log(`${total("passed")} passed, ${total("failed")} failed${skipped}`);
   return total("failed") > 0 || total("passed") === 0 ? 1 : 0;
@@ -150,10 +150,10 @@ function printTimes(reports: readonly PhaseReport[]): void {
   const print = (seconds: number, what: string): void =>
     console.log(`${seconds.toFixed(0).padStart(6)} s  ${what}`);
   const processes = reports.flatMap((report) => report.times ?? []).toSorted((a, b) => b.seconds - a.seconds);
-  console.log(`\nProcesses of ${SHOWN_FROM_SECONDS} s and more:`);
+  console.log(`\nProcesses that took ${SHOWN_FROM_SECONDS} s or longer:`);
   for (const { what, seconds } of processes) if (seconds >= SHOWN_FROM_SECONDS) print(seconds, what);
   const tests = reports.flatMap((report) => report.tests ?? []).toSorted((a, b) => b.ms - a.ms);
-  console.log("The longest tests:");
+  console.log("Slowest tests:");
   for (const { file, name, ms } of tests.slice(0, SLOW_TESTS_SHOWN))
     print(ms / 1_000, `${relative(ROOT, file)}: ${name}`);
   console.log();

@@ -44,7 +44,7 @@ export async function checkTypes(): Promise<PhaseReport> {
 
   const failures = distinctErrors(reports);
   const missed = sources.filter((path) => !seen.has(path));
-  if (missed.length > 0) failures.push(`No tsconfig.json includes:\n${missed.join("\n")}`);
+  if (missed.length > 0) failures.push(`Files not included in any tsconfig.json:\n${missed.join("\n")}`);
   const extent = `${projects.length} projects, ${sources.length} files`;
   return failures.length > 0 ? checkFailed(extent, failures.join("\n")) : checkPassed(extent);
 }
@@ -70,7 +70,7 @@ export async function checkFormat(): Promise<PhaseReport> {
   if (!hasNativePart("@oxfmt")) return noNativePart("oxfmt");
   const report = judge(await runNode(["node_modules/oxfmt/bin/oxfmt", "--check"], CHECK_TIMEOUT_MS));
   const failures = report.failures.map(
-    (failure) => `${failure.trimEnd()}\nThis repairs it: node_modules/.bin/oxfmt`,
+    (failure) => `${failure.trimEnd()}\nTo fix this, run: node_modules/.bin/oxfmt`,
   );
   return { ...report, failures };
 }
@@ -90,7 +90,7 @@ function judge({ exitCode, output }: Finished, options: { notes: boolean } = { n
   const files = Number(/ on (\d+) files/.exec(output)?.[1] ?? 0);
   const extent = `${files} files`;
   if (exitCode !== 0) return checkFailed(extent, output);
-  if (files === 0) return checkFailed(extent, `The check passed without looking at a file.\n${output}`);
+  if (files === 0) return checkFailed(extent, `The check did not process any files.\n${output}`);
   return checkPassed(extent, options.notes ? output.trimEnd() : undefined);
 }
 

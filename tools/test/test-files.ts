@@ -201,7 +201,7 @@ function summarize(files: readonly string[], lines: readonly TestLine[], outcome
     // For a file that declares no test, node:test reports the file itself as a passed test.
     const empty = line.kind === "pass" && resolve(ROOT, line.name) === line.file;
     if (line.kind === "fail") failures.push(`${where}: ${line.name}\n${line.error ?? ""}`);
-    else if (empty) failures.push(`${where}: declares no test`);
+    else if (empty) failures.push(`${where}: declares no tests`);
     else if (line.kind === "skip") skipped += 1;
     else passed += 1;
   }
@@ -220,17 +220,17 @@ function summarize(files: readonly string[], lines: readonly TestLine[], outcome
 /** Appends the process's output to its last failure, so that the output is not counted as another failure. */
 function attach(failures: string[], output: string): string[] {
   const last = failures.pop() ?? "";
-  return [`${last}\n--- output of the process ---\n${output.trimEnd()}`];
+  return [`${last}\n--- process output ---\n${output.trimEnd()}`];
 }
 
 /** Describes why the process ended abnormally although no test failed, and includes its output. */
 function describeBadEnd(files: readonly string[], lines: readonly TestLine[], outcome: TestOutcome): string {
   const diagnostics = lines.flatMap((line) => (line.kind === "diagnostic" ? [line.message] : []));
   const end = outcome.timedOut
-    ? "did not end: a test hangs, or a timer, socket or child process is still open"
+    ? "did not exit: a test is hanging, or a timer, socket or child process is still open"
     : outcome.exitCode === undefined
-      ? "was ended by a signal"
-      : `ended with exit code ${outcome.exitCode} without a failed test`;
+      ? "was terminated by a signal"
+      : `exited with code ${outcome.exitCode} although no test failed`;
   const running = outcome.running.map((name) => `still running: ${name}`);
   const last = lines.findLast((line) => line.kind !== "diagnostic");
   if (running.length === 0 && last !== undefined) running.push(`the last test was: ${last.name}`);

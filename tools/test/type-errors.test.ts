@@ -21,6 +21,6 @@ test("a failure without a source location names its project", () => {
   ]);
   assert.deepEqual(distinctErrors(reports), [
     "one: error TS18003: No inputs were found.",
-    "two: the compiler ended without a word",
+    "two: the compiler exited without output",
   ]);
 });

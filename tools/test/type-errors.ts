@@ -10,7 +10,7 @@ export function distinctErrors(reports: ReadonlyMap<string, string>): string[] {
       // order in which the compiler encountered them.
       const place = /^\S+\(\d+,\d+\): error TS\d+/.exec(error)?.[0];
       const text =
-        place === undefined ? `${project}: ${error || "the compiler ended without a word"}` : error;
+        place === undefined ? `${project}: ${error || "the compiler exited without output"}` : error;
       if (!byPlace.has(place ?? text)) byPlace.set(place ?? text, text);
     }
   }

@@ -58,7 +58,7 @@ for (const rule of rules) {
   found += findings.length;
   for (const { path, line, message } of findings) console.log(`${path}:${line}: ${rule.name}: ${message}`);
 }
-console.log(`files seen: ${seen.join(", ")}`);
+console.log(`files checked: ${seen.join(", ")}`);
 reportSizes(files);
 console.log(`tidy: ${found} findings on ${files.length} files`);
 process.exitCode = found > 0 ? 1 : 0;

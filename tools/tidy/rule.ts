@@ -15,7 +15,6 @@ export interface RuleResult {
 
 export function runRule(rule: Rule, files: readonly SourceFile[]): RuleResult {
   const seen = files.filter((file) => rule.applies(file));
-  if (seen.length === 0)
-    throw new Error(`The rule ${rule.name} applies to no file: it would pass whatever we write`);
+  if (seen.length === 0) throw new Error(`The rule ${rule.name} applies to no files, so it can never fail`);
   return { rule: rule.name, filesSeen: seen.length, findings: rule.check(seen) };
 }

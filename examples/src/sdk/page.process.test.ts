@@ -138,7 +138,10 @@ test("the reservation is released when the order fails", async (t) => {
   await engine.call(orders.place, order);
   assert.equal(reserved.size, 1);
   replace(t, bank, { charge: () => Promise.reject(new Error("no bank")) });
-  const outcome = assert.rejects((await engine.send(orders.place, order)).attach(), /failed 5 times/);
+  const outcome = assert.rejects(
+    (await engine.send(orders.place, order)).attach(),
+    /failed after 5 attempts/,
+  );
   await engine.settle();
   assert.equal(reserved.size, 2);
   await engine.advance("10s");

@@ -47,7 +47,7 @@ async function run(scope: Scope): Promise<Finding> {
     await trial.register(engine);
     for (const [who, ms] of frozen) {
       const load = trial.load(engine);
-      await load.underWay(LOAD_MS);
+      await load.underWay(LOAD_MS, 20);
       const target = who === "engine" ? engine : trial.handlers;
       target.freeze();
       // Simulate an operator who assumes that the frozen engine is dead and starts another one on the same directory.

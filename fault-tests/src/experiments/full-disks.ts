@@ -50,7 +50,7 @@ async function run(scope: Scope): Promise<Finding> {
     await trial.register(engine);
     for (let round = 0; round < rounds; round++) {
       const load = trial.load(engine);
-      await load.underWay(500);
+      await load.underWay(500, 20);
       disk.fill();
       const flood = new Flood({
         ingressUrl: engine.ingressUrl,

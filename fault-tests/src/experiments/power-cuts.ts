@@ -19,6 +19,8 @@ import type { Violation } from "../workload/violation.ts";
 
 /** With these settings, segments are rolled and trimmed and the store is written within one second. */
 const SETTINGS = { "log.segmentBytes": 65_536, "checkpoint.interval": 100, "checkpoint.dirtyRows": 100 };
+/** Per process. This much work rolls and trims the log several times. */
+const REQUESTS_MIN = 150;
 const IMAGES_PER_MOMENT = 4;
 const LUCKS: readonly [Luck, ...Luck[]] = [
   { survival: 0, garbage: 0 },
@@ -102,7 +104,7 @@ async function record(scope: Scope, trial: Trial, root: string): Promise<readonl
     await withEngine({ data: trial.data, settings: SETTINGS, wrapper }, async (engine) => {
       if (life === "first") await trial.register(engine);
       const load = trial.load(engine);
-      await load.underWay(loadMs);
+      await load.underWay(loadMs, REQUESTS_MIN);
       if (life === "first") await engine.kill();
       await load.stop(1_000);
       if (life === "second") await engine.stop();

@@ -75,10 +75,16 @@ export class Load {
     return this.#succeeded > 0 && this.#inFlight > 0;
   }
 
-  /** Waits for `ms`, and then until `isUnderWay` is true, which may take longer on a slow machine. */
-  async underWay(ms: number): Promise<void> {
+  /**
+   * Waits for `ms`, and then until `isUnderWay` is true and `succeededMin` requests have succeeded. An experiment that needs a
+   * minimum amount of work must ask for it here, because the work done in a fixed time depends on the machine.
+   */
+  async underWay(ms: number, succeededMin = 1): Promise<void> {
     await wait(ms);
-    await until(() => this.isUnderWay, "a request succeeds while others are in flight");
+    await until(
+      () => this.isUnderWay && this.#succeeded >= succeededMin,
+      `${succeededMin} requests succeed while others are in flight`,
+    );
   }
 
   /** The number of requests that were still in flight when they were aborted. */

@@ -142,7 +142,7 @@ const framed = (type: number, body: Uint8Array): Uint8Array =>
 
 export const handlerMessages: Target = {
   name: "handler-messages",
-  decodes: "messages of a handler, by the fold that applies them",
+  decodes: "handler messages, as applied by the state machine",
   seeds: () => [
     ...sdkMessages.map((message) =>
       Buffer.concat([Uint8Array.of(0), framed(message.type, encodeMessage(message))]),

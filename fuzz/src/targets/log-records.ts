@@ -103,7 +103,7 @@ function run(input: Uint8Array): void {
 
 export const logRecords: Target = {
   name: "log-records",
-  decodes: "records of a log's batch",
+  decodes: "records in a log batch",
   seeds: () => [
     ...bodies.map((body) => encode([{ at: 1_893_456_000_000, body }])),
     encode(bodies.map((body, at) => ({ at, body }))),

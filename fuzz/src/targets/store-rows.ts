@@ -49,7 +49,7 @@ function checkChunkKey(key: string): void {
     name = chunkName(key);
   } catch (error) {
     require(error instanceof Error &&
-      error.message.startsWith("Not the key"), "another error than expected", error);
+      error.message.startsWith("Invalid journal chunk key"), "another error than expected", error);
     return;
   }
   require(name.id !== "" && key.startsWith(`${name.id}/`), "the id is not the beginning of the key", key);

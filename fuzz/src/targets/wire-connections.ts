@@ -151,7 +151,7 @@ const framed = (type: number, session: number, body: Uint8Array | string): Uint8
 
 export const wireConnections: Target = {
   name: "wire-connections",
-  decodes: "the native connection's two ends",
+  decodes: "both ends of the native connection",
   seeds: () => [
     Buffer.concat([Uint8Array.of(0, 0), sized(frames(engineMessages))]),
     Buffer.concat([Uint8Array.of(1, 0), sized(frames(sdkMessages))]),

@@ -115,7 +115,7 @@ describe("a Restate SDK handler resumes with its recorded results", () => {
       endpoint.cut();
       assert.deepEqual(await world.client.handle(invocationId).attach(), THREE);
       assert.deepEqual(executions.get(invocationId), [1, 2, 1]);
-      assert.match(world.failures(invocationId).join(), /^connection-lost: The session was cut off: /);
+      assert.match(world.failures(invocationId).join(), /^connection-lost: The session was interrupted: /);
       gate.open();
     });
   }

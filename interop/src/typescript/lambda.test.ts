@@ -60,7 +60,10 @@ describe("a Restate SDK Lambda function", () => {
     const { status, json } = await post(`${whole.server.adminUrl}/v3/deployments`, { uri, use_lambda: true });
     const { message } = json as { message: string };
     assert.equal(status, 500);
-    assert.match(message, /with "use_lambda": it answered 404; without it: GET \/discover answered 404/);
+    assert.match(
+      message,
+      /with "use_lambda": the endpoint returned status 404; without it: GET \/discover returned status 404/,
+    );
   });
 
   it("cannot be discovered as a plain HTTP endpoint", async () => {
@@ -78,7 +81,10 @@ describe("a Restate SDK Lambda function", () => {
     const world = await World.open([guarded], { identity, isLambda: true });
     assert.equal(await world.client.call(ref("steps/echo"), "for you"), "for you");
     const stranger = await World.open([]);
-    await assert.rejects(stranger.engine.discover(guarded.url, {}, { isLambda: true }), /answered 401/);
+    await assert.rejects(
+      stranger.engine.discover(guarded.url, {}, { isLambda: true }),
+      /returned status 401/,
+    );
   });
 
   it("receives a large journal compressed, and compresses its response", async () => {

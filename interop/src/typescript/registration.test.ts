@@ -63,7 +63,7 @@ describe("a Restate SDK endpoint", () => {
     });
     try {
       for (const { engine } of [other, unsigned]) {
-        await assert.rejects(engine.discover(endpoint.url, {}), /answered 401/);
+        await assert.rejects(engine.discover(endpoint.url, {}), /returned status 401/);
       }
     } finally {
       await endpoint.close();

@@ -36,5 +36,5 @@ test("a TLS endpoint is invoked over HTTP/2 if it supports it, and only if its c
     ],
     stderr,
   );
-  assert.match(run(folder, false).stderr, /not trusted here \(DEPTH_ZERO_SELF_SIGNED_CERT\)/);
+  assert.match(run(folder, false).stderr, /untrusted certificate authority \(DEPTH_ZERO_SELF_SIGNED_CERT\)/);
 });

@@ -32,10 +32,11 @@ if (bun === undefined && deno === undefined && isNewEnough(version)) {
   // `init` may run on an old Node, because it adds a newer Node to the project.
   if (node === undefined && args[0] === "init") await import(pathToFileURL(await programFile()).href);
   else if (node === undefined) {
-    const runtime = bun === undefined ? (deno === undefined ? version : `Deno ${deno}`) : `Bun ${bun}`;
+    const runtime =
+      bun === undefined ? (deno === undefined ? `Node ${version}` : `Deno ${deno}`) : `Bun ${bun}`;
     console.error(
-      `holdfast needs Node ${NODE_MIN.major}.${NODE_MIN.minor} or newer and this is ${runtime}. ` +
-        `Install that, or run: ${["npx -p", nodePackage(), "-- holdfast", ...args.map(quoted)].join(" ")}`,
+      `holdfast requires Node ${NODE_MIN.major}.${NODE_MIN.minor} or later, but is running on ${runtime}. ` +
+        `Install a supported version, or run: ${["npx -p", nodePackage(), "-- holdfast", ...args.map(quoted)].join(" ")}`,
     );
     process.exit(1);
   } else await run(node);

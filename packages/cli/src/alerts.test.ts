@@ -53,14 +53,14 @@ test("alerts test shows a rejection and exits with 1, and can test one receiver"
   assert.equal(code, 1);
   assert.match(
     stdout,
-    /^bad \(webhook\): failed\n {2}HTTP 404 .*no_service at \(secret\)\n {2}The receiver /m,
+    /^bad \(webhook\): failed\n {2}HTTP 404 .*no_service at \(secret\)\n {2}The configured URL was not found /m,
   );
   assert.ok(!stdout.includes("\u001b"));
   const one = await holdfast("alerts", "test", "good", "--json");
   assert.deepEqual([one.code, JSON.parse(one.stdout).results.length, bad.requests.length], [0, 1, 1]);
   const unknown = await holdfast("alerts", "test", "god");
   assert.notEqual(unknown.code, 0);
-  assert.match(unknown.stderr, /The receivers are good, bad/);
+  assert.match(unknown.stderr, /Configured receivers: good, bad/);
 });
 
 test("alerts test fails if no receiver is configured", async (t) => {

@@ -79,7 +79,7 @@ test("a server creates its first backup on startup", TIMEOUT, async () => {
     const tried = await run(["restore", "s3://backups/by itself", restored]);
     return tried.code === 0 ? tried : undefined;
   });
-  assert.match(ended.stdout, /has everything that was acknowledged until/);
+  assert.match(ended.stdout, /everything acknowledged up to/);
   assert.equal((await run(["doctor", restored])).code, 0);
 });
 

@@ -97,7 +97,7 @@ test("a backup contains everything acknowledged before it, and in-flight invocat
 
   await text("doctor", backup);
   const restored = directory.file("restored");
-  assert.match(await text("restore", backups, restored), new RegExp(`until ${time}`));
+  assert.match(await text("restore", backups, restored), new RegExp(`up to ${time}`));
   assert.deepEqual(readFileSync(join(restored, "identity.pem")), readFileSync(join(data, "identity.pem")));
 
   executions.length = 0;
@@ -135,11 +135,11 @@ test("an unwritable backup target is rejected before any data is sent", async ()
   const there = directory.file("there.tar");
   writeFileSync(there, "mine");
   for (const [target, code, expected] of [
-    [there, 4, /exists already/],
-    [directory.file("no/such/file.tar"), 3, /no directory/],
-    [`${directory.file("none")}/`, 3, /no directory .*none$/m],
+    [there, 4, /already exists/],
+    [directory.file("no/such/file.tar"), 3, /Directory not found/],
+    [`${directory.file("none")}/`, 3, /Directory not found: .*none$/m],
     [directory.file("restored"), 4, /is a data directory/],
-    ["s3://", 2, /names no bucket/],
+    ["s3://", 2, /does not specify a bucket/],
   ] as const) {
     const refused = await run("backup", target);
     assert.equal(refused.code, code, refused.stderr);
@@ -148,7 +148,7 @@ test("an unwritable backup target is rejected before any data is sent", async ()
   assert.equal(readFileSync(there, "utf8"), "mine");
   const inUse = await run("backup", directory.file("new.tar"), "--data", directory.file("restored"));
   assert.equal(inUse.code, 11, inUse.stderr);
-  assert.match(inUse.stderr, /leave out --data/);
+  assert.match(inUse.stderr, /omit --data/);
   const missing = await run("backup", directory.file("new.tar"), "--data", directory.file("none"), "--json");
   assert.deepEqual([missing.code, JSON.parse(missing.stderr).error], [3, "data-directory-not-found"]);
 });
@@ -159,7 +159,7 @@ test("a full disk or a truncated backup leaves no files behind", async () => {
   truncateSync(whole, statSync(whole).size - 4_000);
   const cut = await run("restore", whole, directory.file("cut"));
   assert.equal(cut.code, 12, cut.stderr);
-  assert.match(cut.stderr, /cut short/);
+  assert.match(cut.stderr, /is truncated/);
   assert.equal((await run("doctor", whole)).code, 12);
   assert.equal(existsSync(directory.file("cut")), false);
   const target = directory.make("small");

@@ -71,9 +71,12 @@ test("renaming a step, inserting a step and changing a schema pauses no sleeping
 
   const told = await holdfast(["deployments", "register", newer.url, "--admin-url", harness.server.adminUrl]);
   assert.equal(told.code, 0, told.stderr);
-  assert.match(told.stdout, /4 open invocations: 2 compatible, 2 incompatible/);
+  assert.match(told.stdout, /4 in-flight invocations: 2 compatible, 2 incompatible/);
   assert.match(told.stdout, /1 incompatible at `ship`.*`dispatch`.*\n.*order\/run\n +customer +cy\n/);
-  assert.match(told.stdout, /1 incompatible.*does not fit the new schema.*\n.*order\/run\n +customer +di\n/);
+  assert.match(
+    told.stdout,
+    /1 incompatible.*does not match the new schema.*\n.*order\/run\n +customer +di\n/,
+  );
   assert.match(told.stdout, /order\/run move to this code automatically[^]*\nRegistered: /);
 
   await until(async () => (await openOn(old)) === 2);
@@ -114,12 +117,12 @@ test("runs on an unavailable deployment show in health, metrics and a list until
   await using pinned = await served([napping()]);
   assert.match(
     await text("deployments", "register", pinned.url),
-    /2 open invocations: 2 compatible[^]*They are pinned/,
+    /2 in-flight invocations: 2 compatible[^]*These invocations are pinned/,
   );
   await older.close();
   assert.match(
     await text("deployments", "unserved"),
-    new RegExp(`^2 invocations wait[^]*cannot be reached[^]*${id}`),
+    new RegExp(`^2 invocations are waiting[^]*is unreachable[^]*${id}`),
   );
   assert.match(await text("deployments", "list"), /draining, unreachable +2 /);
   await text("deployments", "remove", deployment.id, "--force", "--yes");
@@ -127,15 +130,18 @@ test("runs on an unavailable deployment show in health, metrics and a list until
   const [, wayOut] = /was removed[^]*run: holdfast (.*)/.exec(await text("deployments", "unserved"));
   assert.equal(wayOut, `invocations move --deployment ${deployment.id} --resume`);
   await text(...wayOut.split(" "), "--service", "nap", "--handler", "doze", "--yes");
-  assert.match(await text("deployments", "unserved"), /^1 invocation waits/);
+  assert.match(await text("deployments", "unserved"), /^1 invocation is waiting/);
   const health = await run("health");
   assert.equal(health.code, 1);
-  assert.match(health.stdout, /1 invocation waits for a version that nobody serves \(deployment removed\)/);
+  assert.match(
+    health.stdout,
+    /1 invocation is waiting for an unavailable code version \(deployment removed\)/,
+  );
   const metrics = await (await fetch(`${harness.server.adminUrl}/metrics`)).text();
   assert.match(metrics, /^holdfast_unserved_invocations\{cause="removed"\} 1$/m);
 
   await using taking = await served([napping({ versioning: "newest" })]);
   await text("deployments", "register", taking.url);
-  assert.match(await text("deployments", "unserved"), /^No invocation waits/);
+  assert.match(await text("deployments", "unserved"), /^No invocations are waiting/);
   assert.equal((await run("health")).code, 0);
 });

@@ -154,7 +154,7 @@ if (postgresPrograms() === undefined) {
         server.line(name, (line) => new RegExp(`^ +${name} +(.+)$`).exec(line)?.[1]);
       assert.equal(await said("Data"), "holdfast-data-2");
       const [{ name }] = (await clusterOf(servers[0])).servers;
-      assert.ok((await said("Shared log")).startsWith(`${name} leads, and this one, `));
+      assert.ok((await said("Shared log")).endsWith(`is a follower; leader: ${name}`));
     });
 
     it("fail no request during a planned handover", async () => {
@@ -167,7 +167,7 @@ if (postgresPrograms() === undefined) {
       await until(() => answers.length > 20);
       const { code, stdout } = await operate("hand-over", "--because", "a new disk");
       const [after] = (await clusterOf(servers[0])).servers;
-      assert.deepEqual([code, stdout], [0, `${after.name} leads now\n`]);
+      assert.deepEqual([code, stdout], [0, `${after.name} is now the leader\n`]);
       assert.notEqual(after.name, before.name);
       const answered = answers.length;
       await until(() => answers.length > answered + 20);

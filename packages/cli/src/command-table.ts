@@ -22,12 +22,12 @@ const deployments: readonly CommandEntry[] = [
   },
   {
     name: "register",
-    summary: "register the services at an address, so that they can be called",
+    summary: "register the services at a URL so that they can be called",
     load: async () => (await import("./commands/deployments/register.ts")).register,
   },
   {
     name: "describe",
-    summary: "show a deployment with its services",
+    summary: "show a deployment and its services",
     load: async () => (await import("./commands/deployments/describe.ts")).describe,
   },
   {
@@ -37,22 +37,22 @@ const deployments: readonly CommandEntry[] = [
   },
   {
     name: "unserved",
-    summary: "list the invocations that wait for a version that nobody serves",
+    summary: "list invocations that are waiting for an unavailable code version",
     load: async () => (await import("./commands/deployments/unserved.ts")).unserved,
   },
   {
     name: "since",
-    summary: "list the names of ctx.since, and which of them can be deleted",
+    summary: "list the ctx.since names and show which can be deleted",
     load: async () => (await import("./commands/deployments/since.ts")).since,
   },
   {
     name: "move",
-    summary: "change the address of a deployment",
+    summary: "change the URL of a deployment",
     load: async () => (await import("./commands/deployments/move.ts")).move,
   },
   {
     name: "remove",
-    summary: "remove a deployment that nothing uses any more",
+    summary: "remove a deployment that is no longer in use",
     load: async () => (await import("./commands/deployments/remove.ts")).remove,
   },
 ];
@@ -66,7 +66,7 @@ const incidents: readonly CommandEntry[] = [
   },
   {
     name: "describe",
-    summary: "show one incident in full",
+    summary: "show the details of an incident",
     load: async () => (await import("./commands/incidents/describe.ts")).describe,
   },
   {
@@ -84,12 +84,12 @@ const incidents: readonly CommandEntry[] = [
 const services: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list the services that can be called",
+    summary: "list registered services",
     load: async () => (await import("./commands/services/list.ts")).list,
   },
   {
     name: "describe",
-    summary: "show a service with its handlers, their options and how to call them",
+    summary: "show a service, its handlers and options, and example calls",
     load: async () => (await import("./commands/services/describe.ts")).describe,
   },
   {
@@ -99,7 +99,7 @@ const services: readonly CommandEntry[] = [
   },
   {
     name: "rollback",
-    summary: "move new calls and open invocations to the last healthy release",
+    summary: "move new calls and in-flight invocations to the last healthy release",
     load: async () => (await import("./commands/services/roll-back.ts")).rollBack,
   },
   {
@@ -110,12 +110,12 @@ const services: readonly CommandEntry[] = [
   },
   {
     name: "pause",
-    summary: "let no call of a service, handler, key or scope go on",
+    summary: "pause a service, handler, key or scope",
     load: async () => (await import("./commands/services/pause.ts")).pause,
   },
   {
     name: "resume",
-    summary: "end such a pause",
+    summary: "resume a paused service, handler, key or scope",
     load: async () => (await import("./commands/services/resume.ts")).resume,
   },
 ];
@@ -133,17 +133,17 @@ const invocations: readonly CommandEntry[] = [
   },
   {
     name: "failures",
-    summary: "show what goes wrong, and which failures are new since a deployment",
+    summary: "group failures by cause, and show which started with a deployment",
     load: async () => (await import("./commands/invocations/failures.ts")).failures,
   },
   {
     name: "describe",
-    summary: "show an invocation: what it waits for, its journal, its last failure",
+    summary: "show the status, journal and last failure of an invocation",
     load: async () => (await import("./commands/invocations/describe.ts")).describe,
   },
   {
     name: "compare",
-    summary: "show two runs side by side, step by step",
+    summary: "compare the steps of two invocations side by side",
     load: async () => (await import("./commands/invocations/compare.ts")).compare,
   },
   {
@@ -161,17 +161,17 @@ const invocations: readonly CommandEntry[] = [
 const jobs: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list actions on many invocations, the newest first",
+    summary: "list bulk jobs, newest first",
     load: async () => (await import("./commands/jobs/list.ts")).list,
   },
   {
     name: "describe",
-    summary: "show how far one is, and what failed",
+    summary: "show the progress and failures of a bulk job",
     load: async () => (await import("./commands/jobs/describe.ts")).describe,
   },
   {
     name: "stop",
-    summary: "stop one",
+    summary: "stop a bulk job",
     load: async () => (await import("./commands/jobs/stop.ts")).stop,
   },
 ];
@@ -179,7 +179,7 @@ const jobs: readonly CommandEntry[] = [
 const journals: readonly CommandEntry[] = [
   {
     name: "export",
-    summary: "write the journals of the open invocations to a file",
+    summary: "export the journals of in-flight invocations to a file",
     load: async () => (await import("./commands/journals/export.ts")).exportJournals,
   },
 ];
@@ -187,7 +187,7 @@ const journals: readonly CommandEntry[] = [
 const log: readonly CommandEntry[] = [
   {
     name: "copy",
-    summary: "move the data of a server into a log that several servers share, or back",
+    summary: "move a server's data from a data directory to a shared log, or back",
     load: async () => (await import("./commands/log/copy.ts")).copy,
   },
 ];
@@ -195,32 +195,32 @@ const log: readonly CommandEntry[] = [
 const state: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list keys with their state: those with the longest queues, or all of a service",
+    summary: "list the keys with the longest queues, or all keys of a service",
     load: async () => (await import("./commands/state/list.ts")).list,
   },
   {
     name: "queue",
-    summary: "show who holds a key and why it is not done, and who waits for it",
+    summary: "show the invocation that holds a key's lock, and those waiting for it",
     load: async () => (await import("./commands/state/queue.ts")).queue,
   },
   {
     name: "get",
-    summary: "show the state of a key, or one entry of it",
+    summary: "show the state of a key, or a single entry",
     load: async () => (await import("./commands/state/get.ts")).get,
   },
   {
     name: "set",
-    summary: "set single entries",
+    summary: "set individual state entries",
     load: async () => (await import("./commands/state/set.ts")).set,
   },
   {
     name: "patch",
-    summary: "set and remove entries from a JSON document",
+    summary: "update state entries from a JSON object",
     load: async () => (await import("./commands/state/patch.ts")).patch,
   },
   {
     name: "clear",
-    summary: "remove entries, or all of them",
+    summary: "remove some or all state entries",
     load: async () => (await import("./commands/state/clear.ts")).clear,
   },
 ];
@@ -228,7 +228,7 @@ const state: readonly CommandEntry[] = [
 const promises: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list what waits for a decision, or the durable promises of a workflow run",
+    summary: "list pending promises and awakeables, or the promises of a workflow run",
     load: async () => (await import("./commands/promises/list.ts")).list,
   },
   {
@@ -238,12 +238,12 @@ const promises: readonly CommandEntry[] = [
   },
   {
     name: "resolve",
-    summary: "complete a promise with a value",
+    summary: "resolve a promise with a value",
     load: async () => (await import("./commands/promises/resolve.ts")).resolve,
   },
   {
     name: "reject",
-    summary: "complete a promise with a failure",
+    summary: "reject a promise with an error message",
     load: async () => (await import("./commands/promises/reject.ts")).reject,
   },
 ];
@@ -251,13 +251,13 @@ const promises: readonly CommandEntry[] = [
 const cluster: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "show which one leads, and how far behind the others are (default)",
+    summary: "show the leader and the lag of each follower (default)",
     isDefault: true,
     load: async () => (await import("./commands/cluster/list.ts")).list,
   },
   {
     name: "hand-over",
-    summary: "let another server lead",
+    summary: "transfer leadership to another server",
     load: async () => (await import("./commands/cluster/hand-over.ts")).handOver,
   },
 ];
@@ -273,47 +273,47 @@ const alerts: readonly CommandEntry[] = [
 const schedules: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list schedules, with the next time and the last outcome",
+    summary: "list schedules with their next occurrence and last outcome",
     load: async () => (await import("./commands/schedules/list.ts")).list,
   },
   {
     name: "describe",
-    summary: "show a schedule, its next times, and what became of past ones",
+    summary: "show a schedule, its next occurrences and its history",
     load: async () => (await import("./commands/schedules/describe.ts")).describe,
   },
   {
     name: "create",
-    summary: "call a handler by a cron expression or at an interval",
+    summary: "create a schedule from a cron expression or an interval",
     load: async () => (await import("./commands/schedules/create.ts")).create,
   },
   {
     name: "update",
-    summary: "change options of a schedule",
+    summary: "change the options of a schedule",
     load: async () => (await import("./commands/schedules/update.ts")).update,
   },
   {
     name: "pause",
-    summary: "skip its times until it is resumed",
+    summary: "pause a schedule",
     load: async () => (await import("./commands/schedules/controls.ts")).pause,
   },
   {
     name: "resume",
-    summary: "end a pause",
+    summary: "resume a paused schedule",
     load: async () => (await import("./commands/schedules/controls.ts")).resume,
   },
   {
     name: "run",
-    summary: "run it now",
+    summary: "run a schedule immediately",
     load: async () => (await import("./commands/schedules/controls.ts")).run,
   },
   {
     name: "backfill",
-    summary: "run past times",
+    summary: "run past occurrences of a schedule",
     load: async () => (await import("./commands/schedules/backfill.ts")).backfill,
   },
   {
     name: "delete",
-    summary: "remove a schedule",
+    summary: "delete a schedule",
     load: async () => (await import("./commands/schedules/controls.ts")).deleteSchedule,
   },
 ];
@@ -321,17 +321,17 @@ const schedules: readonly CommandEntry[] = [
 const rules: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list the limits, and how many invocations run under each",
+    summary: "list limit rules and their current usage",
     load: async () => (await import("./commands/rules/list.ts")).list,
   },
   {
     name: "set",
-    summary: "limit how many invocations of a scope or handler run at once, and how fast they start",
+    summary: "set a concurrency or rate limit for a scope or handler",
     load: async () => (await import("./commands/rules/set.ts")).set,
   },
   {
     name: "delete",
-    summary: "remove a limit",
+    summary: "delete a limit rule",
     load: async () => (await import("./commands/rules/delete.ts")).deleteRule,
   },
 ];
@@ -339,17 +339,17 @@ const rules: readonly CommandEntry[] = [
 const tags: readonly CommandEntry[] = [
   {
     name: "list",
-    summary: "list the tags that new invocations get",
+    summary: "list the tags that are added to new invocations",
     load: async () => (await import("./commands/tags/list.ts")).list,
   },
   {
     name: "set",
-    summary: "say where a tag is in the inputs of a service",
+    summary: "define a tag from a field in a service's input",
     load: async () => (await import("./commands/tags/set.ts")).set,
   },
   {
     name: "delete",
-    summary: "stop giving a tag to new invocations",
+    summary: "stop adding a tag to new invocations",
     load: async () => (await import("./commands/tags/delete.ts")).deleteTag,
   },
 ];
@@ -360,34 +360,34 @@ export const commandGroups: readonly CommandGroup[] = [
     entries: [
       {
         name: "init",
-        summary: "write a small project to start from",
+        summary: "create a starter project",
         load: async () => (await import("./commands/init.ts")).init,
       },
       {
         name: "dev",
-        summary: "run a server and your services file, reloaded when you save",
+        summary: "run a development server that reloads your services file on save",
         load: async () => (await import("./commands/dev.ts")).dev,
       },
       {
         name: "dev-services",
-        summary: "the process that runs the services file of dev",
+        summary: "run the services file for holdfast dev",
         isHidden: true,
         load: async () => (await import("./commands/dev-services.ts")).devServices,
       },
       {
         name: "check",
-        summary: "tell whether the open invocations would go on with your services file",
+        summary: "check that your services file is compatible with in-flight invocations",
         load: async () => (await import("./commands/check.ts")).check,
       },
       {
         name: "check-services",
-        summary: "the process in which check runs the services file",
+        summary: "run the services file for holdfast check",
         isHidden: true,
         load: async () => (await import("./commands/check-services.ts")).checkServices,
       },
       {
         name: "query-process",
-        summary: "the process in which a server runs queries",
+        summary: "run SQL queries for a server",
         isHidden: true,
         load: async () => (await import("./commands/query-process.ts")).queryProcess,
       },
@@ -398,20 +398,20 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "doctor",
-        summary: "check a data directory: is anything lost or damaged?",
+        summary: "check a data directory for lost or corrupt data",
         load: async () => (await import("./commands/doctor.ts")).doctor,
       },
       {
         name: "backup",
-        summary: "copy the data of a running server to a file or an S3-compatible store",
+        summary: "back up a running server to a file or S3-compatible storage",
         load: async () => (await import("./commands/backup.ts")).backup,
       },
       {
         name: "restore",
-        summary: "make a data directory from a backup",
+        summary: "create a data directory from a backup",
         load: async () => (await import("./commands/restore.ts")).restore,
       },
-      { name: "log", summary: "move data into a log that several servers share, or back", subcommands: log },
+      { name: "log", summary: "move data to or from a shared log", subcommands: log },
     ],
   },
   {
@@ -424,7 +424,7 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       {
         name: "send",
-        summary: "call a handler without waiting, now or later, and print the invocation's id",
+        summary: "send a call without waiting for the result, and print the invocation ID",
         load: async () => (await import("./commands/send.ts")).send,
       },
     ],
@@ -437,19 +437,19 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "invocations", summary: "running and completed calls", subcommands: invocations },
       {
         name: "journals",
-        summary: "journals of open invocations, for holdfast check",
+        summary: "journals of in-flight invocations, for holdfast check",
         subcommands: journals,
       },
-      { name: "jobs", summary: "actions on many invocations", subcommands: jobs },
+      { name: "jobs", summary: "bulk actions on invocations", subcommands: jobs },
       { name: "state", summary: "state of objects and workflows", subcommands: state },
       { name: "promises", summary: "durable promises of workflows", subcommands: promises },
       {
         name: "rules",
-        summary: "limits and rates of scopes and handlers",
+        summary: "concurrency and rate limits for scopes and handlers",
         subcommands: rules,
       },
-      { name: "schedules", summary: "calls at regular times", subcommands: schedules },
-      { name: "tags", summary: "fields of inputs by which invocations are found", subcommands: tags },
+      { name: "schedules", summary: "recurring calls", subcommands: schedules },
+      { name: "tags", summary: "searchable fields of invocation inputs", subcommands: tags },
       { name: "cluster", summary: "servers that share a log", subcommands: cluster },
       {
         name: "sql",
@@ -464,27 +464,27 @@ export const commandGroups: readonly CommandGroup[] = [
       { name: "alerts", summary: "notifications about incidents", subcommands: alerts },
       {
         name: "health",
-        summary: "show whether a server is healthy, and what it is doing",
+        summary: "show the health and activity of a server",
         load: async () => (await import("./commands/health.ts")).health,
       },
       {
         name: "audit",
-        summary: "show who changed what, and why",
+        summary: "show the audit log",
         load: async () => (await import("./commands/audit.ts")).audit,
       },
       {
         name: "whoami",
-        summary: "show the name and the role of the admin token",
+        summary: "show the name and role of the admin token",
         load: async () => (await import("./commands/whoami.ts")).whoami,
       },
       {
         name: "limits",
-        summary: "list the limits of a server",
+        summary: "list the server's size and capacity limits",
         load: async () => (await import("./commands/limits.ts")).limits,
       },
       {
         name: "config",
-        summary: "list the settings of a server, and where each was set",
+        summary: "list the server's settings and their sources",
         load: async () => (await import("./commands/config.ts")).config,
       },
     ],
@@ -494,12 +494,12 @@ export const commandGroups: readonly CommandGroup[] = [
     entries: [
       {
         name: "version",
-        summary: "print the version of this program, with --server also that of the server",
+        summary: "print the CLI version, and with --server the server version",
         load: async () => (await import("./commands/version.ts")).version,
       },
       {
         name: "help",
-        summary: "explain a command",
+        summary: "show help for a command",
         load: async () => (await import("./commands/help.ts")).help,
       },
     ],

@@ -71,7 +71,7 @@ export function defineCommand<const Specs extends OptionSpecs>(command: Command<
 export const globalOptions = {
   json: { type: "boolean", help: "print JSON: one document, or one line per item" },
   help: { type: "boolean", short: "h", help: "show this help" },
-  "no-color": { type: "boolean", help: "print without colours" },
+  "no-color": { type: "boolean", help: "disable colored output" },
 } as const satisfies OptionSpecs;
 
 /** Options for commands that connect to a server. */
@@ -79,12 +79,12 @@ export const connectionOptions = {
   "admin-url": {
     type: "string",
     value: "URL",
-    help: "address for operators; default HOLDFAST_ADMIN_URL or http://localhost:9070",
+    help: "admin API URL; default HOLDFAST_ADMIN_URL or http://localhost:9070",
   },
   "ingress-url": {
     type: "string",
     value: "URL",
-    help: "address for callers; default HOLDFAST_INGRESS_URL or http://localhost:8080",
+    help: "ingress URL; default HOLDFAST_INGRESS_URL or http://localhost:8080",
   },
 } as const satisfies OptionSpecs;
 
@@ -103,5 +103,5 @@ export type ConnectionValues = ValuesOf<typeof connectionOptions>;
 
 /** The option for commands that ask for confirmation before an irreversible action. */
 export const confirmOption = {
-  yes: { type: "boolean", short: "y", help: "do not ask for a confirmation" },
+  yes: { type: "boolean", short: "y", help: "skip the confirmation prompt" },
 } as const satisfies OptionSpecs;

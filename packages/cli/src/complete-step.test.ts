@@ -58,7 +58,7 @@ test("the run keeps its id, its lock, its caller and the keys of its steps", asy
     id,
     action: "complete-step",
     outcome: "done",
-    reason: "step `charge` (command 2); the invocation goes on",
+    reason: "step `charge` (command 2); the invocation resumes",
   });
   assert.deepEqual(await caller.attach(), new Date("2030-01-01"));
   await behind.attach();
@@ -81,7 +81,7 @@ test("the step's undo function receives the supplied result, even after a crash"
 
 test("a step that has the same name as the built-in clock step must be named explicitly", async (t) => {
   const { run } = await paused(t, (ctx) => ctx.run("now", down));
-  await assert.rejects(run.act("complete-step", { value: 1 }), /If it is yours, give its name/);
+  await assert.rejects(run.act("complete-step", { value: 1 }), /If it is your own step, specify it by name/);
   await run.act("complete-step", { step: "now", value: 1 });
   assert.equal(await run.attach(), 1);
 });
@@ -98,10 +98,10 @@ test("the run stays paused while other steps have no result, and each rejection 
     [{ step: "pay" }, "step-ambiguous", /`pay` \(command 4\)$/],
     [{ step: "ship" }, "step-not-open", /^There is no step `ship` in the journal.*`mail`/],
     [{ command: 9 }, "step-not-open", /^There is no command 9/],
-    [{ step: "reserve" }, "step-not-open", /^The step `reserve` \(command 1\) has a result already/],
-    [{ command: 2 }, "step-not-open", /^Command 2 is not a step/],
+    [{ step: "reserve" }, "step-not-open", /^The step `reserve` \(command 1\) already has a result/],
+    [{ command: 2 }, "step-not-open", /^Command 2 is not a ctx\.run step/],
     [{ step: "pay", command: 3 }, "request-invalid", /not both/],
-    [{ step: "mail", value: [Infinity] }, "request-invalid", /number is too large/],
+    [{ step: "mail", value: [Infinity] }, "request-invalid", /number that is too large/],
     [{ step: "mail", value: undefined }, "request-invalid", /"value" is missing/],
   ])
     await assert.rejects(give(request), { code, message });
@@ -109,7 +109,7 @@ test("the run stays paused while other steps have no result, and each rejection 
   assert.equal((await give({ step: "mail", dryRun: true })).outcome, "unchanged");
   assert.match(
     (await give({ command: 4, value: 4 })).reason,
-    /stays paused for step `pay` \(command 3\), step `mail`/,
+    /stays paused until .* for step `pay` \(command 3\), step `mail`/,
   );
   await give({ step: "pay", value: 3 });
   await engine.advance("1h");
@@ -129,9 +129,9 @@ test("a repeated request does not complete the next step", async (t) => {
     await engine.advance("1m");
   };
   await give({});
-  await assert.rejects(give({}), { code: "step-not-open", message: /`charge` \(command 2\) before.* name / });
+  await assert.rejects(give({}), { code: "step-not-open", message: /`charge` \(command 2\)\. .* name\./ });
   await give({ step: "mail" });
-  await assert.rejects(give({ step: "mail" }), { message: /`mail` \(command 3\) before.* number / });
+  await assert.rejects(give({ step: "mail" }), { message: /`mail` \(command 3\)\. .* number\./ });
   await give({ command: 4 });
   assert.deepEqual(await run.attach(), ["r-17", "r-17", "r-17"]);
 });
@@ -183,14 +183,17 @@ test("the CLI completes a step of an encrypting handler while a newer deployment
       variables: { HOLDFAST_ADMIN_URL: server.adminUrl },
     });
 
-  assert.match((await give()).stderr, /needs --value/);
+  assert.match((await give()).stderr, /requires --value/);
   assert.match((await give("--value", "[1e999]")).stderr, /number that is too large/);
   const refused = await client.admin.invocations.completeStep(id, { value: "r-17" }).catch((error) => error);
   assert.match(refused.message, /the handler encrypts its values/);
-  assert.match((await give("--value", "1", "--unencrypted", "--dry-run")).stdout, /would be given a result/);
+  assert.match(
+    (await give("--value", "1", "--unencrypted", "--dry-run")).stdout,
+    /would be given a step result/,
+  );
   const sealed = new TextDecoder().decode(codec.encode("r-17", "result", refused.details.place));
   const { stdout } = await give("--step", "charge", "--value", sealed, "--because", "charged by phone");
-  assert.equal(stdout, `${id} given a result: step \`charge\` (command 2); the invocation goes on\n`);
+  assert.equal(stdout, `${id} given a step result: step \`charge\` (command 2); the invocation resumes\n`);
   await until(() => ended.length > 0);
   assert.deepEqual(ended, [[1, "r-17"]]);
 

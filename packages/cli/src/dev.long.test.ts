@@ -162,7 +162,7 @@ test("an error in the file is reported, and the engine keeps running until it is
   assert.equal(await call(ingressUrl, "greeter/greet", "Ada"), "Ahoy Ada");
 
   files.write("services.ts", "export const nothing = 1;\n");
-  assert.match((await dev.event("failed"))["error"].message, /exports no services: it exports nothing/);
+  assert.match((await dev.event("failed"))["error"].message, /exports no services \(it exports nothing\)/);
   const accepted = await fetch(`${ingressUrl}/greeter/greet/send`, { method: "POST" });
   assert.equal(accepted.status, 202, "calls are accepted meanwhile");
   files.write("services.ts", SERVICES);
@@ -177,12 +177,12 @@ test("a process that is killed or exits is restarted, and its work resumes", asy
   const { ingressUrl } = await dev.event("server");
   const first = await dev.event("ready");
   process.kill(first["pid"], "SIGKILL");
-  assert.match((await dev.event("exited"))["how"], /was ended by SIGKILL/);
+  assert.match((await dev.event("exited"))["how"], /was terminated by SIGKILL/);
   const second = await dev.event("reloaded");
   assert.notEqual(second["pid"], first["pid"]);
 
   const survived = call(ingressUrl, "greeter/crash");
-  assert.match((await dev.event("exited"))["how"], /ended with exit code 3/);
+  assert.match((await dev.event("exited"))["how"], /exited with code 3/);
   const third = await dev.event("reloaded");
   assert.equal(await survived, "survived");
   await stopped(dev, third, ingressUrl);
@@ -236,7 +236,7 @@ test("text output shows the example calls alongside the output of the services",
   await dev.says(/services │ .*greeting Ada/);
   files.write("services.ts", "export const = 1;\n");
   await dev.says(
-    /The services file has an error:\nholdfast │ {3}services\.ts:1\n[^]*The server keeps running/,
+    /The services file has an error:\nholdfast │ {3}services\.ts:1\n[^]*The server is still running/,
   );
   dev.signal("SIGTERM");
   assert.equal((await dev.ended).code, 0);
@@ -279,7 +279,7 @@ test("a Go program is rejected with instructions for running it", async () => {
 test("a missing file results in exit code 3", async () => {
   assert.match(
     (await refused(3, "file-not-found", "dev", "nowhere.ts")).message,
-    /There is no file nowhere\.ts/,
+    /File not found: nowhere\.ts/,
   );
 });
 

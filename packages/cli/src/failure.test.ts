@@ -66,7 +66,7 @@ test("the message, details, hint, id and code are printed in that order", () => 
     "       /a: is missing",
     "       is no\\u001b[0m object",
     "Hint:  Look at the details.",
-    "Id:    inv_1",
+    "ID:    inv_1",
     "Code:  input-invalid  (docs/errors.md#input-invalid)",
   ]);
 });

@@ -61,7 +61,7 @@ export function failureLines(failure: Failure, paint: Paint = plain): string[] {
   const lines = labeled(paint("red", "Error:"), message);
   for (const line of detailLines(details)) lines.push(`       ${line}`);
   if (hint !== undefined && hint !== "") lines.push(...labeled(paint("dim", "Hint: "), hint));
-  if (invocationId !== undefined) lines.push(`${paint("dim", "Id:   ")} ${shownLine(invocationId)}`);
+  if (invocationId !== undefined) lines.push(`${paint("dim", "ID:   ")} ${shownLine(invocationId)}`);
   const place = docs === undefined ? "" : paint("dim", `  (${docs})`);
   lines.push(`${paint("dim", "Code: ")} ${shownLine(error)}${place}`);
   return lines;
@@ -74,7 +74,7 @@ function labeled(label: string, text: string): string[] {
     .map((line, index) => (index === 0 ? `${label} ${line}` : `       ${line}`.trimEnd()));
 }
 
-const USAGE_HINT = "Add --help to see its arguments and options.";
+const USAGE_HINT = "Add --help to see the command's arguments and options.";
 
 function ofCommandLine({ code, message, options }: CliError): Failure {
   const { exitCode, details } = options;
@@ -106,7 +106,9 @@ function ofServer(error: HoldfastClientError): Failure {
   const { code, message, details, invocationId } = error;
   const variable = code === "unauthorized" ? TOKEN_VARIABLES[error.source] : undefined;
   const hint =
-    variable === undefined ? error.hint : `Set the variable ${variable} to a token of this server.`;
+    variable === undefined
+      ? error.hint
+      : `Set the environment variable ${variable} to a valid token for this server.`;
   return {
     error: code,
     message: code === "unreachable" ? `${message}${shownCause(error.cause)}` : message,
@@ -148,7 +150,7 @@ function ofSystem(error: unknown): Failure {
   return {
     error: "unexpected",
     message: withCauses(error.stack ?? error.message, error),
-    hint: "This is a defect of the command line. Please report it with the command that you ran.",
+    hint: "This is a bug in the Holdfast CLI. Please report it, and include the command that you ran.",
     exitCode: ExitCode.failed,
   };
 }

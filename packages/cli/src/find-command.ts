@@ -51,9 +51,11 @@ function unknownCommand(
 ): Error {
   const visible = candidates.filter(({ isHidden }) => isHidden !== true).map(({ name }) => name);
   const full = ["holdfast", ...path.map(({ name }) => name)].join(" ");
-  return usageError(`There is no command "${full} ${word}"`, {
+  return usageError(`Unknown command "${full} ${word}"`, {
     meant: { word, candidates: visible },
     hint:
-      path.length === 0 ? "holdfast help lists the commands." : `The commands are: ${visible.join(", ")}.`,
+      path.length === 0
+        ? "Run holdfast help to list the commands."
+        : `Available commands: ${visible.join(", ")}.`,
   });
 }

@@ -13,7 +13,10 @@ export function overviewLines(version: string, paint: Paint): string[] {
   const lines = [`${paint("bold", "holdfast")} ${version}`, DESCRIPTION, "", ...usage(paint, "<command>")];
   for (const { title, entries } of commandGroups)
     lines.push("", paint("bold", title), ...entryLines(entries, paint));
-  lines.push("", "holdfast <command> --help shows examples. docs/reference/cli.md describes everything.");
+  lines.push(
+    "",
+    "Run holdfast <command> --help for examples. See docs/reference/cli.md for the full reference.",
+  );
   return lines;
 }
 
@@ -27,7 +30,7 @@ export function groupLines(name: string, entry: CommandEntry, paint: Paint): str
     paint("bold", "Commands"),
     ...entryLines(subcommands, paint),
     "",
-    `holdfast ${name} <command> --help shows examples.`,
+    `Run holdfast ${name} <command> --help for examples.`,
   ];
 }
 
@@ -80,7 +83,7 @@ function optionRows(options: OptionSpecs): ReadonlyArray<readonly [string, strin
   return Object.entries(options).map(([name, spec]) => {
     const short = spec.short === undefined ? "    " : `-${spec.short}, `;
     const value = spec.type === "string" ? ` ${spec.value}` : "";
-    const repeats = spec.type === "string" && spec.multiple === true ? "; may be given several times" : "";
+    const repeats = spec.type === "string" && spec.multiple === true ? "; can be repeated" : "";
     const alias = aliasOf(spec, options);
     const names = alias === undefined ? `--${name}` : `--${alias}, --${name}`;
     return [`${short}${names}${value}`, spec.help + repeats] as const;

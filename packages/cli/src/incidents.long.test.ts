@@ -52,10 +52,7 @@ test("a delayed send whose handler was removed raises an incident", async () => 
     "the incident",
     { pauseMs: 200 },
   );
-  assert.match(
-    stdout,
-    /No deployment serves the code that calls to billing\/charge need\n.*\n {2}Impact: 1 call\n/,
-  );
+  assert.match(stdout, /Calls to billing\/charge have no compatible deployment\n.*\n {2}Impact: 1 call\n/);
 });
 
 test("an invalid webhook URL is rejected, and the error does not repeat it", async () => {

@@ -54,7 +54,10 @@ test("--resume resumes a paused invocation that is already on the target, and do
   const op = await Operator.start(t, [nap]);
   const id = await asleep(op);
   await op.text("invocations", "pause", id);
-  assert.match(await op.text("invocations", "move", id, "--resume"), /is there already, and was resumed/);
+  assert.match(
+    await op.text("invocations", "move", id, "--resume"),
+    /is already on that deployment and was resumed/,
+  );
   await op.reaches(id, "suspended");
   await op.text("invocations", "pause", id);
   const { done, leftOut } = await op.json("invocations", "move", "--service", "nap", "--resume", "--yes");
@@ -97,7 +100,7 @@ for (const [status, retry] of [
     assert.equal(notBegun, 1);
     assert.match(
       warnings.join("\n"),
-      /2 delayed or queued calls .* still starts .* paused .* blocks the other calls/,
+      /2 delayed or queued calls .* still starts .* paused .* blocks other calls/,
     );
     await op.text("services", "resume", "wallet");
     assert.equal((await op.reaches(first, status)).deployment, op.first.id);
@@ -118,7 +121,7 @@ test("a breaking registration warns that the retry policy kills the delayed call
   const { url } = await op.serve([service("wallet", { retry: { whenExhausted: "kill" } }, { topup })]);
   const { changes } = await op.json("deployments", "register", url, "--breaking", "--dry-run");
   assert.match(changes[0].warnings.at(-1), /^1 delayed or queued call to wallet\/payout .* is killed when/);
-  assert.doesNotMatch(changes[0].warnings.at(-1), /its key/);
+  assert.doesNotMatch(changes[0].warnings.at(-1), /the same key/);
 });
 
 test("a started call whose handler is gone stays, and the list and the incident suggest the move", async (t) => {
@@ -204,5 +207,5 @@ test("the advice to restore replaced code warns of the invocations that started 
   await op.serve([survey("consent")], op.first.port);
   await op.text("invocations", "resume", id);
   const [{ edit, detail }] = await unservedBecause(op, "replaced");
-  for (const text of [edit, detail]) assert.match(text, /that started on the current code can stop/);
+  for (const text of [edit, detail]) assert.match(text, /that started on the current code can also become incompatible/);
 });

@@ -73,18 +73,18 @@ test("a long journal is shown to its end, and each page includes results that ar
   }
   const described = await text("invocations", "describe", "sheets/may");
   assert.match(described, /cell 0[^]*…[^]*total[^]*Output/);
-  assert.doesNotMatch(described, /open|not read|cell 500/);
+  assert.doesNotMatch(described, /pending|not read|not analyzed|cell 500/);
   assert.match(
     await text("invocations", "describe", "sheets/may/sum", "--full-journal"),
     /cell 500[^]*Output/,
   );
   assert.match(
     await text("invocations", "compare", "sheets/may", "sheets/june"),
-    /Run total .*7 .*8 .*other result/,
+    /Run total .*7 .*8 .*different result/,
   );
   assert.equal(await text("invocations", "describe", "sheets/sum", "--entry", "0"), "8\n");
   assert.equal((await run("invocations", "describe", "sheets/july")).code, 3);
-  assert.match(await text("invocations", "list", "--sort", "duration"), /TOOK.*\n.* ago +[\d.]+m?s/);
+  assert.match(await text("invocations", "list", "--sort", "duration"), /DURATION.*\n.* ago +[\d.]+m?s/);
 });
 
 test("a failure names its entry, and id prefixes work wherever full ids do", async () => {
@@ -138,7 +138,7 @@ test("the audit log records what was set and why calls were routed back", async 
   assert.equal(limit?.detail, "concurrency 9, was concurrency 4");
   assert.deepEqual([state?.detail, state?.value], ["set rows", "rows=13"]);
   assert.equal(back?.reason, "sums are wrong");
-  assert.match(back.detail ?? "", new RegExp(`^${first} again; serves clock \\(was on dp_1`));
+  assert.match(back.detail ?? "", new RegExp(`^re-registered ${first}; serves clock \\(was on dp_1`));
 });
 
 test("the failure of a completed run names the entry that caused it", async () => {
@@ -177,9 +177,9 @@ test("sql lists the tables and suggests corrections", async () => {
   assert.match(tables.stdout, /^sys_invocation +id, /m);
   const table = await run("sql", "SELECT * FROM sys_invocatio");
   assert.equal(table.code, 1);
-  assert.match(table.stderr, /there is no table "sys_invocatio"[\s\S]*Did you mean "sys_invocation"\?/);
+  assert.match(table.stderr, /table "sys_invocatio" does not exist[\s\S]*Did you mean "sys_invocation"\?/);
   const column = await run("sql", "SELECT stat FROM sys_invocation");
-  assert.match(column.stderr, /there is no column "stat"[\s\S]*status/);
-  assert.match((await run("sql")).stderr, /A statement is missing/);
-  assert.match((await run("sql", "DROP TABLE x")).stderr, /begins with DROP/);
+  assert.match(column.stderr, /column "stat" does not exist[\s\S]*status/);
+  assert.match((await run("sql")).stderr, /A SQL statement is required/);
+  assert.match((await run("sql", "DROP TABLE x")).stderr, /starts with DROP/);
 });

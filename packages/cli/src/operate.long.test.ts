@@ -90,7 +90,7 @@ test("call prints the result as text and as JSON", async () => {
 test("a failed call prints the reason, and the invocation id if there is one", async () => {
   const failed = await run("call", "greeter/fail");
   assert.deepEqual([failed.code, failed.stdout], [1, ""]);
-  assert.match(failed.stderr, /^Error: not today\nHint: .*\nId: +inv_1\w+\nCode: +closed\n$/);
+  assert.match(failed.stderr, /^Error: not today\nHint: .*\nID: +inv_1\w+\nCode: +closed\n$/);
   await refused(3, "service-not-found", "call", "gretter/greet");
   await refused(3, "handler-not-found", "call", "greeter/gret");
   await refused(1, "input-invalid", "call", "greeter/greet", '{"nme":1}');
@@ -134,15 +134,21 @@ test("deployments: list, describe by a prefix, register again, remove", async ()
   assert.deepEqual(extra.metadata, { commit: "4f2a" });
   assert.deepEqual(extra.additionalHeaders, ["x-a"]);
   const { message } = await refused(4, "deployment-in-use", "deployments", "remove", extra.id);
-  assert.match(message, /new calls of "extra" go to it.* register .* or remove it with force$/);
+  assert.match(
+    message,
+    /new calls to "extra" are routed to it.* register .* To remove it anyway, use force$/,
+  );
   assert.deepEqual(await json("call", "extra/go"), null);
   assert.match(
     await text("deployments", "move", extra.id, third.url),
-    new RegExp(`^${extra.id} is now reached at ${third.url}`),
+    new RegExp(`^${extra.id} moved to ${third.url}`),
   );
   const { deployment: newer } = await json("deployments", "register", second.url);
   assert.equal((await json("services", "describe", "extra")).deployment, newer.id);
-  assert.match(await text("deployments", "activate", extra.id), new RegExp(`^New calls go to ${extra.id}`));
+  assert.match(
+    await text("deployments", "activate", extra.id),
+    new RegExp(`^New calls are now routed to ${extra.id}`),
+  );
   assert.equal((await json("services", "describe", "extra")).deployment, extra.id);
   await json("deployments", "remove", newer.id);
   assert.equal(await text("deployments", "remove", extra.id, "--force"), `${extra.id} removed\n`);
@@ -180,9 +186,9 @@ test("invocations: list and describe, by address, filter and prefix", async () =
   assert.equal((await lines("invocations", "list", "--limit", "1")).length, 1);
   const cut = await run("invocations", "list", "--limit", "1");
   assert.match(cut.stdout, /^ID +TARGET +STATUS +CREATED +NOTE\n\S+ +\S+.*\n$/);
-  assert.match(cut.stderr, /There are more/);
+  assert.match(cut.stderr, /More invocations are available/);
   assert.ok((await lines("invocations", "list", "--all")).length > 1);
-  assert.match((await run("invocations", "list", "counter/nobody")).stderr, /No invocation matches/);
+  assert.match((await run("invocations", "list", "counter/nobody")).stderr, /No matching invocations/);
 
   const shown = await run("invocations", "describe", id.slice(0, -3));
   assert.match(shown.stdout, new RegExp(`^${id}  counter/listed/add\\n\\nStatus +completed\\n`));
@@ -226,7 +232,7 @@ test("invocations: count by group, with and without a filter", async () => {
   assert.ok(naps.total >= ids.length);
   const table = await run("invocations", "count", "--by", "handler");
   assert.match(table.stdout, /^HANDLER +COUNT\n(.*\n)*sleeper\/nap +\d+\n/);
-  assert.match(table.stderr, /^\d+ in all\n$/);
+  assert.match(table.stderr, /^\d+ total\n$/);
   const wrong = await run("invocations", "count", "--by", "servce");
   assert.match(wrong.stderr, /cannot be counted by "servce"(.|\n)*service/);
   for (const id of ids) await json("invocations", "kill", id);
@@ -271,7 +277,7 @@ test("an action on several invocations asks for confirmation, runs on all and re
   await Promise.all(ids.map((id) => untilStatus(id, "suspended")));
   const asked = await run("invocations", "cancel", "sleeper");
   assert.equal(asked.code, 2);
-  assert.match(asked.stderr, /needs a confirmation: Cancel \d invocations\?/);
+  assert.match(asked.stderr, /Confirmation required: Cancel \d invocations\?/);
 
   const looked = await run("invocations", "kill", "sleeper/nap", "--status", "suspended", "--dry-run");
   assert.match(looked.stdout, /\n\d would be killed\.\n$/);
@@ -286,7 +292,7 @@ test("an action on several invocations asks for confirmation, runs on all and re
   assert.equal(all.done, all.matched);
   assert.ok(all.done >= rest.length - 1);
   assert.equal((await json("invocations", "kill", "sleeper", "-y")).matched, 0);
-  assert.match(await text("invocations", "resume", "sleeper"), /No .* matches.* only paused ones/);
+  assert.match(await text("invocations", "resume", "sleeper"), /No matching .* statuses match: paused\./);
 });
 
 test("a restart avoids duplicate work and shows in advance what it will repeat", async () => {
@@ -296,7 +302,7 @@ test("a restart avoids duplicate work and shows in advance what it will repeat",
   const words = ["invocations", "restart", caller, callee.id];
   const plan = await run(...words, "--dry-run");
   assert.match(plan.stdout, /\n1 would be restarted\.\n$/);
-  assert.match(plan.stderr, new RegExp(`^1 skipped, .*\n {2}${callee.id} {2}${caller}, which led to it`));
+  assert.match(plan.stderr, new RegExp(`^1 skipped .*\n {2}${callee.id} {2}its upstream caller ${caller}`));
   const restarted = await run(...words, "-y");
   assert.match(restarted.stdout, new RegExp(`^${caller} restarted as inv_1\\w+\n1 of 2 restarted\\.\n$`));
   const all = await json("invocations", "restart", "sleeper/relay", "--repeat", "-y", "--limit", "1");
@@ -306,7 +312,7 @@ test("a restart avoids duplicate work and shows in advance what it will repeat",
   await untilStatus(id, "suspended");
   await json("invocations", "kill", id);
   const one = await run("invocations", "restart", id, "--dry-run");
-  assert.match(one.stderr, /^Done again:\n {2}1 {2}Run lie down\n/);
+  assert.match(one.stderr, /^Repeated:\n {2}1 {2}Run lie down\n/);
 });
 
 test("failed workflows restart from the failed step or with an edited result, and can be compared", async () => {
@@ -328,7 +334,7 @@ test("failed workflows restart from the failed step or with an edited result, an
   const edited = await json("invocations", "restart", newInvocationId, "--edit", `${asked}={"ok":true}`);
   await json("invocations", "attach", edited.newInvocationId);
   const compared = await run("invocations", "compare", edited.newInvocationId);
-  assert.match(compared.stdout, /GetPromise approval .* failed in the first\n/);
+  assert.match(compared.stdout, /GetPromise approval .* failed in the first run\n/);
 });
 
 test("state: list, get, set, patch, clear", async () => {
@@ -366,7 +372,7 @@ test("state: list, get, set, patch, clear", async () => {
 
   const keys = (await lines("state", "list", "counter", "--all")).map(({ key }) => key);
   assert.ok(keys.includes("stated"));
-  assert.match((await run("state", "list", "counter", "--limit", "1")).stderr, /There are more/);
+  assert.match((await run("state", "list", "counter", "--limit", "1")).stderr, /More keys are available/);
   await refused(2, "usage", "state", "clear", "counter/stated");
   await json("state", "set", "counter/stated", "other=1");
   await json("state", "clear", "counter/stated", "other");
@@ -384,7 +390,7 @@ test("state queue shows which invocation holds a key, what it waits for and how 
   const stdout = await text("state", "queue", "locked/k");
   assert.match(
     stdout,
-    /^`locked\/k` is held by locked\/k\/hold, which waits for sleeper\/hold, which waits for awakeable/,
+    /^`locked\/k` is held by locked\/k\/hold, which is waiting for sleeper\/hold, which is waiting for awakeable/,
   );
   assert.match(stdout, new RegExp(`${holder}.*Queue \\(1\\).*${next}`, "s"));
   assert.match(await text("invocations", "describe", next), /Cause +`locked\/k` is held by/);
@@ -406,7 +412,7 @@ test("promises: list, peek, resolve, reject", async () => {
   );
   const listed = await run("promises", "list", "deploy/shop@42");
   assert.match(listed.stdout, /approval +pending +awaited by inv_1/);
-  assert.match(await text("invocations", "list", id), / waits for promise `approval` since \w+\n$/);
+  assert.match(await text("invocations", "list", id), / waiting for promise `approval` \(\w+ so far\)\n$/);
   assert.equal((await json("promises", "peek", "deploy/shop@42", "approval")).status, "pending");
   await refused(1, "input-invalid", "promises", "resolve", "deploy/shop@42", "approval", '{"ok":1}');
   const resolved = await json("promises", "resolve", "deploy/shop@42", "approval", '{"ok":true}');
@@ -457,7 +463,7 @@ test("rules: set, list, delete, and the invocations that wait for a rule", async
   );
   const described = await run("invocations", "describe", second);
   assert.match(described.stdout, /\nStatus +ready\n[^]*\nScope +tenant\nLimit key +b\n/);
-  assert.match(described.stdout, /\nReason +first in the queue of rule `tenant` \(1 at once\)/);
+  assert.match(described.stdout, /\nReason +first in the queue of rule `tenant` \(1 at a time\)/);
   const waiting = await lines("invocations", "list", "--scope", "tenant", "--status", "ready");
   assert.deepEqual(
     waiting.map(({ id }) => id),

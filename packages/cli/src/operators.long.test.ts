@@ -61,7 +61,7 @@ test("a bulk action resumes after a crash, and every action has an audit entry",
   const [job] = (await otto.run("jobs", "list")).stdout.split("\n").slice(1);
   assert.match(job ?? "", new RegExp(`^${id} .*otto +cancel +${MANY - 1} of ${MANY - 1} done +wrong price`));
   const described = await otto.run("jobs", "describe", id);
-  assert.match(described.stdout, /Ordered by +otto/);
+  assert.match(described.stdout, /Requested by +otto/);
 });
 
 test("a backup contains the audit log, which records who created the backup", async () => {

@@ -78,20 +78,20 @@ test("an unknown option gets the closest option as a suggestion", () => {
     hint: 'Did you mean "--delay"?',
   });
   assert.match(refusal("x", "--wholly-different").hint ?? "", /--help/);
-  assert.match(refusal("x", "-5").hint ?? "", /^Write -- before/);
+  assert.match(refusal("x", "-5").hint ?? "", /^Put -- before/);
   assert.match(refusal("x", "--constructor").message, /Unknown option --constructor/);
 });
 
 test("the next option is not taken as a missing value", () => {
-  assert.match(refusal("x", "--delay").message, /--delay needs a value/);
+  assert.match(refusal("x", "--delay").message, /--delay requires a value/);
   assert.match(refusal("x", "--delay", "--force").hint ?? "", /--delay=--force/);
-  assert.match(refusal("x", "--delay=").message, /--delay needs a value/);
-  assert.match(refusal("x", "--force=yes").message, /--force takes no value/);
+  assert.match(refusal("x", "--delay=").message, /--delay requires a value/);
+  assert.match(refusal("x", "--force=yes").message, /--force does not take a value/);
 });
 
 test("missing and extra arguments are named", () => {
-  assert.match(refusal().message, /needs <target>: what to call/);
-  assert.match(refusal("x", '{"a":', "1}").message, /"1}" is one too many/);
+  assert.match(refusal().message, /requires <target>: what to call/);
+  assert.match(refusal("x", '{"a":', "1}").message, /Unexpected argument "1}"/);
   assert.match(refusal("x", "y", "z").hint ?? "", /Quote/);
 });
 

@@ -72,45 +72,47 @@ function checkOption(specs: OptionSpecs, token: Token & { readonly kind: "option
   if (spec === undefined) throw unknownOption(specs, rawName);
   if (spec.type === "boolean") {
     if (value === undefined) return;
-    throw usageError(`${rawName} takes no value`, { hint: `Write ${rawName} alone, or leave it out.` });
+    throw usageError(`${rawName} does not take a value`, {
+      hint: `Use ${rawName} without a value, or omit it.`,
+    });
   }
   const isMissing = value === undefined || value === "";
   const isOption = inlineValue !== true && value !== undefined && /^-./.test(value);
   if (!isMissing && !isOption) return;
-  throw usageError(`${rawName} needs a value`, {
+  throw usageError(`${rawName} requires a value`, {
     hint: isOption
-      ? `If "${value}" is the value, write ${rawName}=${value}.`
-      : `Write ${rawName} ${spec.value}: ${spec.help}.`,
+      ? `If "${value}" is the value, use ${rawName}=${value}.`
+      : `Use ${rawName} ${spec.value}: ${spec.help}.`,
   });
 }
 
 function unknownOption(specs: OptionSpecs, rawName: string): Error {
   if (/^-\d/.test(rawName)) {
     return usageError(`${rawName} looks like an option`, {
-      hint: "Write -- before arguments that begin with a hyphen.",
+      hint: "Put -- before arguments that start with a hyphen.",
     });
   }
   const candidates = Object.keys(specs).map((name) => `--${name}`);
   return usageError(`Unknown option ${rawName}`, {
     meant: { word: rawName, candidates },
-    hint: "Add --help to see its options.",
+    hint: "Add --help to see the available options.",
   });
 }
 
 function checkArguments(name: string, command: Command, args: readonly string[]): void {
   const missing = command.args.find(({ optional }, index) => optional !== true && args[index] === undefined);
   if (missing !== undefined) {
-    throw usageError(`holdfast ${name} needs <${missing.name}>: ${missing.help}`, {
-      hint: `holdfast ${name} --help shows examples.`,
+    throw usageError(`holdfast ${name} requires <${missing.name}>: ${missing.help}`, {
+      hint: `Run holdfast ${name} --help for examples.`,
     });
   }
   const takesAll = command.args.at(-1)?.many === true;
   const unexpected = takesAll ? undefined : args[command.args.length];
   if (unexpected === undefined) return;
-  throw usageError(`holdfast ${name} takes fewer arguments: "${unexpected}" is one too many`, {
+  throw usageError(`Unexpected argument "${unexpected}" for holdfast ${name}`, {
     hint:
       args.length > 1
-        ? "Quote an argument that contains spaces, such as JSON."
-        : `holdfast ${name} --help shows its arguments.`,
+        ? "Quote arguments that contain spaces, such as JSON."
+        : `Run holdfast ${name} --help to see its arguments.`,
   });
 }

@@ -14,7 +14,7 @@ const COMMAND = /(?<![\w@/.:-])holdfast ((?:(?!holdfast |[.,;:] |[`"\n|)]).)+)/g
 const WORD_LIST = /\bcli[:=] ?\{?\[([^\]]+)\]/g;
 
 /** Matches text that is not a command: labels of keys and signatures, and sentences about the "holdfast" package. */
-const NOT_A_COMMAND = /^(?:value X|signed request|channel v1|needs Node|there$)/;
+const NOT_A_COMMAND = /^(?:value X|signed request|channel v1|needs Node|requires Node|there$)/;
 
 /**
  * Extracts the commands from source code. Joins strings that are concatenated across lines, and replaces interpolations with

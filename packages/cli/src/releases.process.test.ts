@@ -82,10 +82,10 @@ test("after a broken hotfix and kill -9, a rollback moves the runs of both bad r
   const plan = await text("services", "rollback", "taxes", "--dry-run");
   for (const sentence of [
     "Release v1 is the last healthy release: 3 of 3 calls succeeded.",
-    "Skipped idle3 (unproven): no call has finished on it.",
+    "Skipped idle3 (unproven): no call has completed on it.",
     "Skipped bad2 (failing): 3 of 3 calls failed in handler run.",
     "cannot verify their code",
-    "6 open invocations go back",
+    "6 in-flight invocations move to that deployment",
   ])
     assert.ok(plan.includes(sentence), `${sentence}\n${plan}`);
   assert.match(
@@ -144,7 +144,7 @@ test("a rollback changes nothing if the healthy code is no longer served", async
   assert.match(await reason(), /handlers .* have changed/);
   assert.deepEqual(await summary("rents"), ["bad2 current failing", "v1 standby healthy"]);
   await blue.deploy("bad3");
-  assert.match(await reason(), /other code was registered/);
+  assert.match(await reason(), /different code was registered/);
 });
 
 test("a confirmation is rejected if code was registered after the plan, even at the same address", async (t) => {
@@ -183,7 +183,7 @@ test("the plan lists the errors that a restart would repeat, and no hint suggest
   await json("deployments", "register", await new Address(t).start("bad3", "bad3", more), "--no-check");
   assert.match(
     await text("services", "rollback", "tickets", "--dry-run"),
-    /Errors: 2 with "invalid barcode 1\d", 1 with "card declined"\. A restart runs all of them/,
+    /Errors: 2 with "invalid barcode 1\d", 1 with "card declined"\. A restart reruns all of them/,
   );
   for (const words of [
     ["services", "rollback", "tickets", ...YES],

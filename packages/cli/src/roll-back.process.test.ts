@@ -82,12 +82,12 @@ test("new and stuck calls roll back together, and permanently failed top-level c
   await refused(2, "usage", "services", "roll-back", "billing", "--yes");
   const plan = await text("services", "roll-back", "billing", "--dry-run");
   for (const sentence of [
-    "also serves mail, which goes back too",
-    "4 open invocations go back (customer: ada, bo, held, sleeper)",
+    "also serves mail, which is rolled back too",
+    "4 in-flight invocations move to that deployment (customer: ada, bo, held, sleeper)",
     "2 are retried, without",
     "1 was paused by an operator",
-    "1 queued call begins there",
-    "1 stays where it is",
+    "1 queued call starts on that deployment",
+    "1 invocation stays on its current deployment",
     "`only here`",
     "does not serve refunds",
     "billing/* is paused: gateway is down",
@@ -124,7 +124,7 @@ test("new and stuck calls roll back together, and permanently failed top-level c
     [
       "billing, mail",
       "payments fail",
-      `from ${after} to ${before}; open invocations: 4 moved, 1 stayed`,
+      `from ${after} to ${before}; in-flight invocations: 4 moved, 1 not moved`,
       undefined,
     ],
   );

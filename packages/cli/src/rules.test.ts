@@ -25,25 +25,28 @@ async function shell(t) {
 test("a handler rule queues calls, and each call reports its queue position", async (t) => {
   const { run, text } = await shell(t);
   const set = await text("rules set --handler mail/* --rate 1/h --concurrency 20 --expire-after 1d");
-  assert.equal(set, "mail/*: 20 at once, 1/1h, expires after 1d\n");
+  assert.equal(set, "mail/*: 20 concurrent, 1/1h, expires after 1d\n");
   await text("call mail/send");
   await text("send mail/send --scope a");
   const { invocationId } = JSON.parse(await text("send mail/send --scope a --priority 2 --json"));
   const described = await text(`invocations describe ${invocationId}`);
-  assert.match(described, /first in the queue of rule `mail\/\*` \(1\/1h\), about (59m|1h)/);
+  assert.match(described, /first in the queue of rule `mail\/\*` \(1\/1h\), starts in about (59m|1h)/);
   assert.match(described, /Queue +priority=2, expireAfter=1d/);
-  assert.match(await text("rules list"), /\nhandler:mail\/\* +20 at once, 1\/1h, expires after 1d +1 +0 +2/);
+  assert.match(
+    await text("rules list"),
+    /\nhandler:mail\/\* +20 concurrent, 1\/1h, expires after 1d +1 +0 +2/,
+  );
   assert.match((await run("call mail/send --expire-after 0")).stderr, /could not begin at once/);
   for (const [line, complaint] of [
-    ["rules set --handler mail/* --rate fast", /rate takes up to/],
-    ["rules set a --handler mail/* --rate 1/s", /either scopes or a handler/],
+    ["rules set --handler mail/* --rate fast", /rate must have the form/],
+    ["rules set a --handler mail/* --rate 1/s", /either a scope pattern or --handler/],
     [
       "rules set mail/* --rate 1/s",
       /for a scope named mail\. For the service, use the pattern "handler:mail\/\*"/,
     ],
-    ["services pause cart/ada --because fraud", /with a star behind it: cart\/ada\/\*/],
-    ["send mail/send --priority 11", /--priority takes a whole number from -10 to 10/],
-    ["send mail/send --debounce-max soon", /--debounce-max takes a duration/],
+    ["services pause cart/ada --because fraud", /append "\/\*": cart\/ada\/\*/],
+    ["send mail/send --priority 11", /--priority must be an integer from -10 to 10/],
+    ["send mail/send --debounce-max soon", /--debounce-max must be a duration/],
   ])
     assert.match((await run(line)).stderr, complaint);
   assert.equal(await text("rules delete --handler mail"), "mail/* removed\n");
@@ -53,20 +56,23 @@ test("a handler rule queues calls, and each call reports its queue position", as
 test("a pause is reported everywhere, can reject callers, and preserves the existing rule", async (t) => {
   const { server, run, text } = await shell(t);
   await text("rules set --handler mail/* --concurrency 3");
-  assert.match((await run("services pause mail")).stderr, /needs a reason/);
+  assert.match((await run("services pause mail")).stderr, /requires a reason/);
   assert.match((await run("services pause mial --because typo")).stderr, /"mial" is not registered/);
-  const line = /mail\/\* is paused, and callers get 503: down/;
+  const line = /mail\/\* is paused and rejects calls with 503: down/;
   for (const command of ["services pause mail --refuse --because down", "health", "services describe mail"])
     assert.match(await text(command), line);
   assert.match((await run("services list")).stderr, line);
   const refused = await fetch(`${server.ingressUrl}/mail/send`, { method: "POST" });
   assert.deepEqual([refused.status, (await refused.json()).message], [503, "mail/* is paused: down"]);
-  assert.match(await text("rules set --handler mail/* --concurrency 5"), /paused.*afterwards 5 at once/);
-  assert.equal(await text("services resume mail"), "mail/* goes on: 5\n");
+  assert.match(
+    await text("rules set --handler mail/* --concurrency 5"),
+    /paused.*after resuming: 5 concurrent/,
+  );
+  assert.equal(await text("services resume mail"), "mail/* resumed: 5\n");
   await text("call mail/send");
   await text("rules set blocked --concurrency 0");
   await text("services pause --scope blocked --because twice");
-  assert.match(await text("services resume --scope blocked"), /^blocked stays paused/);
+  assert.match(await text("services resume --scope blocked"), /^blocked remains paused/);
   assert.match(await text("audit"), /resume calls[^]*pause calls|pause calls[^]*resume calls/);
   const headers = { "x-holdfast-queue": "priority=high" };
   assert.equal((await fetch(`${server.ingressUrl}/mail/send`, { method: "POST", headers })).status, 400);

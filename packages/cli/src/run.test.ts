@@ -42,33 +42,33 @@ test("a usage error exits with 2 and prints a suggestion on stderr", async () =>
     [["invocatons", "list"], /Did you mean "invocations"\?/],
     [["deployments", "regster"], /Did you mean "register"\?/],
     [["deploy"], /Did you mean "deployments"\?/],
-    [["invocations"], /needs a command/],
+    [["invocations"], /requires a subcommand/],
     [["help", "sate"], /Did you mean "state"\?/],
     [["call", "a/b", "--idempotency"], /Did you mean "--idempotency-key"\?/],
-    [["call", "greeter"], /not the address of a handler/],
+    [["call", "greeter"], /not a valid handler address/],
     [["call", "greeter/greet", "Ada"], /'"Ada"'/],
     [["call", "greeter/greet", '{"a":1'], /single quotes/],
     [["call", "greeter/greet", "@/no/such/file"], /cannot be read: ENOENT/],
-    [["send", "a/b", "--delay", "soon"], /not a duration/],
+    [["send", "a/b", "--delay", "soon"], /not a valid duration/],
     [["send", "a/b", "--limit-key", "eu"], /A limit key divides a scope, and there is none/],
     [["call", "a/b", "--scope", "a b"], /A scope takes 1 to 36 characters/],
     [["send", "a/b", "--header", "x"], /name: value/],
-    [["state", "get", "counter"], /not the address of an object/],
+    [["state", "get", "counter"], /not a valid object or workflow address/],
     [["state", "set", "counter/a", "count"], /name=json/],
-    [["promises", "resolve", "deploy/a", "approval", "VALUE"], /VALUE stands for your answer/],
-    [["state", "set", "counter/a", "count=x"], /The value of count is not JSON/],
-    [["state", "patch", "counter/a", "[1]"], /not a JSON object/],
+    [["promises", "resolve", "deploy/a", "approval", "VALUE"], /VALUE is a placeholder/],
+    [["state", "set", "counter/a", "count=x"], /The value of count is not valid JSON/],
+    [["state", "patch", "counter/a", "[1]"], /must be a JSON object/],
     [["invocations", "list", "--status", "pausd"], /Did you mean "paused"\?/],
-    [["invocations", "list", "--limit", "0"], /not a whole number of at least 1/],
-    [["invocations", "cancel"], /needs ids or a filter/],
-    [["invocations", "kill", "inv_1a", "greeter"], /Ids cannot be combined/],
-    [["invocations", "kill", "inv_1a", "--after", "1h"], /Ids cannot be combined with --after$/m],
-    [["invocations", "kill", "greeter", "counter"], /two addresses/],
-    [["invocations", "kill", "inv_1a", "inv_1b"], /needs a confirmation: Kill 2 invocations\?/],
-    [["invocations", "reschedule", "inv_1a", "--at", "soon"], /not a time/],
+    [["invocations", "list", "--limit", "0"], /not a positive integer/],
+    [["invocations", "cancel"], /requires invocation IDs or a filter/],
+    [["invocations", "kill", "inv_1a", "greeter"], /IDs cannot be combined/],
+    [["invocations", "kill", "inv_1a", "--after", "1h"], /IDs cannot be combined with --after$/m],
+    [["invocations", "kill", "greeter", "counter"], /Only one address/],
+    [["invocations", "kill", "inv_1a", "inv_1b"], /Confirmation required: Kill 2 invocations\?/],
+    [["invocations", "reschedule", "inv_1a", "--at", "soon"], /not a valid, unambiguous time/],
     [["invocations", "reschedule", "inv_1a", "--delay", "1d", "--at", "2030-01-01"], /not both/],
-    [["deployments", "list", "--admin-url", "localhost:9070"], /not an HTTP address/],
-    [["serve", "--ingress-port", "70000"], /not a port/],
+    [["deployments", "list", "--admin-url", "localhost:9070"], /not an HTTP URL/],
+    [["serve", "--ingress-port", "70000"], /not a valid port/],
     [["serve", "--set", "ingress.prt=1"], /Did you mean "ingress.port"\?/],
   ] as const) {
     const { code, stdout, stderr } = await runHere(words, { variables: NOWHERE });
@@ -88,7 +88,7 @@ test("an unreachable server results in exit code 5", async () => {
   ]) {
     const { code, stderr } = await runHere(words, { variables: NOWHERE });
     assert.equal(code, 5, stderr);
-    assert.match(stderr, /No answer from http:\/\/127\.0\.0\.1:1: connect ECONNREFUSED/);
+    assert.match(stderr, /No response from http:\/\/127\.0\.0\.1:1: connect ECONNREFUSED/);
   }
 });
 
@@ -126,7 +126,7 @@ test("on a terminal, an irreversible action asks for confirmation and proceeds o
   for (const stdin of ["", "n\n", "\n", "yesterday\n"]) {
     const { code, stdout, stderr } = await runHere(words, { variables: NOWHERE, isTerminal: true, stdin });
     assert.deepEqual([code, stdout], [1, ""], stderr);
-    assert.match(stderr, /^Kill 2 invocations\? \S*\[y\/N\]\S* Nothing was done\.\n$/);
+    assert.match(stderr, /^Kill 2 invocations\? \S*\[y\/N\]\S* No changes were made\.\n$/);
   }
   for (const stdin of ["y\n", "YES\n"]) {
     const { code } = await runHere(words, { variables: NOWHERE, isTerminal: true, stdin });

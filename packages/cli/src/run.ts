@@ -66,8 +66,8 @@ async function showGroup(
   if (!isAsked && unknown === undefined) {
     const { usageError } = await import("./cli-error.ts");
     const names = entry !== undefined && "subcommands" in entry ? entry.subcommands : [];
-    throw usageError(`holdfast ${nameOf(found.path)} needs a command`, {
-      hint: `The commands are: ${names.map(({ name }) => name).join(", ")}.`,
+    throw usageError(`holdfast ${nameOf(found.path)} requires a subcommand`, {
+      hint: `Available commands: ${names.map(({ name }) => name).join(", ")}.`,
     });
   }
   await showHelp(

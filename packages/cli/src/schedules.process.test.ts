@@ -30,7 +30,7 @@ test("a schedule is created, run, paused, backfilled and deleted, and the audit 
     "reports/nightly",
   ];
   await refused(1, "input-invalid", ...create, '{"full":1}');
-  assert.match(await text(...create, '{"full":true}', "--dry-run"), /Next times\n[^]* at 02:00:00/);
+  assert.match(await text(...create, '{"full":true}', "--dry-run"), /Next occurrences\n[^]* at 02:00:00/);
   await refused(3, "schedule-not-found", "schedules", "describe", "nightly");
   assert.match(
     await text(...create, '{"full":true}'),
@@ -39,7 +39,7 @@ test("a schedule is created, run, paused, backfilled and deleted, and the audit 
   await refused(4, "schedule-exists", ...create, '{"full":false}');
   await text("schedules", "pause", "nightly", "--because", "moving");
   const id = (await text("schedules", "run", "nightly")).trim();
-  assert.match(await text("invocations", "describe", id), /by the schedule nightly/);
+  assert.match(await text("invocations", "describe", id), /by schedule nightly/);
   await refused(4, "schedule-not-run", "schedules", "run", "nightly");
   await text("schedules", "update", "nightly", "--input", '{"full":false}');
   const { times } = await json(
@@ -114,7 +114,7 @@ test("a declared schedule is removed by a deployment that drops it, and restored
   await text("deployments", "register", newer.url);
   assert.match(
     await text("schedules", "describe", "reports/weekly"),
-    /ended: the newest code no longer declares it/,
+    /ended: the latest code no longer declares the schedule/,
   );
   await text("deployments", "register", harness.handlers.url, "--force");
   const { status, overridden } = await json("schedules", "describe", "reports/weekly");
@@ -133,7 +133,7 @@ test("create prints the meaning and the next three times, and every command prin
   assert.match(stderr, warning);
   for (const command of [["describe"], ["pause"], ["update", "--jitter", "1m"]])
     assert.match((await run("schedules", command[0], "quartz", ...command.slice(1))).stderr, warning);
-  assert.match((await run("schedules", "list")).stderr, /Warning: Check the times of quartz\./);
+  assert.match((await run("schedules", "list")).stderr, /Warning: Check the timing of quartz\./);
   assert.equal((await json("schedules", "describe", "quartz")).warnings.length, 1);
   assert.equal((await json("schedules", "update", "quartz", "--cron", "0 12 * * MON")).warnings, undefined);
   await refused(1, "schedule-invalid", "schedules", "update", "quartz", "--cron", "0 12 * * ? *");

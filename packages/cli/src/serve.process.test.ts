@@ -139,7 +139,7 @@ test("an address in use results in exit code 10", async () => {
   assert.deepEqual([code, stdout], [10, ""]);
   assert.match(
     stderr,
-    new RegExp(`^Error: Another program already listens on 127\\.0\\.0\\.1:${port}\\nHint: `),
+    new RegExp(`^Error: Another program is already listening on 127\\.0\\.0\\.1:${port}\\nHint: `),
   );
   assert.ok(!stderr.includes("    at "), stderr);
   taken.close();
@@ -182,14 +182,14 @@ test("doctor verifies a directory, even after kill -9, and detects damage that s
   const report = JSON.parse(whole.stdout);
   assert.equal(report.healthy, true);
   assert.equal(report.tables.invocations, 20);
-  assert.match(await text("doctor", directory.path), /Nothing is lost/);
+  assert.match(await text("doctor", directory.path), /No data was lost/);
 
   const damaged = join(copies.path, "damaged");
   cpSync(directory.path, damaged, { recursive: true });
   damageLog(damaged);
   const found = await run("doctor", damaged);
   assert.equal(found.code, 12, found.stdout);
-  assert.match(found.stdout, /1 problem:\n {2}1\. .+\n\nWhat to do:/);
+  assert.match(found.stdout, /1 problem:\n {2}1\. .+\n\nSuggested fix:/);
   const refused = await serveIn(damaged).ended;
   assert.equal(refused.code, 12);
   assert.match(refused.stderr, /^Error: The data directory is damaged: .+\nHint: +Nothing was changed\./);

@@ -77,7 +77,7 @@ test("lists, counts, failures, SQL and actions accept a tag, in memory and in th
   assert.match(await op.text("audit"), /tag customer=ada/);
   assert.match(
     (await op.run("invocations", "list", "--tag", "custmer=ada")).stderr,
-    /did you mean "customer"/,
+    /Did you mean "customer"/,
   );
   await op.refused(2, "usage", "invocations", "kill", "--tag", "customer");
   await assert.rejects(op.client.admin.invocations.bulk({ action: "kill", filter: { tags: {} } }), {
@@ -114,7 +114,7 @@ test("a tag path set by an operator survives a deploy, and preserves the digits 
   assert.match(rounded.stderr, /9007199254740993, which JavaScript rounds/);
   const parsed = JSON.stringify(JSON.parse(body));
   const alreadyRounded = await op.run("invocations", "restart", restarted[0].id, "--input", parsed);
-  assert.match(alreadyRounded.stderr, /"id" is a number that may have been rounded/);
+  assert.match(alreadyRounded.stderr, /"id" is a large number that may have been rounded/);
   assert.match((await op.run("tags", "set", "billing", "a=$..b")).stderr, /is not a JSON path/);
   assert.match(
     (await op.run("tags", "set", "billing", ...Array.from({ length: 16 }, (_, n) => `t${n}=a`))).stderr,
@@ -149,7 +149,7 @@ test("a bulk restart with an edited input or result can be previewed, run and co
   assert.equal(await op.outcome(newInvocationId), "89073");
   assert.match(
     await op.text("invocations", "compare", newInvocationId),
-    /Input.*bad.*89073.*other input[^]*ship.*failed in the first/,
+    /Input.*bad.*89073.*different input[^]*ship.*failed in the first/,
   );
   assert.doesNotMatch(
     (await op.client.admin.audit()).items.map(({ detail }) => detail).join(),
@@ -204,7 +204,7 @@ test("a move takes the invocations that are compatible with the new code and lea
   const before = await where();
   assert.match(
     (await op.run("invocations", "move", "--tag", "customer=ada", "--dry-run")).stderr,
-    /1 would be refused:\n.*is incompatible with/,
+    /1 would be rejected:\n.*is incompatible with/,
   );
   assert.deepEqual(await where(), before);
   const { done, failed } = JSON.parse(
@@ -213,7 +213,7 @@ test("a move takes the invocations that are compatible with the new code and lea
   assert.deepEqual([done, failed.map(({ id, code }) => [id, code])], [2, [[ids[2], "move-would-stop"]]]);
   await until(async () => (await where())[0] === `${newest} suspended`);
   assert.deepEqual((await where()).slice(1), [`${newest} paused`, `${old} suspended`, `${old} suspended`]);
-  assert.match(await op.text("invocations", "move", ids[0]), /is there already/);
+  assert.match(await op.text("invocations", "move", ids[0]), /is already on that deployment/);
 });
 
 test("the commands in the manual work", async (t) => {

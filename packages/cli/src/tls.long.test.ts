@@ -69,7 +69,7 @@ describe("a server with a certificate from a private authority", () => {
   it("is rejected with a hint if the client does not trust the authority", async () => {
     const { code, stderr } = await run(["health"], { NODE_EXTRA_CA_CERTS: "" });
     assert.equal(code, 5);
-    assert.match(stderr, /No answer from https:.*\n.*NODE_EXTRA_CA_CERTS=FILE/);
+    assert.match(stderr, /No response from https:.*\n.*NODE_EXTRA_CA_CERTS=FILE/);
   });
 
   it("reloads a new certificate without a restart, and warns when it expires soon", async () => {
@@ -78,12 +78,12 @@ describe("a server with a certificate from a private authority", () => {
       const health = await run(["health", "--json"]);
       return health.stdout.includes("certificate-ends") && health;
     });
-    assert.match(stdout, /tls\.crt ends in /);
+    assert.match(stdout, /tls\.crt expires in /);
     renew(["elsewhere.example"]);
     const { stderr } = await until(async () => {
       const health = await run(["health"]);
       return health.code === 5 && health;
     });
-    assert.match(stderr, /altnames.*\n.*Use a name that the certificate has/);
+    assert.match(stderr, /altnames.*\n.*Use a host name that is listed in the certificate/);
   });
 });

@@ -72,7 +72,7 @@ test("an older server rejects newer data immediately, changes nothing, and expla
   assert.deepEqual([code, stdout], [13, ""]);
   assert.match(
     stderr,
-    /is of format 1000.*\nHint: +Nothing was changed\. .*or a newer one.*backup from before the upgrade/,
+    /uses format 1000.*\nHint: +Nothing was changed\. .*or a newer one.*backup taken before the upgrade/,
   );
   assert.deepEqual(contents(), before);
 });

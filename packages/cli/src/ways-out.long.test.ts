@@ -157,7 +157,7 @@ const CASES = [
       return { id, text, after: "suspended", on: newer.id };
     },
   },
-  ...["cannot be reached", "was removed"].map((how) => ({
+  ...["is unreachable", "was removed"].map((how) => ({
     code: `a deployment that ${how}`,
     async reach(op) {
       const id = await sent(op, "sleep", "suspended");
@@ -178,13 +178,13 @@ const CASES = [
     },
   },
   {
-    code: "a roll back to a deployment that is away",
+    code: "a rollback to an unreachable deployment",
     async reach(op) {
       await op.deploy([shopOf("broken")]);
       await op.first.close();
       const rollBack = ["services", "roll-back", "shop", "--because", "it is broken", "--yes"];
       const hint = await hintOf(op, "deployment-unreachable", ...rollBack);
-      const [move, pause] = hint.split("Until then");
+      const [move, pause] = hint.split("in the meantime");
       await follow(op, pause, {});
       await follow(op, move, { url: (await op.serve([shopOf()])).url });
       await op.text(...rollBack);

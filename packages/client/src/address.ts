@@ -24,8 +24,8 @@ export function addressOf<Options>(ref: AnyHandlerRef, args: readonly unknown[])
   const { service, handler, kind } = (ref ?? {}) as Partial<AnyHandlerRef>;
   if (typeof service !== "string" || typeof handler !== "string") {
     throw new TypeError(
-      "The first argument is not a handler: pass one of a definition, for example greeter.greet. " +
-        "A workflow has its other handlers in `handlers`: signup.handlers.confirm.",
+      "The first argument must be a handler of a service definition, for example greeter.greet. " +
+        "A workflow's other handlers are in `handlers`, for example signup.handlers.confirm.",
     );
   }
   if (kind === "plain") {
@@ -41,7 +41,7 @@ export function addressOf<Options>(ref: AnyHandlerRef, args: readonly unknown[])
   const [key, input, options] = args;
   if (typeof key !== "string") {
     throw new TypeError(
-      `A call of ${service}/${handler} needs a key: pass it after the handler, before the input.`,
+      `A call to ${service}/${handler} requires a key. Pass the key after the handler and before the input.`,
     );
   }
   return { segments: [service, key, handler], key, input, options: options as Options | undefined };

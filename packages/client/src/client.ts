@@ -91,7 +91,7 @@ export function connect(options: ConnectOptions = {}): Client {
   // JavaScript callers may pass just the URL.
   if (typeof given === "string" || given instanceof URL) return new Client({ url: String(given) });
   if (typeof given === "object") return new Client(options ?? {});
-  throw new TypeError('connect takes an object of options, e.g. { url: "http://localhost:8080" }.');
+  throw new TypeError('connect requires an options object, e.g. { url: "http://localhost:8080" }.');
 }
 
 /** Calls the handlers of a Holdfast server. Create one with `connect`. */
@@ -102,7 +102,7 @@ export class Client {
 
   constructor(options: ConnectOptions) {
     const send = options.fetch ?? defaultFetch;
-    if (typeof send !== "function") throw new TypeError("connect: fetch takes a function.");
+    if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
     const headers = options.headers ?? {};
     const transport = (urls: string | readonly string[], token: string | undefined): Transport => {
       const authorization: Readonly<Record<string, string>> =

@@ -77,11 +77,11 @@ export async function errorFromResponse(response: Response): Promise<HoldfastCli
   const invocationId = response.headers.get(IngressHeader.invocationId) ?? undefined;
   if (problem === undefined) {
     return new HoldfastClientError(
-      `The server answered ${response.status}: ${text.slice(0, BODY_SHOWN_MAX)}`,
+      `The server responded with HTTP ${response.status}: ${text.slice(0, BODY_SHOWN_MAX)}`,
       {
         code: "unexpected-response",
         status: response.status,
-        hint: "A proxy or another program may have answered. Check the address.",
+        hint: "The response may have come from a proxy or another program. Check the URL.",
         source: "client",
         invocationId,
       },

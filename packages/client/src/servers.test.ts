@@ -94,7 +94,7 @@ test("the error names every server that was tried", async () => {
   const { client } = twoServers(refused, refused);
   await assert.rejects(client.call(charge, 1), (error) => {
     assert.ok(error instanceof HoldfastClientError);
-    assert.equal(error.message, `No answer from ${ONE}, ${TWO}`);
+    assert.equal(error.message, `No response from ${ONE}, ${TWO}`);
     return true;
   });
 });

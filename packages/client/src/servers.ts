@@ -36,7 +36,7 @@ export class Servers {
 
   constructor(urls: string | readonly string[], send: typeof fetch) {
     this.#urls = [...new Set([urls].flat().map(addressFrom))];
-    if (this.#urls.length === 0) throw new TypeError("connect: the list of addresses is empty.");
+    if (this.#urls.length === 0) throw new TypeError("connect: the list of URLs is empty.");
     this.#fetch = send;
   }
 
@@ -106,7 +106,7 @@ export class Servers {
       } catch {
         this.#end(url, watch);
         // Omit the cause. A failure to connect now does not mean that the waiting requests never arrived.
-        watch.death.abort(new Error("The server has stopped answering"));
+        watch.death.abort(new Error("The server has stopped responding"));
       }
     };
     const lookLater = (): void => {
@@ -147,10 +147,12 @@ function unanswered(urls: readonly string[], cause: unknown): HoldfastClientErro
   // Node's global `fetch` wraps the connection error as the `cause` of its own error.
   const codes = [cause, cause instanceof Error ? cause.cause : undefined].map(codeOf);
   const fault = codes.map(tlsFault).find((found) => found !== undefined);
-  return new HoldfastClientError(`No answer from ${urls.join(", ")}`, {
+  return new HoldfastClientError(`No response from ${urls.join(", ")}`, {
     code: "unreachable",
     status: 0,
-    hint: fault?.hint ?? "Check the address, and that a server is running there: `holdfast dev` starts one.",
+    hint:
+      fault?.hint ??
+      "Check the URL, and that the server is running. To start a local server, run `holdfast dev`.",
     source: "client",
     cause,
   });

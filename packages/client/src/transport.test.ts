@@ -85,8 +85,8 @@ test("keys are percent-encoded, and keys that cannot appear in a URL are rejecte
   assert.equal(handle.invocationId, "inv_1x");
   assert.equal(seen[0]?.url, "http://holdfast.test/base/counter/a%2Fb%20%C3%BC%3F/add/send?delay=3d");
   assert.equal(seen[0]?.headers.get("idempotency-key"), "once");
-  await assert.rejects(client.call(keyed, "..", 1), /".." cannot be part of an address/);
-  await assert.rejects(client.call(keyed, "", 1), /cannot be part of an address/);
+  await assert.rejects(client.call(keyed, "..", 1), /".." cannot be used in a URL path/);
+  await assert.rejects(client.call(keyed, "", 1), /cannot be used in a URL path/);
 });
 
 test("a handler's failure comes back with code, data and id", async () => {
@@ -203,19 +203,16 @@ test("a URL may be passed on its own and without a scheme", async () => {
 
 test("invalid arguments are rejected before anything is sent", async () => {
   const { client, seen } = fake(() => new Response());
-  assert.throws(() => connect(8080 as never), /^TypeError: connect takes an object of options/);
-  assert.throws(() => connect({ fetch: "no" as never }), /fetch takes a function/);
+  assert.throws(() => connect(8080 as never), /^TypeError: connect requires an options object/);
+  assert.throws(() => connect({ fetch: "no" as never }), /fetch must be a function/);
   await assert.rejects(
     client.call(undefined as unknown as typeof plain),
-    /is not a handler: pass one of a definition/,
+    /must be a handler of a service definition/,
   );
-  await assert.rejects(
-    client.invocation(undefined as never).attach(),
-    /An id, a key or a name must be a text/,
-  );
+  await assert.rejects(client.invocation(undefined as never).attach(), /An ID, key or name must be a string/);
   await assert.rejects(
     client.admin.invocations.cancel(undefined as never),
-    /An id, a key or a name must be a text/,
+    /An ID, key or name must be a string/,
   );
   assert.deepEqual(seen, []);
 });
@@ -237,7 +234,7 @@ test("an invalid header throws a TypeError that names the header", async () => {
   const { client, seen } = fake(() => new Response());
   await assert.rejects(
     client.call(plain, 1, { headers: { "x-name": "Łukasz" } }),
-    (error) => error instanceof TypeError && /"x-name" cannot hold "Ł"/.test(error.message),
+    (error) => error instanceof TypeError && /"x-name" cannot contain "Ł"/.test(error.message),
   );
   assert.deepEqual(seen, []);
 });

@@ -94,7 +94,7 @@ function sendable(headers: Readonly<Record<string, string>>): Record<string, str
     const odd = /[^\t\x20-\x7e\x80-\xff]/u.exec(value)?.[0];
     if (odd === undefined) continue;
     throw new TypeError(
-      `The header ${JSON.stringify(name)} cannot hold ${JSON.stringify(odd)}. Encode it, with encodeURIComponent for example.`,
+      `The header ${JSON.stringify(name)} cannot contain ${JSON.stringify(odd)}. Encode the value, for example with encodeURIComponent.`,
     );
   }
   return Object.fromEntries(given);
@@ -112,15 +112,13 @@ function pathOf(segments: readonly string[]): string {
 function encodeSegment(segment: string): string {
   if (typeof segment !== "string" && typeof segment !== "number") {
     throw new TypeError(
-      `An id, a key or a name must be a text, and one is ${segment === null ? "null" : typeof segment}.`,
+      `An ID, key or name must be a string, but got ${segment === null ? "null" : typeof segment}.`,
     );
   }
   // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.
   const text = String(segment).toWellFormed();
   if (text !== "" && text !== "." && text !== "..") return encodeURIComponent(text);
-  throw new TypeError(
-    `"${segment}" cannot be part of an address: use a key that is not empty and consists of more than dots.`,
-  );
+  throw new TypeError(`"${segment}" cannot be used in a URL path. A key must not be empty, "." or "..".`);
 }
 
 function queryOf(query: NonNullable<RequestOptions["query"]>): string {

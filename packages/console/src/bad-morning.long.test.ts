@@ -58,7 +58,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     async (you) => {
       const { createdAt } = await morning.holdfast.admin.deployments.get(morning.deployments["billing-2"]);
       const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
-      await heading(you.page, `billing/charge has been failing since the release of ${time}`);
+      await heading(you.page, `billing/charge has been failing since the release at ${time}`);
       await you.button("Review a rollback…", payments(you));
       await you.sees(`instead of ${releaseId(2)}.`, dialog(you));
     },
@@ -79,23 +79,26 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       await you.link("billing/charge", list(you));
       await heading(
         you.page,
-        /step `charge` failed \d+ times, next try .*401 for unpaid-\d*1: unknown API key/i,
+        /step `charge` failed \d+ times, next attempt .*401 for unpaid-\d*1: unknown API key/i,
       );
     },
   ],
   "Who is in whose way?": [
     (you) => incident(you, "wallets/ada and wallets/bo are waiting for each other").waitFor(),
     async (you) => {
-      await you.link("Who holds it");
+      await you.link("View lock holders");
       await you.link("accounts/ada");
-      await heading(you.page, new RegExp(`^Held by raiseLimit for 5.*, and ${BEHIND_APPROVAL} wait for it$`));
-      await you.sees(/held by accounts\/ada\/raiseLimit, which waits for awakeable/);
+      await heading(
+        you.page,
+        new RegExp(`^Locked by raiseLimit for 5.*, with ${BEHIND_APPROVAL} invocations waiting$`),
+      );
+      await you.sees(/held by accounts\/ada\/raiseLimit, which is waiting for awakeable/);
     },
     async (you) => {
-      await you.link(/^1 Wait for their turn under a limit/);
+      await you.link(/^1 waiting for a concurrency limit/);
       await you.link("import/catalogue", list(you));
-      await you.link("import/catalogue", you.page.locator("h2:text('Who holds the slots') + ul"));
-      await heading(you.page, /^Executes step `download` since 2h/);
+      await you.link("import/catalogue", you.page.locator("h2:text('Concurrency slot holders') + ul"));
+      await heading(you.page, /^Running step `download` \(2h so far\)/);
     },
   ],
   "What happens if nobody acts?": [
@@ -119,10 +122,13 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     async (you) => {
       await you.button("Review a rollback…", payments(you));
       await you.sees(
-        `New calls of billing go to ${releaseId(1)} (${morning.deployments["billing-1"]}`,
+        `New calls to billing go to ${releaseId(1)} (${morning.deployments["billing-1"]}`,
         dialog(you),
       );
-      await you.sees(`${UNPAID_ORDERS} open invocations go back (customer: ada, bo, cy,`, dialog(you));
+      await you.sees(
+        `${UNPAID_ORDERS} in-flight invocations move to that deployment (customer: ada, bo, cy,`,
+        dialog(you),
+      );
       await you.sees(/retried immediately/, dialog(you));
     },
   ],
@@ -139,13 +145,13 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   "How is the damage stopped?": [
     async (you) => {
       await you.button("Pause billing/charge…", payments(you));
-      await you.sees("No attempt begins", dialog(you));
-      await you.sees("Answer callers with 503", dialog(you));
+      await you.sees("No new attempts start", dialog(you));
+      await you.sees("Reject new calls with 503", dialog(you));
     },
   ],
   "What did the night shift change?": [
     async (you) => {
-      await you.goTo("Who did what");
+      await you.goTo("Audit log");
       const entry = you.page.getByRole("listitem").filter({ hasText: "night-shift" });
       assert.match(await entry.innerText(), /set limit imports: concurrency 1\s+imports slowed the database/);
     },
@@ -153,15 +159,15 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   "Is the server itself well, and how long does its disk last?": [
     async (you) => {
       await you.goTo("Health");
-      await heading(you.page, /^The server (is healthy|works)/);
-      await you.sees(/At this rate the disk is full in (1[7-9]|2[0-2]) ?d/);
+      await heading(you.page, /^The server is (healthy|running)/);
+      await you.sees(/At this rate, the disk will be full in (1[7-9]|2[0-2]) ?d/);
     },
   ],
   "Where is a wrong value put right?": [
     async (you) => {
-      await you.link("Who holds it");
+      await you.link("View lock holders");
       await you.link("stock/product-3");
-      await you.button("Change onShelf");
+      await you.button("Edit onShelf");
       assert.equal(await you.page.getByLabel("onShelf as JSON").inputValue(), "-40");
     },
   ],
@@ -172,7 +178,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       await you.goTo("Services");
       await you.link("search");
       const plot = you.page.getByRole("figure").filter({ hasText: "Step write the index" });
-      await you.sees(/slower since the release of .*: 9\d\d ?ms, before 150 ?ms/, plot);
+      await you.sees(/slower since the release at .*: 9\d\d ?ms, previously 150 ?ms/, plot);
     },
   ],
 };
@@ -219,7 +225,7 @@ describe("the bad morning", IN_BROWSER, () => {
     const { admin } = morning.holdfast;
     const [{ id }] = (await admin.incidents()).open;
     const [waiting] = (await admin.invocations.list({ status: ["ready"] })).items;
-    const dialogs = { "/services/billing": "Roll back…", "/services/mail": "Pause its calls…" };
+    const dialogs = { "/services/billing": "Roll back…", "/services/mail": "Pause service…" };
     const pages = [
       "/",
       `/incidents/${id}`,
@@ -264,15 +270,15 @@ describe("the bad morning", IN_BROWSER, () => {
     await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts");
     await you.begin();
     await you.button("Pause billing/charge…", payments(you));
-    await you.type(dialog(you).getByLabel("Why"), "the gateway refuses our key");
+    await you.type(dialog(you).getByLabel(/^Reason/), "the gateway refuses our key");
     await you.button("Pause", dialog(you));
     await you.sees("billing/charge is paused: the gateway refuses our key");
 
     await you.button("Review a rollback…", payments(you));
-    await you.sees(`${UNPAID_ORDERS} open invocations go back`, dialog(you));
-    await you.type(dialog(you).getByLabel("Why"), "payments fail since the release");
+    await you.sees(`${UNPAID_ORDERS} in-flight invocations move to that deployment`, dialog(you));
+    await you.type(dialog(you).getByLabel(/^Reason/), "payments fail since the release");
     await you.button("Roll back", dialog(you));
-    await you.sees("billing is rolled back", dialog(you));
+    await you.sees("Rolled back billing", dialog(you));
     await dialog(you).getByRole("button", { name: "Undo…" }).waitFor();
     assert.deepEqual(paid(), []);
     // The earlier release is not blamed for the calls that are now waiting on it.
@@ -281,7 +287,7 @@ describe("the bad morning", IN_BROWSER, () => {
       async () => (await worst()).actions.every(({ kind }) => kind !== "roll-back"),
       "no roll back is offered",
     );
-    assert.match((await worst()).title, /^billing\/charge has been failing since the release of /);
+    assert.match((await worst()).title, /^billing\/charge has been failing since the release at /);
     await you.button("Resume billing/charge", dialog(you));
     await you.button("Close", dialog(you));
 
@@ -298,7 +304,7 @@ describe("the bad morning", IN_BROWSER, () => {
     assert.ok(keysSeen.size > 0);
     for (const [key, order] of keysSeen) assert.equal(charged.get(key), order);
 
-    await you.link(/billing\/charge has been failing since the release of .* from .* to /);
+    await you.link(/billing\/charge has been failing since the release at .* from .* to /);
     await you.sees(/^Resolved\./);
     const { items } = await holdfast.admin.audit({ limit: 3 });
     assert.deepEqual(

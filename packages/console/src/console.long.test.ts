@@ -27,12 +27,12 @@ describe("the console", IN_BROWSER, () => {
     await page.goto(harness.server.adminUrl);
     await page.getByLabel("Admin token").fill("wrong");
     await page.keyboard.press("Enter");
-    await page.getByText("The server does not know this token.").waitFor();
+    await page.getByText("This token is not valid.").waitFor();
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");
-    await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
+    await page.getByRole("link", { name: /^1 waiting for a decision/ }).waitFor();
     await page.reload();
-    await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
+    await page.getByRole("link", { name: /^1 waiting for a decision/ }).waitFor();
     assert.equal(page.url(), `${harness.server.adminUrl}/`);
     await press(page, "Sign out");
     await page.reload();
@@ -54,10 +54,10 @@ describe("the console", IN_BROWSER, () => {
 
   test("the overview counts the waiting invocations, and each count links to its list", async () => {
     const page = await harness.open("/");
-    await page.getByRole("link", { name: /^1 Wait for a decision/ }).waitFor();
-    await page.getByRole("link", { name: /^1 Wait for a key that another invocation holds/ }).click();
+    await page.getByRole("link", { name: /^1 waiting for a decision/ }).waitFor();
+    await page.getByRole("link", { name: /^1 waiting for a key that another invocation has locked/ }).click();
     await heading(page, "1 invocation");
-    await page.getByRole("row", { name: /Key shop\// }).waitFor();
+    await page.getByRole("row", { name: /Key lock shop\// }).waitFor();
   });
 
   test("the list filters and sorts, and its URL can be shared", async () => {
@@ -66,10 +66,10 @@ describe("the console", IN_BROWSER, () => {
     await page.getByLabel("Service", { exact: true }).fill("bank");
     await page.keyboard.press("Enter");
     await heading(page, "4 invocations");
-    await press(page, "How long");
+    await press(page, "Duration");
     await heading(page, "3 invocations");
     assert.equal(
-      await page.getByRole("columnheader", { name: "How long" }).getAttribute("aria-sort"),
+      await page.getByRole("columnheader", { name: "Duration" }).getAttribute("aria-sort"),
       "descending",
     );
     const expected = await harness.holdfast.admin.invocations.list({ service: "bank", sort: "duration" });
@@ -82,15 +82,15 @@ describe("the console", IN_BROWSER, () => {
 
     const other = await harness.open(new URL(page.url()).hash.slice(1));
     await heading(other, "3 invocations");
-    await press(other, "Remove the filter Service");
+    await press(other, "Remove filter: Service");
     await heading(other, "3 invocations");
     await other.getByLabel("Filter by").selectOption("Created after");
     await other.getByLabel("Created after").last().fill("yesterday");
     await other.keyboard.press("Enter");
-    await other.getByText('"yesterday" is no time').waitFor();
-    await other.getByLabel("Find an id or a key").fill("nowhere");
-    await press(other, "Find");
-    await other.getByText("No invocation matches these filters").waitFor();
+    await other.getByText('"yesterday" is not a valid time').waitFor();
+    await other.getByLabel("Search by ID or key").fill("nowhere");
+    await press(other, "Search");
+    await other.getByText("No invocations match these filters").waitFor();
   });
 
   test("the header stays on one line on a phone while there is a problem", async () => {
@@ -121,11 +121,11 @@ describe("the console", IN_BROWSER, () => {
   test("a viewer sees why an invocation waits, but no payloads and no buttons that the role cannot use", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
-    await heading(page, /^Waits for promise `approval`/);
+    await heading(page, /^Waiting for promise `approval`/);
     await page.getByText("vera, viewer").waitFor();
-    await page.getByText("The role viewer can look, but not act.").waitFor();
+    await page.getByText("The viewer role has read-only access.").waitFor();
     await page.locator(".journal summary").first().click();
-    await page.getByText("You may not see inputs and results.").waitFor();
+    await page.getByText("Your role cannot view inputs and results.").waitFor();
     assert.equal(await page.getByRole("button", { name: /^(Pause|Cancel…|Kill…|Resolve)$/ }).count(), 0);
   });
 
@@ -133,52 +133,52 @@ describe("the console", IN_BROWSER, () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     await page.getByText("otto, operator").waitFor();
-    await heading(page, /^Waits for promise `approval`/);
+    await heading(page, /^Waiting for promise `approval`/);
     await page.getByText("step build").click();
     await page.getByText('"image": "shop:1"').waitFor();
     await page.getByText("call bank/add").click();
-    await page.getByRole("link", { name: "Open this invocation" }).click();
-    await heading(page, /^Done after/);
+    await page.getByRole("link", { name: "View invocation", exact: true }).click();
+    await heading(page, /^Succeeded after/);
     await page.goBack();
-    await heading(page, /^Waits for promise/);
+    await heading(page, /^Waiting for promise/);
     await page.getByRole("link", { name: "1 invocation" }).click();
     await page.getByRole("row", { name: /bank\/add/ }).waitFor();
   });
 
   test("the services page shows the callable services and their deployments", async () => {
     const page = await harness.open("/services");
-    await heading(page, "3 services can be called");
+    await heading(page, "3 services");
     await page.getByText(harness.handlers.url).waitFor();
-    await page.getByRole("link", { name: /^\d open$/ }).click();
+    await page.getByRole("link", { name: /^\d in flight$/ }).click();
     await page.getByRole("row", { name: /deploy/ }).waitFor();
   });
 
   test("an operator settles the promise that a workflow is waiting for", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`);
-    const form = page.getByRole("form", { name: "Decide approval" });
+    const form = page.getByRole("form", { name: "Decision: approval" });
     await press(form, "Reject");
-    await form.getByText("Say why").waitFor();
+    await form.getByText("Enter a reason").waitFor();
     await press(form, "Resolve");
-    await form.getByText("Choose one.").waitFor();
-    await press(form, "Write JSON instead");
+    await form.getByText("Select a value.").waitFor();
+    await press(form, "Edit as JSON");
     await form.getByLabel("Value").fill("yes");
     await press(form, "Resolve");
-    await form.getByText("This is no JSON").waitFor();
+    await form.getByText("Invalid JSON").waitFor();
     await form.getByLabel("Value").fill('{"ok":"perhaps"}');
     await press(form, "Resolve");
     await form.getByText(/boolean/).waitFor();
     assert.notEqual((await harness.find("deploy", "run")).status, "completed");
-    await press(form, "Use the fields");
+    await press(form, "Edit as form");
     await form.getByLabel("true").check();
     await press(form, "Resolve");
-    await heading(page, /^Done after/);
+    await heading(page, /^Succeeded after/);
   });
 
   test("a result of nine million characters does not freeze the page", async () => {
     const page = await harness.open(`/invocations/${(await harness.find("bank", "statement")).id}`);
     await page.getByText("step print").click();
-    await page.getByText("the beginning of 9,000,002 bytes").waitFor();
+    await page.getByText("9,000,002 bytes, truncated").waitFor();
     assert.ok((await page.content()).length < 1_000_000);
   });
 
@@ -193,17 +193,17 @@ describe("the console", IN_BROWSER, () => {
     await page.getByText("Paused.", { exact: true }).waitFor();
     assert.equal((await harness.find("bank", "charge")).status, "paused");
     await enter("Resume");
-    await page.getByText("It goes on.").waitFor();
+    await page.getByText("Resumed.", { exact: true }).waitFor();
     await enter("Kill…");
     await page.getByRole("dialog", { name: "Kill this invocation?" }).waitFor();
     await page.keyboard.press("Escape");
     assert.notEqual((await harness.find("bank", "charge")).status, "completed");
     await enter("Kill…");
-    await enter("Kill it");
+    await enter("Kill invocation");
     await heading(page, /^Failed after/);
     assert.equal((await harness.find("bank", "charge")).result, "failure");
-    await enter("Run again…");
-    await enter("Run it again");
+    await enter("Restart…");
+    await enter("Restart");
     await heading(page, /^(?!Failed)/);
     const { restartedFrom } = await harness.find("bank", "charge");
     assert.equal(restartedFrom, id);

@@ -134,7 +134,7 @@ export class Connection {
       const others = info.cluster?.replicas ?? [];
       const inReach = others.filter(({ active }) => active < CUT_OFF_NS).length;
       if (2 * (inReach + 1) <= others.length + 1 && others.length > 0)
-        throw new Error("The NATS server is cut off from the others");
+        throw new Error("The NATS server cannot reach a majority of its cluster");
       return info;
     });
   }
@@ -233,7 +233,7 @@ function requireVersion(version: string): void {
   const differing = wanted.findIndex((part, index) => part !== found[index]);
   if (differing < 0 || (found[differing] ?? 0) > (wanted[differing] ?? 0)) return;
   throw new Error(
-    `The NATS server has version ${version}, which can lose entries: upgrade all servers to ${VERSION_MIN} or newer. ` +
-      "For a test, add ?allow-old-servers to the address",
+    `NATS server version ${version} can lose log entries. Upgrade all servers to ${VERSION_MIN} or later. ` +
+      "For testing, add ?allow-old-servers to the URL",
   );
 }

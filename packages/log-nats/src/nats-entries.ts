@@ -61,7 +61,7 @@ async function loadDriver(): Promise<Driver> {
     const core = await import("@nats-io/transport-node");
     return { ...core, ...(await import("@nats-io/jetstream")) };
   } catch (cause) {
-    throw Object.assign(new Error("NATS' packages cannot be loaded", { cause }), {
+    throw Object.assign(new Error("Cannot load the NATS client packages", { cause }), {
       code: "ERR_MODULE_NOT_FOUND",
     });
   }
@@ -105,8 +105,8 @@ class NatsEntries implements EntryStore {
       return { first: Math.max(1, Math.min(state.first_seq, this.#first)), last: state.last_seq };
     } catch (error) {
       if (codeOf(error) !== STREAM_NOT_FOUND) throw error;
-      const what = `the stream ${entries} has disappeared`;
-      throw new LogCorruptError(`The shared log is lost: ${what}`, {
+      const what = `the stream ${entries} no longer exists`;
+      throw new LogCorruptError(`The shared log has been lost: ${what}`, {
         file: SHARED_LOG,
         offset: 0,
         position: 1,
@@ -161,7 +161,7 @@ class NatsEntries implements EntryStore {
         retries: 1,
         ...(location === undefined ? {} : { headers: this.#writer.header(PIECES, location) }),
       });
-      if (seq !== position) throw new Error(`NATS stored entry ${position} at ${seq}`);
+      if (seq !== position) throw new Error(`NATS stored entry ${position} at unexpected sequence ${seq}`);
       return "stored";
     } catch (error) {
       const code = codeOf(error) ?? 0;

@@ -34,10 +34,10 @@ test("an address has servers, a login, a name and options", () => {
   const { connection, name } = readAddress(" tls://secret@[::1]:4222\n");
   assert.deepEqual([connection, name], [{ servers: ["[::1]:4222"], token: "secret", tls: {} }, "holdfast"]);
   for (const [address, message] of [
-    ["http://me:secret@one", /looks like nats:/],
-    ["nats://me:secret@one/a.b", /use letters/],
-    ["nats://me:secret@one/?replica=1", /no option "replica". There are replicas/],
-    ["nats://me:secret@one/?replicas=none", /whole number/],
+    ["http://me:secret@one", /must have the form nats:/],
+    ["nats://me:secret@one/a.b", /use only letters/],
+    ["nats://me:secret@one/?replica=1", /Unknown option "replica".* Valid options: replicas/],
+    ["nats://me:secret@one/?replicas=none", /positive integer/],
     ["nats://me:secret%@one", /% is %25/],
     ...["@", "/", "/a?"].map((inside) => [`nats://me:1${inside}secret@one/mine`, /percent-encoded/] as const),
   ] as const)
@@ -115,9 +115,9 @@ if (natsProgram() === undefined) {
           const store = await openFor(t, url);
           const log = await leading(store);
           await manager.streams.delete(`lost-${lost}-${lost}`);
-          await assert.rejects(openNatsEntries(url), new RegExp(`lost-${lost}-${lost} .*has disappeared`));
+          await assert.rejects(openNatsEntries(url), new RegExp(`lost-${lost}-${lost} is missing`));
           if (lost === "files") continue;
-          await assert.rejects(appendTo(log), /lost-entries-entries has disappeared/);
+          await assert.rejects(appendTo(log), /lost-entries-entries no longer exists/);
           // This makes the CLI show the advice for a shared log instead of that for a data directory.
           await assert.rejects(
             store.range(),
@@ -134,7 +134,7 @@ if (natsProgram() === undefined) {
         });
         await assert.rejects(
           openNatsEntries(servers.url("forgetful")),
-          /its discard is old, and has to be new/,
+          /its discard is old, but must be new/,
         );
       });
 
@@ -172,7 +172,7 @@ if (natsProgram() === undefined) {
         await until(() =>
           store.range().then(
             () => false,
-            (error: unknown) => /cut off/.test(String(error)),
+            (error: unknown) => /cannot reach a majority/.test(String(error)),
           ),
         );
         for (const server of others) server.signal("SIGCONT");
@@ -304,7 +304,7 @@ it("old servers are rejected with a suggested fix", async (t) => {
   const { port } = server.address() as AddressInfo;
   await assert.rejects(
     openNatsEntries(`nats://127.0.0.1:${port}`),
-    /version 2\.15\.2.*upgrade all servers to 2\.15\.3/,
+    /version 2\.15\.2.*Upgrade all servers to 2\.15\.3/,
   );
 });
 

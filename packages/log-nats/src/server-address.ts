@@ -26,12 +26,11 @@ export function readAddress(text: string): ServerAddress {
   // Otherwise part of the password could be parsed as a host or name, and then be resolved or displayed.
   if (!HOSTS.test(hosts) || /@/.test(path + query.replaceAll(/=[^&]*/g, ""))) throw malformed();
   const name = path === "" ? DEFAULT_NAME : path;
-  if (!NAME.test(name))
-    throw new Error(`"${name}" cannot be the name of a log: use letters, digits, "-" and "_"`);
+  if (!NAME.test(name)) throw new Error(`Invalid log name "${name}": use only letters, digits, "-" and "_"`);
   const options = new URLSearchParams(query);
   const unknown = [...options.keys()].find((option) => !OPTIONS.includes(option));
   if (unknown !== undefined)
-    throw new Error(`An address of NATS has no option "${unknown}". There are ${OPTIONS.join(", ")}`);
+    throw new Error(`Unknown option "${unknown}" in the NATS URL. Valid options: ${OPTIONS.join(", ")}`);
   const [caFile, certFile, keyFile] = ["ca", "cert", "key"].map((option) => options.get(option) ?? undefined);
   const files = {
     ...(caFile === undefined ? {} : { caFile }),
@@ -69,7 +68,7 @@ function decoded(text: string): string {
 
 function malformed(): Error {
   return new Error(
-    "An address of NATS looks like nats://user:password@host:4222/NAME. Special characters of the user and the password have to be " +
+    "The NATS URL must have the form nats://user:password@host:4222/NAME. Special characters in the user name and password must be " +
       "percent-encoded: @ is %40, / is %2F, % is %25",
   );
 }
@@ -79,6 +78,6 @@ function numberOf(options: URLSearchParams, name: string): number | undefined {
   if (text === null) return undefined;
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1)
-    throw new Error(`"${name}" in an address of NATS is a whole number, and not "${text}"`);
+    throw new Error(`Option "${name}" in the NATS URL must be a positive integer, not "${text}"`);
   return value;
 }

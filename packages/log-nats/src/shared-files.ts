@@ -44,10 +44,10 @@ export function filesIn(pieces: Pieces): SharedFiles {
 
     async *read(name) {
       const file = (await list()).find((each) => each.name === name);
-      if (file === undefined) throw new Error(`There is no file ${name}`);
+      if (file === undefined) throw new Error(`File ${name} does not exist`);
       for (let number = 0; number < file.pieces; number++) {
         const piece = await pieces.read(`part.${file.id}.${number}`);
-        if (piece === undefined) throw new Error(`${name} was removed while it was read`);
+        if (piece === undefined) throw new Error(`File ${name} was removed while it was being read`);
         yield piece;
       }
     },

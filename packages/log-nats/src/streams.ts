@@ -58,8 +58,8 @@ export async function openStreams(
   if (isHalf(entries, files)) {
     const [lost, left] = files === undefined ? [names.files, names.entries] : [names.entries, names.files];
     throw new Error(
-      `The stream ${lost} of the shared log has disappeared, and ${left} is still there. Restore it, or begin anew with another ` +
-        "name at the end of the address",
+      `The shared log's stream ${lost} is missing, but ${left} still exists. Restore the missing stream, or start a new log by ` +
+        "changing the name at the end of the URL",
     );
   }
   const wanted = configurationsOf(names, address.bytesMax);
@@ -146,8 +146,8 @@ async function create(
     }
     if (code === NO_PEERS) {
       throw new Error(
-        `The NATS cluster cannot keep ${replicas ?? REPLICAS} copies of the log: start as many servers with JetStream, ` +
-          "or say how many copies you want, as in nats://host:4222/NAME?replicas=1",
+        `The NATS cluster has too few servers for ${replicas ?? REPLICAS} replicas of the log. Start more servers with JetStream, ` +
+          "or set the number of replicas, as in nats://host:4222/NAME?replicas=1",
         { cause: error },
       );
     }
@@ -186,7 +186,7 @@ function requireSame({ config }: StreamInfo, wanted: Configuration): void {
   const differing = kept.find((key) => String(config[key]) !== String(wanted[key]));
   if (differing === undefined) return;
   throw new Error(
-    `The stream ${wanted.name} cannot keep a shared log: its ${differing} is ${String(config[differing])}, and has to be ` +
-      `${String(wanted[differing])}. Change it, or choose another name at the end of the address`,
+    `The stream ${wanted.name} cannot store a shared log: its ${differing} is ${String(config[differing])}, but must be ` +
+      `${String(wanted[differing])}. Change the stream's configuration, or use a different name at the end of the URL`,
   );
 }

@@ -78,8 +78,9 @@ const IS_STUCK = `SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') > 0
     AND wait_event_type IS DISTINCT FROM 'Client' AND coalesce(query_start < now() - interval '1s', true)`;
 /** The interval between `IS_STUCK` checks, in milliseconds. */
 const STUCK_MS = 100;
-const WRITES_NOTHING = "PostgreSQL writes nothing: its synchronous standby does not answer, or its disk";
-const TAKES_NO_WRITES = "This PostgreSQL takes no writes: it is a standby, or set to read-only";
+const WRITES_NOTHING = "PostgreSQL writes are blocked: its synchronous standby or its disk is not responding";
+const TAKES_NO_WRITES =
+  "The PostgreSQL server does not accept writes: it is a standby or is set to read-only";
 /**
  * The routines in which PostgreSQL warns that it needs a vacuum. These warnings occur in every transaction and are unrelated
  * to the commit.
@@ -122,7 +123,7 @@ export class Connection {
   }
 
   async #query(text: string, values: readonly Value[], timeoutMs: number): Promise<readonly Row[]> {
-    if (this.#isClosed) throw new Error("The connection to PostgreSQL is closed");
+    if (this.#isClosed) throw new UnavailableError("The connection to PostgreSQL is closed");
     this.#client ??= this.#open();
     const opening = this.#client;
     try {
@@ -214,7 +215,8 @@ async function ask(client: Client, text: string, values: readonly Value[]): Prom
   client.on("notice", onNotice);
   try {
     const rows = await (directClients.has(client) ? queryDirect : queryPooled)(client, text, values);
-    if (warning !== undefined) throw new Error(`PostgreSQL's standby may lack what was written: ${warning}`);
+    if (warning !== undefined)
+      throw new UnavailableError(`The write may not have reached the PostgreSQL standby: ${warning}`);
     return rows;
   } finally {
     client.off("notice", onNotice);
@@ -255,7 +257,7 @@ async function isDirect(client: Client): Promise<boolean> {
 /** Rejects if this database cannot currently make writes durable. */
 async function requireWrites(client: Client): Promise<void> {
   const [mode] = await within(CONNECT_MS, ask(client, "SHOW transaction_read_only", []));
-  if (mode?.[0] === "on") throw new Error(TAKES_NO_WRITES);
+  if (mode?.[0] === "on") throw new UnavailableError(TAKES_NO_WRITES);
   for (let waitedMs = 0; ; waitedMs += STUCK_MS) {
     const [isStuck] = await within(CONNECT_MS, ask(client, IS_STUCK, [])).catch((error: unknown) => {
       // Some administrators revoke access to `pg_stat_activity`.
@@ -263,12 +265,17 @@ async function requireWrites(client: Client): Promise<void> {
       return [];
     });
     if (isStuck?.[0] !== true) break;
-    if (waitedMs >= CONNECT_MS) throw new Error(WRITES_NOTHING);
+    if (waitedMs >= CONNECT_MS) throw new UnavailableError(WRITES_NOTHING);
     await sleep(STUCK_MS);
   }
   await within(CONNECT_MS, ask(client, CONFIRM, [])).catch((cause: unknown) => {
-    throw new Error(WRITES_NOTHING, { cause });
+    throw new UnavailableError(WRITES_NOTHING, { cause });
   });
+}
+
+/** A failure that may be temporary. The server recognizes it by its name, and retries. */
+class UnavailableError extends Error {
+  override readonly name = "LogUnavailableError";
 }
 
 /** Wraps bytes in a Buffer, because the driver sends other arrays as text. */
@@ -287,7 +294,10 @@ function endAtOnce(client: Client): void {
 
 async function within<T>(ms: number, work: Promise<T>): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();
-  const timer = setTimeout(() => reject(new Error(`PostgreSQL has not answered for ${ms} ms`)), ms);
+  const timer = setTimeout(
+    () => reject(new UnavailableError(`The request to PostgreSQL timed out after ${ms} ms`)),
+    ms,
+  );
   try {
     return await Promise.race([work, promise]);
   } finally {

@@ -30,21 +30,21 @@ const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 export function readAddress(text: string): DatabaseAddress {
   const [, scheme = "", user = "", hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   if (scheme === "")
-    throw new Error("An address of PostgreSQL looks like postgres://user:password@host:5432/database");
+    throw new Error("The PostgreSQL URL must have the form postgres://user:password@host:5432/database");
   // Otherwise part of the password would be parsed as the host, which is resolved and displayed.
   if (/[?#]/.test(user) || /[@#]/.test(hosts + path))
     throw new Error(
-      "Special characters of the user and the password have to be percent-encoded: @ is %40, / is %2F",
+      "Special characters in the user name and password must be percent-encoded: @ is %40, / is %2F",
     );
   const options = new URLSearchParams(query);
   for (const name of options.keys()) {
     const meant = closestName(name, DECISIVE);
     if (meant !== undefined && meant !== name)
-      throw new Error(`An address of PostgreSQL has no option "${name}". Did you mean "${meant}"?`);
+      throw new Error(`Unknown option "${name}" in the PostgreSQL URL. Did you mean "${meant}"?`);
   }
   const schema = options.get("schema") ?? DEFAULT_SCHEMA;
   if (!SCHEMA.test(schema))
-    throw new Error(`"${schema}" cannot be the schema: use small letters, digits and underscores`);
+    throw new Error(`Invalid schema name "${schema}": use only lowercase letters, digits and underscores`);
   for (const ours of ["schema", "target_session_attrs"]) options.delete(ours);
   const trust = options.get("sslrootcert") === "system" ? { tls: takeSystemTls(options) } : {};
   const rest = options.size === 0 ? "" : `?${options}`;
@@ -58,7 +58,7 @@ export function readAddress(text: string): DatabaseAddress {
 function takeSystemTls(options: URLSearchParams): ConnectionOptions {
   const mode = options.get("sslmode");
   if (mode === "disable" || mode === "no-verify")
-    throw new Error(`sslrootcert=system has no effect with sslmode=${mode}: write sslmode=verify-full`);
+    throw new Error(`sslrootcert=system has no effect with sslmode=${mode}: use sslmode=verify-full`);
   const [cert, key] = [options.get("sslcert"), options.get("sslkey")];
   for (const name of ["ssl", "sslmode", "sslrootcert", "sslcert", "sslkey"]) options.delete(name);
   return {

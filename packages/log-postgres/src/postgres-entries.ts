@@ -65,7 +65,7 @@ async function loadDriver(): Promise<Driver> {
   try {
     return (await import("pg")).default;
   } catch (cause) {
-    throw Object.assign(new Error("pg cannot be loaded", { cause }), { code: "ERR_MODULE_NOT_FOUND" });
+    throw Object.assign(new Error("Cannot load the pg package", { cause }), { code: "ERR_MODULE_NOT_FOUND" });
   }
 }
 
@@ -75,7 +75,7 @@ async function cautionOf(connection: Connection): Promise<string | undefined> {
     "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off' ORDER BY name",
   );
   if (off.length === 0) return undefined;
-  return `PostgreSQL runs with ${off.map(([name]) => `${String(name)} = off`).join(" and ")}: it can lose what it has confirmed`;
+  return `PostgreSQL is running with ${off.map(([name]) => `${String(name)} = off`).join(" and ")}, so it can lose committed writes`;
 }
 
 /**
@@ -92,8 +92,8 @@ async function createTables(connection: Connection, name: string, schema: string
   // The log's tables are created together, so these belong to another program. The log would delete rows from them.
   if (found.length > 0) {
     throw new Error(
-      `The schema ${schema} has tables of another program with names that the log needs (${found.join(", ")}). ` +
-        "Choose another one with ?schema=NAME",
+      `The schema ${schema} already contains tables whose names conflict with the log's tables (${found.join(", ")}). ` +
+        "Choose a different schema with ?schema=NAME",
     );
   }
   // Without the lock, two servers that start concurrently would create the same table, and one would fail. `CREATE SCHEMA IF

@@ -20,9 +20,9 @@ test("an address may have several hosts, and a schema", () => {
     () => readAddress("mysql://me:secret@one/db"),
     (error: Error) => !error.message.includes("secret"),
   );
-  assert.throws(() => readAddress("postgres://one/db?schema=Mine; DROP"), /small letters/);
+  assert.throws(() => readAddress("postgres://one/db?schema=Mine; DROP"), /lowercase letters/);
   for (const wrong of ["sslmode=require&shema=mine", "Schema=mine", "ssl_mode=verify-full"])
-    assert.throws(() => readAddress(`postgres://one/db?${wrong}`), /no option .* Did you mean/, wrong);
+    assert.throws(() => readAddress(`postgres://one/db?${wrong}`), /Unknown option .* Did you mean/, wrong);
   const provided =
     "postgres://one/db?sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1&sslaccept=strict";
   const known =
@@ -58,7 +58,7 @@ if (postgresPrograms() === undefined) {
       const readOnly = `${url}${url.includes("?") ? "&" : "?"}options=-cdefault_transaction_read_only%3Don`;
       await assert.rejects(
         openPostgresEntries(readOnly),
-        /takes no writes: it is a standby, or set to read-only/,
+        /does not accept writes: it is a standby or is set to read-only/,
       );
     });
 
@@ -75,7 +75,7 @@ if (postgresPrograms() === undefined) {
 
     it("tables of another program are left alone", async () => {
       server.query("CREATE SCHEMA shop; CREATE TABLE shop.file (name text)");
-      await assert.rejects(openPostgresEntries(server.url("shop")), /another program .*\(file\)/);
+      await assert.rejects(openPostgresEntries(server.url("shop")), /names conflict .*\(file\)/);
     });
 
     it("concurrent writers get definite results regardless of the default isolation level", async () => {
@@ -137,7 +137,7 @@ if (postgresPrograms() === undefined) {
         [server.url("careful"), undefined],
         [
           hasty.url(),
-          "PostgreSQL runs with fsync = off and full_page_writes = off: it can lose what it has confirmed",
+          "PostgreSQL is running with fsync = off and full_page_writes = off, so it can lose committed writes",
         ],
       ] as const) {
         const store = await openPostgresEntries(url);

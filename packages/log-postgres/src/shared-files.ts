@@ -39,18 +39,18 @@ export function filesIn(connection: Connection, schema: string): SharedFiles {
         name,
         parts,
       ]);
-      if (rows.length === 0) throw new Error(`${name} was removed while it was written`);
+      if (rows.length === 0) throw new Error(`File ${name} was removed while it was being written`);
     },
 
     async *read(name) {
       const [row] = await connection.query(`SELECT parts::float8 FROM ${schema}.file WHERE name = $1`, [
         name,
       ]);
-      if (row === undefined) throw new Error(`There is no file ${name}`);
+      if (row === undefined) throw new Error(`File ${name} does not exist`);
       for (let part = 0; part < Number(row[0]); part++) {
         const select = `SELECT bytes FROM ${schema}.file_part WHERE name = $1 AND part = $2`;
         const [found] = await connection.query(select, [name, part], PART_MS);
-        if (found === undefined) throw new Error(`${name} was removed while it was read`);
+        if (found === undefined) throw new Error(`File ${name} was removed while it was being read`);
         yield found[0] as Uint8Array;
       }
     },

@@ -81,7 +81,7 @@ describe("while the synchronous standby is down", { skip }, () => {
     const { primary, standby, url, open } = await startPair(t);
     const store = await open();
     await standby.kill();
-    await assert.rejects(store.put(1, Buffer.from("a")), /has not answered/);
+    await assert.rejects(store.put(1, Buffer.from("a")), /timed out after/);
     const attempts = [store.put(1, Buffer.from("a")), openPostgresEntries(url), openPostgresEntries(url)];
     await Promise.all(attempts.map((attempt) => assert.rejects(attempt)));
     assert.deepEqual(primary.query(`SELECT count(*) ${WAITING}`), ["1"]);
@@ -104,7 +104,7 @@ describe("while the synchronous standby is down", { skip }, () => {
     // The primary's disk has the entry, so it is visible after the restart. If this machine were lost too, the entry would
     // be lost.
     await primary.start();
-    await assert.rejects(openPostgresEntries(primary.url()), /standby does not answer/);
+    await assert.rejects(openPostgresEntries(primary.url()), /standby or its disk is not responding/);
     standby.signal("SIGCONT");
     assert.equal((await until(() => store.read(1).catch(() => undefined)))?.length, 2);
     await store.close();

@@ -17,7 +17,7 @@ export type Baseline = Outlook | "incompatible" | "unreachable";
  * that is still waiting before that point.
  */
 export const GUARD_ERROR: string =
-  'To spare invocations that have started, begin the handler with const isNew = ctx.since("…"), and throw only if isNew';
+  'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
 /** Converts a verdict on the current code to a baseline. Returns undefined if the verdict is not usable. */
 export function baselineOf(verdict: Verdict): Baseline | undefined {
@@ -71,7 +71,7 @@ function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Obj
       cause: "inserted",
       at,
       reason:
-        "the new code runs another step with this name, and the current code does not. If that step was inserted before the completed one, the completed one runs twice",
+        "the new code runs a second step with this name, and the current code does not. If that step was inserted before the completed one, the completed one runs twice",
       edit: 'Give the new step its own name, and guard it: if (ctx.since("…")) { … }',
     };
   const comparison = before === undefined ? "is not available for comparison" : "does not";
@@ -79,8 +79,8 @@ function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Obj
     kind: "cannot-tell",
     cause: before === undefined ? "no-baseline" : "throws",
     at,
-    reason: `the new code continues in a ${kind} block, and the current code ${comparison}`,
-    edit: "Find out what the try block throws for the stored input, results and state. If that is intended: holdfast invocations move ID --unchecked",
+    reason: `the new code enters a ${kind} block, and the current code ${comparison}`,
+    edit: "Check what the try block throws for the stored input, results and state. If the error is intended, run: holdfast invocations move ID --unchecked",
   };
 }
 
@@ -91,7 +91,9 @@ function compareLookAhead(
 ): Verdict {
   const { outlook, since } = verdict;
   if (outlook === undefined)
-    return verdict.kind === "goes-on" ? { ...olderSdk("look ahead"), replays: true } : verdict;
+    return verdict.kind === "goes-on"
+      ? { ...olderSdk("check beyond the end of the journal"), replays: true }
+      : verdict;
   if (baseline === undefined || !outlook.needsBaseline) return verdict;
   const before = baseline === "incompatible" ? undefined : baseline;
   const kept = { outlook, ...(since === undefined ? {} : { since }) };
@@ -113,7 +115,7 @@ function failsSinceReplacement({ name, message = "", place }: OutlookFailure): O
     kind: "cannot-tell",
     cause: "no-baseline",
     ...(place === undefined ? {} : { place }),
-    reason: `the new code throws ${name}, and so does the current code, which has replaced earlier code at the same address`,
+    reason: `the new code throws ${name}, and so does the current code, which replaced earlier code at the same address`,
     edit: GUARD_ERROR,
     detail: message,
   };
@@ -145,7 +147,7 @@ function failureObjection(
   }
   // The look-ahead of the current code ended inside the block, which may rethrow the same error.
   if (now.isTerminal && before?.detour !== undefined && before.detour.kind !== "repeat")
-    return thrown("cannot-tell", `, and the current code continues in a ${before.detour.kind} block`);
+    return thrown("cannot-tell", `, and the current code enters a ${before.detour.kind} block`);
   const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
   return before === undefined || failsToo
     ? thrown("cannot-tell", ", and the current code fails with a different error")
@@ -166,7 +168,7 @@ function isSameFailure(now: OutlookFailure, old: OutlookFailure): boolean {
 type Waits = Pick<Outlook, "current" | "waits" | "untaken">;
 
 const KEEP_WAITS =
-  'Keep the wait for existing invocations, and put the new one behind a guard: if (ctx.since("…")) { new } else { old }';
+  'Keep the old wait for in-flight invocations, and guard the new one: if (ctx.since("…")) { new } else { old }';
 
 /** Waits for signals and awakeables are not commands, so a replay does not detect that one has changed. */
 export function waitObjection(now: Outlook, before: Waits): Objection | undefined {
@@ -190,11 +192,13 @@ export function waitObjection(now: Outlook, before: Waits): Objection | undefine
     if (later === undefined || gained === undefined) return undefined;
     return objection(
       "cannot-tell",
-      `the current code will wait for ${waitText(later)}, and the new code for ${waitText(gained, later)}`,
+      `the current code will wait for ${waitText(later)}, but the new code will wait for ${waitText(gained, later)}`,
     );
   }
   const fact =
-    arrived === undefined ? `the invocation waits for ${waitText(lost)}` : `${waitText(lost)} has arrived`;
+    arrived === undefined
+      ? `the invocation is waiting for ${waitText(lost)}`
+      : `${waitText(lost)} has arrived`;
   if (gained !== undefined)
     return objection("stops", `${fact}, but the new code waits for ${waitText(gained, lost)}`);
   if (now.end === "step")

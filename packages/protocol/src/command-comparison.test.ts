@@ -200,5 +200,5 @@ test("a difference in bytes that are not text is detected", () => {
     { ...CALL, parameter: Uint8Array.of(0xff) },
     { ...CALL, parameter: Uint8Array.of(0xfe) },
   );
-  assert.deepEqual(difference, { field: "parameter", recorded: "1 bytes", now: "1 other bytes" });
+  assert.deepEqual(difference, { field: "parameter", recorded: "1 bytes", now: "1 different bytes" });
 });

@@ -137,7 +137,7 @@ function differentBytes(field: string, a: Uint8Array, b: Uint8Array): CommandDif
   if (same) return undefined;
   const recorded = previewDecoder.decode(a);
   const now = previewDecoder.decode(b);
-  if (recorded === now) return { field, recorded: `${a.length} bytes`, now: `${b.length} other bytes` };
+  if (recorded === now) return { field, recorded: `${a.length} bytes`, now: `${b.length} different bytes` };
   const [first, second] = [withoutMarks(recorded), withoutMarks(now)];
   if (first === second || differInFieldOrder(first, second)) return undefined;
   return differentText(field, recorded, now);

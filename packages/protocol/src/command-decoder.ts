@@ -198,7 +198,7 @@ function readQueueing(reader: ProtobufReader): Queueing {
   if (typeof queueing === "object") return queueing;
   throw new ProtocolError(
     "value-invalid",
-    `The options of a call are invalid: ${queueing ?? "there are none"}`,
+    `The queue options of a call are invalid: ${queueing ?? "the field is empty"}`,
   );
 }
 
@@ -313,7 +313,7 @@ function readSendSignal(reader: ProtobufReader): SendSignalCommand {
     } else readResultOrMeta(reader, SIGNAL_RESULT, field, command);
   }
   if (command.index === undefined && command.signalName === undefined) {
-    throw new ProtocolError("field-missing", "SendSignal names no signal");
+    throw new ProtocolError("field-missing", "SendSignal does not specify a signal");
   }
   return command;
 }
@@ -335,7 +335,7 @@ function readTargeted(
       found = true;
     } else readMeta(reader, field, command);
   }
-  if (!found) throw new ProtocolError("field-missing", "The command names no invocation");
+  if (!found) throw new ProtocolError("field-missing", "The command does not specify an invocation");
   requireCompletionId(command.completionId, "The command");
   return command;
 }

@@ -245,7 +245,7 @@ function readStart(reader: ProtobufReader): StartMessage {
   }
   start.invocationId = invocationIdOf(id, start.invocationId);
   if (start.knownEntries === 0)
-    throw new ProtocolError("value-invalid", "Start announces no journal entries");
+    throw new ProtocolError("value-invalid", "The Start message declares no journal entries");
   return start;
 }
 
@@ -264,14 +264,18 @@ function invocationIdOf(raw: Uint8Array, text: string): string {
   if (raw.length !== RAW_INVOCATION_ID_BYTES) {
     throw new ProtocolError(
       "value-invalid",
-      `The invocation id of Start has ${raw.length} bytes, expected 24`,
+      `The invocation id in the Start message has ${raw.length} bytes, expected 24`,
     );
   }
   if (text === "") return formatInvocationId(raw);
   const parsed = parseInvocationId(text);
   let same = parsed !== undefined;
   for (let index = 0; same && index < RAW_INVOCATION_ID_BYTES; index++) same = parsed?.[index] === raw[index];
-  if (!same) throw new ProtocolError("value-invalid", "The two ids of Start differ");
+  if (!same)
+    throw new ProtocolError(
+      "value-invalid",
+      "The binary and text invocation ids in the Start message differ",
+    );
   return text;
 }
 
@@ -350,7 +354,10 @@ function readAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
     else reader.skip();
   }
   if (completions.length + signals.length + names.length === 0) {
-    throw new ProtocolError("field-missing", `${what} waits for nothing`);
+    throw new ProtocolError(
+      "field-missing",
+      `The ${what} message lists no completions or signals to wait for`,
+    );
   }
   const namedSignals = names.map((name, index) => [name, consumed[index] ?? 0] as const);
   return { completions, signals, namedSignals };
@@ -399,7 +406,7 @@ function readError(reader: ProtobufReader): ErrorMessage {
 function behaviorOf(value: number): ErrorBehavior {
   if (value === ErrorBehavior.Retry || value === ErrorBehavior.Pause || value === ErrorBehavior.Fail)
     return value;
-  throw new ProtocolError("value-invalid", `Error has the unknown behavior ${value}`);
+  throw new ProtocolError("value-invalid", `The Error message has an unknown behavior: ${value}`);
 }
 
 /** The value of a proposal is raw bytes, unlike everywhere else. */

@@ -32,7 +32,7 @@ function sharedRegistry(): Registry {
 export function registerErrorClass(errorClass: ErrorConstructor, name: string = errorClass.name): void {
   if (typeof errorClass !== "function" || typeof name !== "string" || name === "") {
     throw new TypeError(
-      "registerErrorClass takes a class and the name under which its errors are stored. A class without a name needs the second argument.",
+      "registerErrorClass expects a class and, optionally, the name under which its errors are stored. The name is required for an anonymous class.",
     );
   }
   own.set(name, errorClass);

@@ -59,9 +59,9 @@ export function limitPatternProblem(pattern: string): string | undefined {
   if (pattern.startsWith(HANDLER_RULE)) return handlerPatternProblem(pattern.slice(HANDLER_RULE.length));
   const parts = pattern.split("/");
   if (parts.length > PATTERN_PARTS_MAX)
-    return `A pattern has a scope and up to ${LIMIT_KEY_PARTS_MAX} parts of a limit key`;
+    return `A pattern must consist of a scope and at most ${LIMIT_KEY_PARTS_MAX} limit key parts`;
   if (parts.every((part) => part === ANY_PART || isFlowPart(part))) return undefined;
-  return `Each part of a pattern is "*", or ${ALLOWED}`;
+  return `Each part of a pattern must be "*" or 1 to ${FLOW_PART_CHARACTERS_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
 }
 
 function handlerPatternProblem(pattern: string): string | undefined {
@@ -71,7 +71,7 @@ function handlerPatternProblem(pattern: string): string | undefined {
   const isOfKey =
     handler === ANY_PART && key !== "" && key !== ANY_PART && key.length <= RULE_KEY_CHARACTERS_MAX;
   if (SERVICE_NAME.test(service) && (isOfHandler || isOfKey) && key.isWellFormed()) return undefined;
-  return "A rule names all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
+  return "A rule must match all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
 }
 
 /** Returns the service name from the pattern of a handler rule. */

@@ -155,12 +155,15 @@ export class FrameDecoder {
     const typeAndFlags = readUint32(bytes, at + 4);
     const session = readUint32(bytes, at + 8);
     if (readUint32(bytes, at + 12) !== checkWord(length, typeAndFlags, session)) {
-      throw new ProtocolError("frame-header-invalid", "The stream holds no frame header where one must be");
+      throw new ProtocolError(
+        "frame-header-invalid",
+        "Expected a frame header, but the stream contains other data",
+      );
     }
     if (length > this.#bodyBytesMax && !(this.#skipsTooLarge && session !== 0)) {
       throw new ProtocolError(
         "frame-too-large",
-        `A frame announces ${length} bytes, more than maxBodyBytes allows (${this.#bodyBytesMax})`,
+        `A frame of ${length} bytes exceeds maxBodyBytes (${this.#bodyBytesMax})`,
       );
     }
     this.#length = length;
@@ -358,7 +361,7 @@ export class FrameWriter {
       this.#writer.truncate(start);
       throw new ProtocolError(
         "frame-too-large",
-        `A message of ${length} bytes is larger than maxBodyBytes allows (${this.#bodyBytesMax})`,
+        `A message of ${length} bytes exceeds maxBodyBytes (${this.#bodyBytesMax})`,
       );
     }
     const typeAndFlags = (type << 16) >>> 0;
@@ -417,7 +420,7 @@ export function decodeAtWork(body: Uint8Array): {
 
 function invocationIdOf(raw: Uint8Array): string {
   if (raw.length === RAW_INVOCATION_ID_BYTES) return formatInvocationId(raw);
-  throw new ProtocolError("value-invalid", `An invocation id has ${raw.length} bytes`);
+  throw new ProtocolError("value-invalid", `An invocation id has an invalid length of ${raw.length} bytes`);
 }
 
 function readUint32(bytes: Uint8Array, at: number): number {

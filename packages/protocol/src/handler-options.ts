@@ -14,8 +14,8 @@ type DurationOption = {
    * applies.
    */
   readonly column: string;
-  /** The text that the console shows before and after the value. */
-  readonly words: readonly [before: string, behind?: string];
+  /** The option's label in the console. */
+  readonly label: string;
   /** Set if the option applies only to the main handler of a workflow. */
   readonly isOfWorkflows?: true;
 };
@@ -29,31 +29,31 @@ const DURATION_OPTIONS = {
     defaultMs: MINUTE,
     setting: "session.inactivityTimeout",
     column: "INACTIVITY",
-    words: ["Leaves the process after", " without work"],
+    label: "Inactivity timeout",
   },
   abortTimeout: {
     defaultMs: 10 * MINUTE,
     setting: "session.abortTimeout",
     column: "ABORT",
-    words: ["Is ended after", " more"],
+    label: "Abort timeout",
   },
   journalRetention: {
     defaultMs: DAY,
     setting: "retention.journal",
     column: "JOURNAL KEPT",
-    words: ["Journal is kept"],
+    label: "Journal retention",
   },
   idempotencyRetention: {
     defaultMs: DAY,
     setting: "retention.idempotency",
     column: "IDEMPOTENCY",
-    words: ["Idempotency key holds"],
+    label: "Idempotency retention",
   },
   workflowRetention: {
     defaultMs: DAY,
     setting: "retention.workflow",
     column: "IDEMPOTENCY",
-    words: ["Result is kept"],
+    label: "Workflow retention",
     isOfWorkflows: true,
   },
 } as const satisfies Record<string, DurationOption>;
@@ -116,14 +116,14 @@ export function eachFlag<Value>(valueOf: (name: FlagName) => Value): Record<Flag
   return Object.fromEntries(FLAG_OPTIONS.map((name) => [name, valueOf(name)])) as Record<FlagName, Value>;
 }
 
-type ShownDuration = Pick<DurationOption, "words"> & { readonly text: string };
+type ShownDuration = Pick<DurationOption, "label"> & { readonly text: string };
 
 /** Formats the durations that apply to a handler for display, keyed by column. */
 export function shownDurations(handler: Partial<HandlerDurations>): ReadonlyMap<string, ShownDuration> {
   const shown = new Map<string, ShownDuration>();
-  for (const { field, column, words } of DURATIONS) {
+  for (const { field, column, label } of DURATIONS) {
     const ms = handler[field];
-    if (ms !== undefined) shown.set(column, { words, text: formatDuration(ms) });
+    if (ms !== undefined) shown.set(column, { label, text: formatDuration(ms) });
   }
   return shown;
 }

@@ -162,5 +162,6 @@ function readUint32(bytes: Uint8Array, at: number): number {
 }
 
 function requireLength(bytes: Uint8Array, length: number, what: string): void {
-  if (bytes.length !== length) throw new RangeError(`A raw ${what} has ${length} bytes, not ${bytes.length}`);
+  if (bytes.length !== length)
+    throw new RangeError(`A raw ${what} must have ${length} bytes, not ${bytes.length}`);
 }

@@ -93,7 +93,7 @@ export type ActionOffer = {
   };
 };
 
-const BY_ID = ["inv_1bcDe", "one invocation, by the first characters of its id"] as const;
+const BY_ID = ["inv_1bcDe", "one invocation, by id prefix"] as const;
 
 const INVOCATION_ACTIONS = {
   cancel: {
@@ -104,7 +104,7 @@ const INVOCATION_ACTIONS = {
       "waiting for are cancelled too. An invocation that has not started is cancelled immediately. An invocation that is " +
       "paused or backing off runs again to clean up. After a cancellation, an error outside a step is not retried: the undo " +
       "steps run and the invocation ends.",
-    past: "asked to cancel",
+    past: "marked for cancellation",
     unchanged: "is already being cancelled",
     appliesTo: OPEN_STATUSES,
     role: "operator",
@@ -113,7 +113,7 @@ const INVOCATION_ACTIONS = {
     sample: {},
     examples: [
       BY_ID,
-      ["counter/visits", "all invocations of one key; asks first"],
+      ["counter/visits", "all invocations of one key, after confirmation"],
       ["mail --after 1h -y --json", "for scripts"],
     ],
     offers: [
@@ -124,9 +124,9 @@ const INVOCATION_ACTIONS = {
         done: "Cancelled.",
         question: {
           title: "Cancel this invocation?",
-          text: "The next wait of its handler throws, so that it can undo what it has done. What it calls is cancelled as well.",
-          yes: "Cancel it",
-          no: "Let it go on",
+          text: "The handler's next wait throws an error, so that it can undo its work. Calls that it is waiting for are cancelled too.",
+          yes: "Cancel invocation",
+          no: "Keep invocation",
         },
       },
     ],
@@ -139,7 +139,7 @@ const INVOCATION_ACTIONS = {
       "cancellation. Calls that the invocation is waiting for are killed too. Invocations that it started with a send keep " +
       "running.",
     past: "killed",
-    unchanged: "has already ended",
+    unchanged: "has already completed",
     appliesTo: OPEN_STATUSES,
     role: "operator",
     isBulk: true,
@@ -147,8 +147,8 @@ const INVOCATION_ACTIONS = {
     sample: {},
     examples: [
       BY_ID,
-      ["mail/send --status backing-off --dry-run", "see what would be killed"],
-      ["--deployment dp_1cPQ -y", "everything bound to a deployment"],
+      ["mail/send --status backing-off --dry-run", "preview which invocations would be killed"],
+      ["--deployment dp_1cPQ -y", "all invocations pinned to a deployment"],
     ],
     offers: [
       {
@@ -158,9 +158,9 @@ const INVOCATION_ACTIONS = {
         done: "Killed.",
         question: {
           title: "Kill this invocation?",
-          text: "It ends at once, with all that it waits for, and its undo steps do not run. Cancel lets it clean up.",
-          yes: "Kill it",
-          no: "Let it go on",
+          text: "The invocation and the calls that it is waiting for stop immediately. Undo steps do not run. To allow cleanup, cancel it instead.",
+          yes: "Kill invocation",
+          no: "Keep invocation",
         },
       },
     ],
@@ -202,16 +202,16 @@ const INVOCATION_ACTIONS = {
     sample: {},
     examples: [
       BY_ID,
-      ["mail --on latest -y", "all of a service, on the newest code"],
+      ["mail --on latest -y", "all invocations of a service, on the latest deployment"],
       ["--status backing-off --service mail", "retry now"],
     ],
     offers: [
-      { name: "Resume", statuses: ["paused"], look: "main", done: "It goes on." },
-      { name: "Try now", statuses: ["backing-off"], look: "main", done: "It goes on." },
+      { name: "Resume", statuses: ["paused"], look: "main", done: "Resumed." },
+      { name: "Retry now", statuses: ["backing-off"], look: "main", done: "Retry started." },
     ],
   },
   restart: {
-    title: "Run again",
+    title: "Restart",
     summary: "run completed invocations again as new invocations",
     description:
       "A restart creates a new invocation with the same input or an edited input. The original invocation keeps its outcome. " +
@@ -265,18 +265,22 @@ const INVOCATION_ACTIONS = {
         help: "include invocations that were cancelled or killed",
       },
     },
-    notBoth: ["fromCommand", "result", "a restart with a result goes on from its command"],
+    notBoth: [
+      "fromCommand",
+      "result",
+      "a restart with an edited result continues from that result's command",
+    ],
     sample: {},
     examples: [
-      ["inv_1bcDe", "again, from the beginning"],
+      ["inv_1bcDe", "restart from the beginning"],
       [
         "deploy --result failure --after 1h --from failed",
         "everything that failed in the last hour, each from its failed step",
       ],
-      [`inv_1bcDe --edit 3='{"ok":true}'`, "from command 3 on, with another result for it"],
+      [`inv_1bcDe --edit 3='{"ok":true}'`, "continue after command 3 with a different result"],
       [
         `--tag customer=ada --result failure --from failed --patch '{"address":{"zip":"10115"}}' --dry-run`,
-        "what would be kept and done again with a mended input",
+        "preview which steps are kept and repeated with a corrected input",
       ],
     ],
     // The console has a dedicated dialog that shows the plan.
@@ -303,7 +307,7 @@ const INVOCATION_ACTIONS = {
     sample: {},
     examples: [
       BY_ID,
-      ["mail --before 2h -y", "those of a service that are older than two hours"],
+      ["mail --before 2h -y", "invocations of a service that are older than two hours"],
       ["mail --journal-only -y", "free space, but keep the results"],
     ],
     offers: [],
@@ -313,7 +317,7 @@ const INVOCATION_ACTIONS = {
     summary: "change the start time of delayed invocations",
     description: "If you pass neither --at nor --delay, the invocations start immediately.",
     past: "rescheduled",
-    unchanged: "already had this start",
+    unchanged: "already has this start time",
     appliesTo: ["scheduled"],
     role: "operator",
     isBulk: true,
@@ -325,19 +329,19 @@ const INVOCATION_ACTIONS = {
     sample: { delay: "1s" },
     examples: [
       ["inv_1bcDe --delay 3d", "three days from now"],
-      ["cleanup/remove", "all of a handler, now; asks first"],
+      ["cleanup/remove", "start all delayed calls to a handler now, after confirmation"],
     ],
-    offers: [{ name: "Start now", statuses: ["scheduled"], look: "main", done: "It starts." }],
+    offers: [{ name: "Start now", statuses: ["scheduled"], look: "main", done: "Started." }],
   },
   "complete-step": {
-    title: "Give a step its result",
+    title: "Set step result",
     summary: "set the result of a step in a paused invocation, and resume it",
     description:
       "Use this when a step keeps failing and you have done its work manually. The step is not executed again, and you cannot " +
       "change the result afterwards. The invocation keeps its id, lock, callers and deployment. If other steps also have no " +
       "result, the invocation stays paused until you complete them or resume it.",
-    past: "given a result",
-    unchanged: "has that result already",
+    past: "given a step result",
+    unchanged: "already has that step result",
     appliesTo: ["paused"],
     role: "operator",
     isBulk: false,
@@ -364,24 +368,24 @@ const INVOCATION_ACTIONS = {
     notBoth: ["step", "command"],
     sample: { value: "by hand" },
     examples: [
-      [`inv_1bcDe --step charge --value '{"receipt":"r-17"}'`, "the card was charged by phone"],
-      ["inv_1bcDe --value @result.json --dry-run", "see which step it is"],
+      [`inv_1bcDe --step charge --value '{"receipt":"r-17"}'`, "record a payment that was taken by phone"],
+      ["inv_1bcDe --value @result.json --dry-run", "show which step would receive the result"],
     ],
     offers: [
       {
-        name: "Give a step its result…",
+        name: "Set step result…",
         statuses: ["paused"],
         // The page loads only the beginning of a long journal.
         when: ({ journal, journalEntries }) =>
           journal.length < journalEntries ||
           journal.some(({ type, completed }) => type === "Run" && completed === false),
-        done: "The step has its result.",
+        done: "Step result saved.",
         question: {
-          title: "Give a step its result?",
-          text: "For a step that you have done by hand. It is not executed again, and the result cannot be changed afterwards.",
-          yes: "Give it",
-          no: "Leave it",
-          inputs: { value: "Result, as JSON", step: "Name of the step, if several have no result" },
+          title: "Set the step's result?",
+          text: "Use this if you have done the step's work manually. The step is not executed again, and the result cannot be changed afterwards.",
+          yes: "Set result",
+          no: "Cancel",
+          inputs: { value: "Result (JSON)", step: "Step name (required if several steps have no result)" },
         },
       },
     ],
@@ -393,7 +397,7 @@ const INVOCATION_ACTIONS = {
       "The target deployment first replays each journal, without executing anything. Incompatible invocations are not moved. Sleeps and " +
       "waits continue unchanged. An invocation that is backing off is retried immediately, and a paused invocation stays paused.",
     past: "moved",
-    unchanged: "is there already",
+    unchanged: "is already on that deployment",
     appliesTo: ["ready", "backing-off", "suspended", "paused"],
     role: "operator",
     isBulk: true,
@@ -413,11 +417,11 @@ const INVOCATION_ACTIONS = {
     sample: {},
     examples: [
       BY_ID,
-      ["--deployment dp_1cPQ --dry-run", "see what could leave an old deployment"],
-      ["--tag customer=ada --resume -y", "all of one customer, to the newest code"],
+      ["--deployment dp_1cPQ --dry-run", "preview which invocations can move off an old deployment"],
+      ["--tag customer=ada --resume -y", "move one customer's invocations to the latest deployment"],
     ],
     offers: [
-      { name: "Move to the newest code", statuses: ["backing-off", "suspended", "paused"], done: "Moved." },
+      { name: "Move to latest deployment", statuses: ["backing-off", "suspended", "paused"], done: "Moved." },
     ],
   },
 } as const satisfies Readonly<Record<string, ActionInfo>>;

@@ -49,21 +49,21 @@ type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };
 export function readRuleLimits(pattern: string, given: Given): RuleLimits | string {
   const { concurrency, weight } = given;
   if (!isCount(concurrency, 0, CONCURRENCY_MAX))
-    return `concurrency takes a whole number from 0 to ${CONCURRENCY_MAX}`;
-  if (!isCount(weight, 1, WEIGHT_MAX)) return `weight takes a whole number from 1 to ${WEIGHT_MAX}`;
+    return `concurrency must be an integer from 0 to ${CONCURRENCY_MAX}`;
+  if (!isCount(weight, 1, WEIGHT_MAX)) return `weight must be an integer from 1 to ${WEIGHT_MAX}`;
   const rate = readRate(given);
   if (typeof rate === "string") return rate;
   const queueing = readQueueOptions({ ...given, group: undefined });
   if (typeof queueing === "string") return queueing;
   const isOfHandler = pattern.startsWith(HANDLER_RULE);
   if (!isOfHandler && (queueing?.debounceMs ?? queueing?.debounceMaxMs ?? queueing?.singleton) !== undefined)
-    return "debounce and singleton are for rules that name a handler, and for single calls";
+    return "debounce and singleton can be set only on handler rules and on individual calls";
   if (weight !== undefined && isOfHandler && /^[^/]*\/\*$/.test(pattern))
-    return "a service takes turns with nothing: give the weight to a scope, or to one handler";
+    return "a service-wide rule cannot have a weight: set the weight on a scope or a single handler";
   const isPause = concurrency === 0 || rate?.limit === 0;
-  if (given.refuse === true && !isPause) return "refuse needs a limit of 0";
+  if (given.refuse === true && !isPause) return "refuse requires a limit of 0";
   if (given.unlimited === true && (concurrency ?? rate) !== undefined)
-    return "unlimited goes with neither concurrency nor rate";
+    return "unlimited cannot be combined with concurrency or rate";
   const limits = {
     concurrency: isPause ? 0 : concurrency,
     ...(rate === undefined || rate.limit === 0 ? {} : { rate }),
@@ -80,13 +80,13 @@ function isCount(value: unknown, least: number, most: number): value is number |
 }
 
 function readRate({ rate, burst }: Given): Rate | string | undefined {
-  if (rate === undefined) return burst === undefined ? undefined : "burst needs a rate";
+  if (rate === undefined) return burst === undefined ? undefined : "burst requires a rate";
   const [, count, period = ""] = (typeof rate === "string" && /^\s*(\d+)\s*\/\s*(.+)$/.exec(rate)) || [];
   const limit = Number(count);
   const periodMs = parseDuration(period) ?? parseDuration(`1${period}`) ?? 0;
   if (!(limit <= RATE_MAX) || periodMs < 1 || periodMs > PERIOD_MS_MAX)
-    return `rate takes up to ${RATE_MAX} starts in up to 31 days, such as 100/1s or 5/m`;
-  if (!isCount(burst, 1, RATE_MAX)) return `burst takes a whole number from 1 to ${RATE_MAX}`;
+    return `rate must have the form 100/1s or 5/m, with at most ${RATE_MAX} starts and a period of at most 31 days`;
+  if (!isCount(burst, 1, RATE_MAX)) return `burst must be an integer from 1 to ${RATE_MAX}`;
   const usual = Math.min(RATE_MAX, Math.max(1, Math.floor((limit * BURST_MS) / periodMs)));
   return { limit, periodMs, burst: burst ?? usual };
 }
@@ -113,7 +113,7 @@ export function rateText({ limit, periodMs }: Rate): string {
   return `${limit}/${formatDuration(periodMs).replaceAll(" ", "")}`;
 }
 
-/** "20 at once, 100/1s with bursts of 20" */
+/** "20 concurrent, 100/1s with bursts of 20" */
 export function ruleText(rule: LimitRuleOptions): string {
   const {
     concurrency,
@@ -126,10 +126,10 @@ export function ruleText(rule: LimitRuleOptions): string {
     debounceMax,
     singleton,
   } = rule;
-  const pause = rule.refuse === true ? "paused, callers get 503" : "paused";
+  const pause = rule.refuse === true ? "paused (rejects calls with 503)" : "paused";
   const parts = [
     rule.unlimited === true && "unlimited",
-    concurrency !== undefined && (concurrency === 0 ? pause : `${concurrency} at once`),
+    concurrency !== undefined && (concurrency === 0 ? pause : `${concurrency} concurrent`),
     rate !== undefined && (burst === 1 ? rate : `${rate} with bursts of ${burst}`),
     weight !== undefined && `weight ${weight}`,
     priority !== undefined && `priority ${priority}`,

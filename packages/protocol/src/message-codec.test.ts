@@ -240,9 +240,9 @@ for (const [what, type, body, reason] of MALFORMED) {
 test("a message with too many parts is rejected before it exhausts memory", () => {
   const body = new Uint8Array(3 << 20).fill(0x0a);
   for (let index = 1; index < body.length; index += 2) body[index] = 0;
-  assert.throws(() => decodeMessage(MessageType.Input, body), /more than 1048576 parts/);
+  assert.throws(() => decodeMessage(MessageType.Input, body), /more than 1048576 fields/);
   const packed = Buffer.concat([unhex("0a80808001"), new Uint8Array(2 << 20)]);
-  assert.throws(() => decodeMessage(MessageType.Suspension, packed), /more than 1048576 parts/);
+  assert.throws(() => decodeMessage(MessageType.Suspension, packed), /more than 1048576 fields/);
 });
 
 test("only commands and notifications are accepted as journal messages", () => {

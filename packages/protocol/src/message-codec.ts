@@ -68,7 +68,7 @@ export function decodeMessage(type: number, body: Uint8Array): Message {
 export function decodeJournalMessage(type: number, body: Uint8Array): JournalMessage {
   const message = decodeMessage(type, body);
   if (!isJournalMessage(message))
-    throw new ProtocolError("message-type-unknown", `Message type ${hex(type)} has no place in a journal`);
+    throw new ProtocolError("message-type-unknown", `Message type ${hex(type)} is not allowed in a journal`);
   return message;
 }
 

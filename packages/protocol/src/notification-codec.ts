@@ -109,7 +109,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
     return { type: MessageType.Signal, index, result, ...(note === undefined ? {} : { note }) };
   if (signalName !== undefined)
     return { type: MessageType.Signal, signalName, result, ...(toNewest ? { toNewest } : {}) };
-  throw new ProtocolError("field-missing", "The signal has neither index nor name");
+  throw new ProtocolError("field-missing", "The signal has neither an index nor a name");
 }
 
 /** A proposed note has the fields of the signal that will hold it. */
@@ -128,7 +128,7 @@ export function readNoteProposal(reader: ProtobufReader): ProposeSchemaNoteMessa
     else reader.skip();
   }
   if (note === undefined || result === undefined)
-    throw new ProtocolError("field-missing", "ProposeSchemaNote lacks its note or its result");
+    throw new ProtocolError("field-missing", "ProposeSchemaNote is missing its note or its result");
   return { type: MessageType.ProposeSchemaNote, note, result };
 }
 

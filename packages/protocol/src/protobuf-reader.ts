@@ -58,7 +58,7 @@ export class ProtobufReader {
     const tag = this.#varint32();
     this.#field = tag >>> 3;
     this.#wireType = tag & 7;
-    if (this.#field === 0) throw new ProtocolError("field-number-invalid", "Field number 0 does not exist");
+    if (this.#field === 0) throw new ProtocolError("field-number-invalid", "Field number 0 is invalid");
     if (++this.#fieldCount > FIELDS_MAX) throw tooManyParts();
     return this.#field;
   }
@@ -262,18 +262,21 @@ export class ProtobufReader {
         return low >>> 0;
       }
     }
-    throw new ProtocolError("number-too-long", `Field ${this.#field} holds a number of more than ten bytes`);
+    throw new ProtocolError(
+      "number-too-long",
+      `Field ${this.#field} contains a number longer than ten bytes`,
+    );
   }
 }
 
 function tooLarge(field: number): ProtocolError {
-  return new ProtocolError("number-out-of-range", `Field ${field} holds a number that is too large`);
+  return new ProtocolError("number-out-of-range", `Field ${field} contains a number that is too large`);
 }
 
 function tooManyParts(): ProtocolError {
-  return new ProtocolError("value-invalid", `The message has more than ${FIELDS_MAX} parts`);
+  return new ProtocolError("value-invalid", `The message has more than ${FIELDS_MAX} fields and list items`);
 }
 
 function truncated(field: number): ProtocolError {
-  return new ProtocolError("truncated", `The message ends inside of field ${field}`);
+  return new ProtocolError("truncated", `The message is truncated in field ${field}`);
 }

@@ -349,5 +349,5 @@ function varintLength(value: number): number {
 }
 
 function outOfRange(field: number, value: number | bigint): RangeError {
-  return new RangeError(`Field ${field} cannot hold ${value}`);
+  return new RangeError(`Value ${value} is out of range for field ${field}`);
 }

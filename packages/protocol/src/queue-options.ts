@@ -64,7 +64,7 @@ export function readQueueOptions(given: Given | undefined): Queueing | string | 
   const read: { -readonly [Name in keyof Queueing]: Queueing[Name] } = {};
   if (isSet(priority)) {
     if (typeof priority !== "number" || !Number.isInteger(priority) || Math.abs(priority) > PRIORITY_MAX)
-      return `priority takes a whole number from -${PRIORITY_MAX} to ${PRIORITY_MAX}`;
+      return `priority must be an integer from -${PRIORITY_MAX} to ${PRIORITY_MAX}`;
     read.priority = priority === 0 ? 0 : priority;
   }
   for (const name of DURATIONS) {
@@ -74,16 +74,16 @@ export function readQueueOptions(given: Given | undefined): Queueing | string | 
     const ambiguity = ms === undefined ? durationAmbiguity(value) : undefined;
     if (ambiguity !== undefined) return `${name}: ${ambiguity}`;
     if (typeof ms !== "number" || !(ms >= 0 && ms <= WAIT_MS_MAX))
-      return `${name} takes a duration of at most a year, such as "30s"`;
+      return `${name} must be a duration of at most one year, such as "30s"`;
     read[`${name}Ms`] = Math.ceil(Math.abs(ms));
   }
   if (isSet(singleton)) {
-    if (singleton !== "drop" && singleton !== "replace") return 'singleton takes "drop" or "replace"';
+    if (singleton !== "drop" && singleton !== "replace") return 'singleton must be "drop" or "replace"';
     read.singleton = singleton;
   }
   if (isSet(group)) {
     if (typeof group !== "string" || group === "" || group.length > GROUP_CHARACTERS_MAX)
-      return `group takes a text of 1 to ${GROUP_CHARACTERS_MAX} characters`;
+      return `group must be a string of 1 to ${GROUP_CHARACTERS_MAX} characters`;
     read.group = group.toWellFormed();
   }
   return read;
@@ -122,12 +122,12 @@ export function readQueueText(text: string): Queueing | string | undefined {
     if (part.trim() === "") continue;
     const [, name, value = ""] = /^(\w+)=(.*)$/s.exec(part.trim()) ?? [];
     if (!QUEUE_OPTION_NAMES.some((known) => known === name))
-      return `each part is NAME=VALUE, with one of the names ${QUEUE_OPTION_NAMES.join(", ")}`;
+      return `each option must have the form NAME=VALUE, where NAME is one of ${QUEUE_OPTION_NAMES.join(", ")}`;
     try {
       const isNumber = name === "priority" && /^[+-]?\d+$/.test(value);
       given[name ?? ""] = isNumber ? Number(value) : decodeURIComponent(value);
     } catch {
-      return `${name} has a "%" that is no escape: write it as %25`;
+      return `${name} contains an invalid percent-encoding: write "%" as %25`;
     }
   }
   return readQueueOptions(given);

@@ -7,8 +7,8 @@
 export const ACCEPTS_RELEASE_HEADER = "holdfast-accepts-release";
 
 export const RELEASE_NAME_RULE: string =
-  'a release name has 1 to 100 letters, digits or characters of "._+@/:-", starts with a letter or digit, and does not have the form ' +
-  'of an ID ("release-3", "dp_…")';
+  'a release name must have 1 to 100 characters (letters, digits or "._+@/:-"), must start with a letter or digit, and must not look ' +
+  'like an ID ("release-3", "dp_…")';
 
 const RELEASE_NAME = /^[A-Za-z0-9][\w.+@/:-]{0,99}$/;
 const ID = /^(?:release-\d+$|dp_)/;

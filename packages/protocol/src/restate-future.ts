@@ -44,7 +44,10 @@ export function readRestateFuture(body: Uint8Array, root: number): AwaitingSet {
   }
   reader.close();
   if (completions.length + signals.length + names.size === 0)
-    throw new ProtocolError("field-missing", "Suspension waits for nothing");
+    throw new ProtocolError(
+      "field-missing",
+      "The Suspension message lists no completions or signals to wait for",
+    );
   return {
     completions: [...new Set(completions)],
     signals: [...new Set(signals)],

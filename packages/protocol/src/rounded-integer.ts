@@ -33,7 +33,7 @@ export function roundedInteger(json: Uint8Array): string | undefined {
 /** `subject` names the JSON, such as "The input". */
 export function roundedIntegerMessage(subject: string, integer: string): string {
   const shown = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
-  return `${subject} has the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Write it as a string, or as {"$bigint":"${shown}"}.`;
+  return `${subject} contains the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${shown}"}.`;
 }
 
 function isInNumber(code: number): boolean {

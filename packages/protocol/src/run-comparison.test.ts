@@ -40,12 +40,12 @@ test("steps are aligned by name and order, and their differences are reported", 
     { name: "switch" },
   );
   assert.deepEqual(differences(first, second), [
-    "build: other result, slower in the second",
-    "check: only in the second",
-    "migrate: failed in the first",
-    "switch: only in the second",
+    "build: different result, slower in the second run",
+    "check: only in the second run",
+    "migrate: failed in the first run",
+    "switch: only in the second run",
   ]);
-  assert.deepEqual(differences(second, first)[0], "build: other result, faster in the second");
+  assert.deepEqual(differences(second, first)[0], "build: different result, faster in the second run");
 });
 
 test("as many steps as possible are aligned, even in long runs", () => {

@@ -40,15 +40,17 @@ export function differenceText({ sides: [one, other], differences }: ComparedSte
   const words = differences.map((difference) => {
     switch (difference) {
       case "missing":
-        return one === undefined ? "only in the second" : "only in the first";
+        return one === undefined ? "only in the second run" : "only in the first run";
       case "failure":
-        if (one?.failure === undefined) return "failed in the second";
-        return other?.failure === undefined ? "failed in the first" : "other failure";
+        if (one?.failure === undefined) return "failed in the second run";
+        return other?.failure === undefined ? "failed in the first run" : "different failure";
       case "input":
       case "result":
-        return `other ${difference}`;
+        return `different ${difference}`;
       case "duration":
-        return (one?.tookMs ?? 0) > (other?.tookMs ?? 0) ? "faster in the second" : "slower in the second";
+        return (one?.tookMs ?? 0) > (other?.tookMs ?? 0)
+          ? "faster in the second run"
+          : "slower in the second run";
     }
   });
   return words.join(", ");

@@ -25,7 +25,7 @@ export function scheduleOutcomeText({
   countIsMinimum,
 }: ScheduleTime): string {
   if (outcome === "ran") return result === undefined ? "running" : `ran, ${result}`;
-  if (outcome === "waiting") return "waits for an earlier run";
+  if (outcome === "waiting") return "waiting for an earlier run";
   const times = count === undefined ? "" : ` ${countIsMinimum === true ? "over " : ""}${count} times`;
   return `${outcome}${times}${reason === undefined ? "" : ` because ${reason}`}`;
 }

@@ -9,8 +9,8 @@ const NO_BASELINE: Objection = {
   kind: "cannot-tell",
   cause: "no-baseline",
   reason:
-    "the current code is unreachable or was removed, so the values that completed steps have used cannot be compared",
-  edit: "Start the current code again. Or, if no loop was reordered and no id has changed: holdfast invocations move ID",
+    "the current code is unreachable or was removed, so the values used by completed steps cannot be compared",
+  edit: "Restart the current code. Alternatively, if no loop was reordered and no id has changed, run: holdfast invocations move ID",
 };
 
 type Notes = Pick<Verdict, "valuesNotCompared" | "valuesDiffer">;
@@ -64,8 +64,8 @@ function objectionTo(
       kind: "cannot-tell",
       cause: "other-values",
       at: `\`${step.name}\``,
-      reason: `the step has completed with another value of \`${/^this\.#?[\w$]+/.exec(path)?.[0] ?? variableOf(path)}\` than the new code computes, so later steps and undo functions may act on other items or ids`,
-      edit: 'Begin the handler with const isNew = ctx.since("…"), and compute the value as before unless isNew. If nothing after the step depends on the value: holdfast invocations move ID --unchecked',
+      reason: `the new code computes a different value for \`${/^this\.#?[\w$]+/.exec(path)?.[0] ?? variableOf(path)}\` than the completed step used, so later steps and undo functions may act on different items or ids`,
+      edit: 'Start the handler with const isNew = ctx.since("…"), and keep the old computation unless isNew. If nothing after the step depends on the value, run: holdfast invocations move ID --unchecked',
       detail: `${path} differs`,
     };
   }

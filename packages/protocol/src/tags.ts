@@ -7,7 +7,8 @@
 export type Tags = Readonly<Record<string, string>>;
 
 export const TAG_NAME = /^[A-Za-z][\w.-]{0,63}$/;
-export const TAG_NAME_RULE = 'a letter, then letters, digits, "_", "-" or ".", up to 64 characters in all';
+export const TAG_NAME_RULE =
+  'a letter followed by letters, digits, "_", "-" or ".", up to 64 characters in total';
 /** The maximum number of tags from a handler, and also of operator-defined tags for one service. */
 export const TAGS_MAX = 16;
 /** Longer values are dropped. Truncating them could make two customers look like one. */

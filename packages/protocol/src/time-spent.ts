@@ -22,15 +22,15 @@ export const TIME_KINDS = [
 export type TimeKind = (typeof TIME_KINDS)[number];
 
 export const TIME_WORDS: Readonly<Record<TimeKind, string>> = {
-  steps: "your steps",
-  retry: "between tries",
+  steps: "steps",
+  retry: "retry delays",
   queue: "queue and limits",
   call: "calls",
-  decision: "decisions and signals",
+  decision: "promises and signals",
   sleep: "sleeps",
   paused: "paused",
-  other: "outside of steps",
-  unread: "not read",
+  other: "outside steps",
+  unread: "not analyzed",
 };
 
 /** The maximum number of journal entries to read. The time after them is reported as "not read". */

@@ -7,19 +7,19 @@ export type TlsFault = {
 };
 
 const UNKNOWN_AUTHORITY: TlsFault = {
-  reason: "its certificate comes from an authority that is not trusted here",
-  hint: "If the authority is your own, start this program with NODE_EXTRA_CA_CERTS=FILE, the authority's certificate in PEM.",
+  reason: "its certificate is signed by an untrusted certificate authority",
+  hint: "If you use a private CA, start this program with NODE_EXTRA_CA_CERTS=FILE, where FILE is the CA certificate in PEM format.",
 };
 
 const faults: Readonly<Record<string, TlsFault>> = {
-  CERT_HAS_EXPIRED: { reason: "its certificate has expired", hint: "Renew the certificate there." },
+  CERT_HAS_EXPIRED: { reason: "its certificate has expired", hint: "Renew the server's certificate." },
   CERT_NOT_YET_VALID: {
     reason: "its certificate is not valid yet",
-    hint: "Compare the clocks of the two machines.",
+    hint: "Check the clocks of both machines.",
   },
   ERR_TLS_CERT_ALTNAME_INVALID: {
-    reason: "its certificate is for other names",
-    hint: "Use a name that the certificate has, or get one for this name.",
+    reason: "its certificate does not match the host name",
+    hint: "Use a host name that is listed in the certificate, or issue a certificate for this name.",
   },
   DEPTH_ZERO_SELF_SIGNED_CERT: UNKNOWN_AUTHORITY,
   SELF_SIGNED_CERT_IN_CHAIN: UNKNOWN_AUTHORITY,
@@ -27,11 +27,11 @@ const faults: Readonly<Record<string, TlsFault>> = {
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNKNOWN_AUTHORITY,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: {
     ...UNKNOWN_AUTHORITY,
-    hint: `${UNKNOWN_AUTHORITY.hint} Otherwise the file of the server's certificate lacks those that lead to the authority.`,
+    hint: `${UNKNOWN_AUTHORITY.hint} Otherwise, add the missing intermediate certificates to the server's certificate file.`,
   },
   EPROTO: {
-    reason: "it does not speak TLS, or no version that this program accepts",
-    hint: "If it has no certificate, write http:// instead of https://.",
+    reason: "it does not support TLS, or supports no TLS version that this program accepts",
+    hint: "If the server does not use TLS, use http:// instead of https://.",
   },
 };
 

@@ -233,7 +233,7 @@ test("a subclass of a registered class is restored as the registered class", () 
 
 test("an anonymous class requires an explicit name to be registered", () => {
   const made = (() => class extends Error {})();
-  assert.throws(() => registerErrorClass(made), /^TypeError: registerErrorClass takes a class and the name/);
+  assert.throws(() => registerErrorClass(made), /^TypeError: registerErrorClass expects a class/);
   assert.throws(() => registerErrorClass(new Error("x") as never), TypeError);
   registerErrorClass(made, "value-codec-test/Made");
   assert.ok(decodeValue(encodeValue(new made("x"))) instanceof made);

@@ -150,7 +150,12 @@ export function isUncheckable({ kind, cause }: Objection): boolean {
 }
 
 export function noAnswer(why: string): Objection {
-  return { kind: "cannot-tell", cause: "unreachable", reason: "the new code gave no verdict", detail: why };
+  return {
+    kind: "cannot-tell",
+    cause: "unreachable",
+    reason: "the new code did not return a verdict",
+    detail: why,
+  };
 }
 
 /** The facts about an invocation that are known without its journal. */
@@ -174,18 +179,19 @@ export function verdictOfManifest(manifest: EndpointManifest, subject: TrialSubj
   if (now === undefined) return handlerGone(subject);
   if (usesRestateSdk || manifest.restate !== undefined) {
     const reason = "Restate's SDKs cannot replay a journal without executing steps";
-    const edit = "Register the new code at another address, and keep the old deployment until it has drained";
+    const edit =
+      "Register the new code at a different address, and keep the old deployment until it has drained";
     return { kind: "cannot-tell", cause: "sdk", reason, edit };
   }
   if (manifest.judges !== true) return olderSdk("replay journals without executing steps");
   if (now.kind === kind) return undefined;
-  const reason = `the handler was of kind "${kind}", and is "${now.kind}" now`;
+  const reason = `the handler's kind has changed from "${kind}" to "${now.kind}"`;
   return { kind: "cannot-tell", cause: "handler-kind", reason, edit: "Give the changed handler a new name" };
 }
 
 export function olderSdk(ability: string): Objection {
   const reason = `the SDK of the new code is too old to ${ability}`;
-  return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the SDK of the new code" };
+  return { kind: "cannot-tell", cause: "sdk", reason, edit: "Upgrade the SDK that the new code uses" };
 }
 
 /**
@@ -197,13 +203,13 @@ function scheduleObjection(
   hasKey: boolean,
   now: HandlerKind | undefined,
 ): Objection | undefined {
-  const edit = "Keep the handler as it is, or update or delete the schedule";
+  const edit = "Leave the handler unchanged, or update or delete the schedule";
   if (now === undefined) return { ...handlerGone(subject), edit };
   // Each run of a workflow gets a generated key.
   if (now === "run" || hasKey === (now !== "plain")) return undefined;
   const reason = hasKey
-    ? "the schedule has a key, and the handler no longer takes one"
-    : "the handler now needs a key, and the schedule has none";
+    ? "the schedule has a key, but the handler no longer accepts one"
+    : "the handler now requires a key, but the schedule has none";
   return { kind: "stops", cause: "handler-kind", reason, edit };
 }
 
@@ -212,7 +218,7 @@ export function handlerGone({ service, handler }: Pick<TrialSubject, "service" |
     kind: "stops",
     cause: "handler-gone",
     reason: `the new code has no handler ${service}/${handler}`,
-    edit: "Keep the handler under this name until its invocations have ended",
+    edit: "Keep the handler under this name until its invocations have completed",
   };
 }
 

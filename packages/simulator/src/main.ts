@@ -2,31 +2,31 @@
 
 import { OptionError, parseOptions, runCommand } from "@holdfast/testkit";
 
-const HELP = `Runs Holdfast in simulated worlds and says which promise was broken, if any.
+const HELP = `Runs Holdfast in a deterministic simulation and reports invariant violations.
 
   npm run sim -- [options]
 
-  --seeds N       ends after so many seeds
-  --minutes M     ends after so long; default 1, with --seeds none
-  --jobs N        processes; default one for each processor, at most 2
-  --base TEXT     seeds are TEXT-0, TEXT-1 and so on; default: made of the time, so that they are fresh
-  --write         puts the figures into docs/internals/testing.md
+  --seeds N       stop after N seeds
+  --minutes M     stop after M minutes; default 1, or no limit with --seeds
+  --jobs N        number of processes; default one per CPU, at most 2
+  --base TEXT     use the seeds TEXT-0, TEXT-1 and so on; the default is based on the current time
+  --write         write the statistics to docs/internals/testing.md
 
-  --seed SEED     runs one seed; when it fails, leaves out of it what its failure does not need
-  --plan FILE     runs the plan in FILE, one of packages/simulator/regressions for instance
-  --trace         prints everything that happened, and leaves nothing out
+  --seed SEED     run one seed; if it fails, shrink its plan to a minimal reproduction
+  --plan FILE     run the plan in FILE, for example one from packages/simulator/regressions
+  --trace         print every event, and do not shrink the plan
 
-  --histories N   compares the fold alone with the model, over N random histories of records
-  --theme NAME    histories with the verbs of that theme (src/themes.ts); its seeds are those of --base NAME-TEXT
+  --histories N   compare only the state machine with the model, on N random record histories
+  --theme NAME    generate histories from a theme's verbs (src/themes.ts); uses the seeds of --base NAME-TEXT
 
-  --changes N     changes N programs that are under way, and compares the verdicts of holdfast check with what happens; takes --base
+  --changes N     change N in-flight programs and compare the compatibility verdicts with the outcomes; accepts --base
 
-  --mutants       looks whether each seeded bug is found (npm run sim:mutants)
-  --only NAME     those whose name contains NAME
-  --write         notes which seed found each, so that the next hunt begins with it
-  --mutant NAME   puts one of them into the product first, for the other commands
+  --mutants       check that each seeded bug is detected (npm run sim:mutants)
+  --only NAME     check only mutants whose name contains NAME
+  --write         record the seed that detected each mutant, so that the next run starts with it
+  --mutant NAME   apply one mutant before running any of the other commands
 
-Ends with 1 when a promise was broken, or when too little happened for that to mean anything.`;
+Exits with code 1 if an invariant was violated, or if coverage was too low for a meaningful result.`;
 
 await runCommand(HELP, async () => {
   const values = readOptions();

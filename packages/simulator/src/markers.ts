@@ -124,7 +124,7 @@ export class Markers implements Monitor {
     else if (sent !== undefined && this.#unknown.delete(sent))
       this.#reach("client: outcome unknown, asked again, and told");
     if (outcome === "failed") this.#reach("client: told a failure as the outcome");
-    if (body.includes(", which led to it, "))
+    if (body.includes("its upstream caller "))
       this.#reach("client: told that a callee was left out of a restart");
     if (body.includes('"overloaded"')) this.#reach("client: refused because of overload");
     if (body.includes('"disk-full"')) this.#reach("client: refused because the disk is full");

@@ -72,7 +72,7 @@ test("a marker file that cannot be written at startup causes only a warning", as
   assert.equal(directory.wasCrash, false);
   assert.match(
     warnings.join("\n"),
-    /running cannot be written, so a crash of this process will not be counted/,
+    /running cannot be written, so a crash of this process will not be detected/,
   );
   await directory.close();
 });
@@ -87,7 +87,7 @@ test("a marker file that cannot be removed at shutdown causes a warning, and the
   await engine.close();
   assert.match(
     warnings.join("\n"),
-    /running cannot be removed, so the next start takes this end for a crash/,
+    /running cannot be removed, so the next start will treat this shutdown as a crash/,
   );
   const again = await openDataDirectory(dir);
   assert.equal(again.wasCrash, true);

@@ -100,14 +100,14 @@ class RunningMark {
   set(): void {
     this.#attempt(
       () => writeFileSync(this.#path, "", { mode: FILE_MODE }),
-      "cannot be written, so a crash of this process will not be counted",
+      "cannot be written, so a crash of this process will not be detected",
     );
   }
 
   remove(): void {
     this.#attempt(
       () => rmSync(this.#path, { force: true }),
-      "cannot be removed, so the next start takes this end for a crash",
+      "cannot be removed, so the next start will treat this shutdown as a crash",
     );
   }
 

@@ -42,7 +42,7 @@ test("the same process cannot take the lock twice, but can take it again after r
   const lock = await lockDirectory(directory);
   await assert.rejects(lockDirectory(directory), {
     name: "DirectoryLockedError",
-    message: /^This process has already opened the data directory .*Use the engine that has it/,
+    message: /^This process has already opened the data directory .*Reuse the existing engine/,
   });
   await lock.release();
   await lock.release();

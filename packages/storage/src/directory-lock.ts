@@ -35,8 +35,8 @@ export class DirectoryLockedError extends Error {
     const isOwn = owner?.pid === process.pid && owner.host === hostname();
     super(
       isOwn
-        ? `This process has already opened the data directory ${directory}. Use the engine that has it, or close that first. ` +
-            "Where a tool reloads your code, as in development, keep the engine on `globalThis`"
+        ? `This process has already opened the data directory ${directory}. Reuse the existing engine, or close it first. ` +
+            "If a development tool reloads your code, store the engine on `globalThis`"
         : `The data directory ${directory} is in use by ${holder}. Stop that process, or choose another directory`,
     );
     this.directory = directory;
@@ -64,7 +64,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     if (code === SQLITE_BUSY) throw new DirectoryLockedError(directory, readOwner(directory));
     if (code === SQLITE_NOT_A_DATABASE)
       throw new DirectoryObstructedError(
-        `Something else has written to ${path}. It holds none of the data: remove it while no server runs`,
+        `The lock file ${path} was overwritten by another program. It contains no data: stop all servers and remove it`,
       );
     throw error;
   }

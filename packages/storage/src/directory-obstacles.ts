@@ -20,10 +20,10 @@ export function requireNoObstacle(directory: string): void {
 
 function requireFolders(path: string): void {
   if (dirname(path) !== path) requireFolders(dirname(path));
-  requireKind(path, "a folder");
+  requireKind(path, "a directory");
 }
 
-function requireKind(path: string, needed: "a file" | "a folder"): void {
+function requireKind(path: string, needed: "a file" | "a directory"): void {
   const entry = lstatSync(path, { throwIfNoEntry: false });
   if (entry === undefined) return;
   const target = entry.isSymbolicLink() ? followed(path) : entry;
@@ -31,13 +31,17 @@ function requireKind(path: string, needed: "a file" | "a folder"): void {
     // The operating system creates a file through a dangling link, but not a directory.
     if (needed === "a file") return;
     throw new DirectoryObstructedError(
-      `${path} is a link to ${readlinkSync(path)}, which is no folder. Mount or make that, or correct the link`,
+      `${path} is a link to ${readlinkSync(path)}, which is not a directory. Mount or create that directory, or fix the link`,
     );
   }
-  const found = target.isDirectory() ? "a folder" : target.isFile() ? "a file" : "a pipe, socket or device";
+  const found = target.isDirectory()
+    ? "a directory"
+    : target.isFile()
+      ? "a file"
+      : "a pipe, socket or device";
   if (found === needed) return;
   throw new DirectoryObstructedError(
-    `${path} is ${found}, where Holdfast needs ${needed}. Move it away, or choose another data directory`,
+    `${path} is ${found}, but must be ${needed}. Move it, or choose another data directory`,
   );
 }
 

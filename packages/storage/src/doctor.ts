@@ -91,7 +91,9 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
   const tailWitness = readLogPosition(directory);
   if (tailWitness !== undefined) requireLogOrCheckpoint(directory, tailWitness);
   if (!hasStore && !existsSync(logDirectory)) {
-    throw new Error(`There is no Holdfast data in ${directory}: neither ${CHECKPOINT_FILE} nor log/`);
+    throw new Error(
+      `There is no Holdfast data in ${directory}: ${CHECKPOINT_FILE} and log/ are both missing`,
+    );
   }
   if (!existsSync(logDirectory)) requireNotMoved(directory);
   const filesBefore = readdirSync(directory);

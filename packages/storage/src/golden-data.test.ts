@@ -273,7 +273,7 @@ test("a corrupted checkpoint row stops an engine that reads it, and doctor repor
   const { problems } = await inspectDataDirectory(directory);
   assert.match(
     problems.join("\n"),
-    new RegExp(`damaged: invocations, row "${id}": it has changed since it was written`),
+    new RegExp(`damaged: invocations, row "${id}": it does not match its checksum`),
   );
   await assert.rejects(Holdfast.open({ dir: directory, services }), StoreCorruptError);
 });
@@ -305,7 +305,10 @@ for (const place of ["log", "checkpoint"]) {
       async (engine) => (place === "checkpoint" ? engine.checkpoint() : undefined),
       newer,
     );
-    const refusal = { name: "RecordVersionError", message: new RegExp(`edition ${newer.edition};.*newer`) };
+    const refusal = {
+      name: "RecordVersionError",
+      message: new RegExp(`edition ${newer.edition},.*Upgrade Holdfast`),
+    };
     await assert.rejects(Holdfast.open({ dir, services }), refusal);
     await assert.rejects(inspectDataDirectory(dir), refusal);
   });

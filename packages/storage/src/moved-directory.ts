@@ -36,6 +36,6 @@ export function requireNotMoved(directory: string): void {
     throw error;
   }
   throw new DirectoryMovedError(
-    `The data in ${directory} belongs to the shared log ${to}, where its work goes on. Remove ${path} only if nothing does`,
+    `The data in ${directory} belongs to the shared log ${to}, where its invocations now run. Remove ${path} only if no server uses that log`,
   );
 }

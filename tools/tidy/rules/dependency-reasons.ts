@@ -24,7 +24,11 @@ export const dependencyReasons: Rule = {
         if (rows.has(name)) continue;
         const at = manifest.text.indexOf(`"${name}"`);
         findings.push(
-          findingAt(manifest, at, `say in a row of ${REASONS_PATH} what "${name}" is for, and why it`),
+          findingAt(
+            manifest,
+            at,
+            `add a row to ${REASONS_PATH} that explains why "${name}" is needed and was chosen`,
+          ),
         );
       }
     }

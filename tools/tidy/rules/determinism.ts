@@ -8,11 +8,11 @@ import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, walk } from "../source-file.ts";
 
 const FORBIDDEN_MEMBERS: ReadonlyMap<string, string> = new Map([
-  ["Date.now", "take the time from the record, where its proposer stamped it"],
-  ["Math.random", "take randomness from the record, where its proposer stamped it"],
+  ["Date.now", "use the timestamp that the proposer stored in the record"],
+  ["Math.random", "use random values that the proposer stored in the record"],
 ]);
 const FORBIDDEN_GLOBALS: ReadonlyMap<string, string> = new Map([
-  ["Intl", "its answers change with Node's ICU data: compare and format by code units"],
+  ["Intl", "results depend on Node's ICU data: compare and format by code units"],
   ["WeakRef", "garbage collection must not be observable"],
   ["FinalizationRegistry", "garbage collection must not be observable"],
 ]);
@@ -41,21 +41,21 @@ function judge(node: Node, parent: Node | undefined): string | undefined {
     case "NewExpression": {
       const isDate = node.callee.type === "Identifier" && node.callee.name === "Date";
       return isDate && node.arguments.length === 0
-        ? "new Date() reads the clock: pass the time in"
+        ? "new Date() reads the clock: pass the time as an argument"
         : undefined;
     }
     case "CallExpression": {
       const isDate = node.callee.type === "Identifier" && node.callee.name === "Date";
-      return isDate ? "Date() reads the clock: pass the time in" : undefined;
+      return isDate ? "Date() reads the clock: pass the time as an argument" : undefined;
     }
     case "FunctionDeclaration":
     case "FunctionExpression":
     case "ArrowFunctionExpression":
       return node.async
-        ? "the core is synchronous: do the waiting in the server and pass the result in"
+        ? "the core is synchronous: await in the server and pass the result as an argument"
         : undefined;
     case "AwaitExpression":
-      return "the core is synchronous: do the waiting in the server and pass the result in";
+      return "the core is synchronous: await in the server and pass the result as an argument";
     case "ImportExpression":
       return "import at the top of the file: a dynamic import is asynchronous and may fail";
     case "Identifier":

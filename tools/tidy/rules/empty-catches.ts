@@ -15,7 +15,11 @@ export const emptyCatches: Rule = {
         const { start, end } = node.body;
         if (comments.some((comment) => comment.start > start && comment.end < end)) return;
         findings.push(
-          findingAt(file, node.start, "say in a comment why this error may be ignored, or handle it"),
+          findingAt(
+            file,
+            node.start,
+            "handle this error, or add a comment that explains why it is safe to ignore",
+          ),
         );
       });
       return findings;

@@ -13,7 +13,11 @@ export const fileNames: Rule = {
       const bad = file.path.split("/").map(stem).find(isBanned);
       if (bad === undefined) return [];
       return [
-        findingAt(file, 0, `"${bad}" says nothing: name the file for what it exports, beside its first user`),
+        findingAt(
+          file,
+          0,
+          `"${bad}" is too generic: name the file after its export, and put it next to its first importer`,
+        ),
       ];
     }),
 };

@@ -80,7 +80,7 @@ function judge(file: SourceFile, { specifier }: ImportedModule): string | undefi
   if (specifier.startsWith(SCOPE) && isApp(file)) return judgeApp(file, specifier);
   if (specifier.startsWith(SCOPE)) return judgeWorkspace(file, specifier.slice(SCOPE.length));
   if (WITHOUT_DEPENDENCIES.has(file.workspace) && !file.isTest) {
-    return `${file.workspace} imports nothing from outside the repository, and "${specifier}" is outside`;
+    return `${file.workspace} must not import external modules such as "${specifier}"`;
   }
   return undefined;
 }
@@ -98,7 +98,7 @@ function judgeRelative(file: SourceFile, specifier: string): string | undefined 
     /^packages\/([\w-]+)\/src\/(?:.+\/)?(?:testing\/|[\w-]+\.contract\.ts$)/.exec(target) ?? [];
   if (owner !== undefined && !isApp(file) && (file.isTest || isHarness(file.path)))
     return judgeWorkspace(file, owner);
-  return `"${specifier}" leaves ${file.workspace}: import the other workspace by its package name`;
+  return `"${specifier}" is outside ${file.workspace}: import the other workspace by its package name`;
 }
 
 function isApp({ workspace }: SourceFile): boolean {
@@ -118,14 +118,14 @@ function judgeWorkspace(file: SourceFile, target: string): string | undefined {
   const from = file.workspace;
   const allowed = ARROWS[from];
   if (allowed === undefined)
-    return `${from} has no row in the table of tools/tidy/rules/import-arrows.ts: add one`;
+    return `${from} is missing from the table in tools/tidy/rules/import-arrows.ts: add a row for it`;
 
   // A package's tests may import its own public entry point, as its users do.
   const own = file.isTest && file.workspace === `packages/${name}`;
   const forTests = file.isTest ? [FOR_TESTS, ...(TEST_ARROWS[from] ?? [])] : [];
   if (own || allowed.includes(name) || forTests.includes(name)) return undefined;
   const list = allowed.length === 0 ? "no other workspace" : allowed.join(", ");
-  return `${from} may import ${list}; "${SCOPE}${target}" points the wrong way`;
+  return `${from} must not import "${SCOPE}${target}": it may import ${list}`;
 }
 
 export const declaredImports: Rule = {

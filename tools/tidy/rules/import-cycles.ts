@@ -38,9 +38,7 @@ function cyclesFrom(
       continue;
     }
     const circle = [...path.slice(start), target.path].join(" → ");
-    findings.push(
-      findingAt(file, offset, `import cycle ${circle}: move what both need into a file of its own`),
-    );
+    findings.push(findingAt(file, offset, `import cycle ${circle}: move the shared code to a separate file`));
   }
   settled.add(file.path);
   return findings;

@@ -13,7 +13,7 @@ export const lockHosts: Rule = {
       const findings: Finding[] = [];
       for (const match of file.text.matchAll(HOST)) {
         findings.push(
-          findingAt(file, match.index, "lock without addresses: .npmrc sets omit-lockfile-registry-resolved"),
+          findingAt(file, match.index, "remove registry URLs: .npmrc sets omit-lockfile-registry-resolved"),
         );
       }
       return findings;

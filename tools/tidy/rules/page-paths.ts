@@ -27,11 +27,11 @@ export function pagePaths(paths: readonly string[]): Rule {
           const target = path === "" ? file.path : posix.join(posix.dirname(file.path), path);
           const hasHeading = heading === undefined || headings.get(target)?.has(heading) !== false;
           if (!exists(target) || !hasHeading)
-            findings.push(findingAt(file, index, `${link.slice(1)} leads nowhere`));
+            findings.push(findingAt(file, index, `broken link: ${link.slice(1)}`));
         }
         for (const { index, 1: path = "" } of text.matchAll(QUOTED_PATH)) {
           if (!begins(path) && !begins(`packages/${path}`))
-            findings.push(findingAt(file, index, `there is no ${path}`));
+            findings.push(findingAt(file, index, `${path} does not exist`));
         }
         return findings;
       });

@@ -77,7 +77,7 @@ function judge(
     if (size.lines > allowed) {
       findings.push({
         ...at(size),
-        message: `${what} of ${size.lines} lines, at most ${allowed}: split ${size.key}`,
+        message: `${what} has ${size.lines} lines, but the limit is ${allowed}: split ${size.key}`,
       });
     }
   }

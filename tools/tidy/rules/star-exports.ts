@@ -14,7 +14,9 @@ export const starExports: Rule = {
       if (file.syntax === undefined) return findings;
       walk(file.syntax.program, (node) => {
         if (node.type !== "ExportAllDeclaration" || node.source.value.endsWith(SHARED_LIST)) return;
-        findings.push(findingAt(file, node.start, `export the names you mean from "${node.source.value}"`));
+        findings.push(
+          findingAt(file, node.start, `use named exports instead of * from "${node.source.value}"`),
+        );
       });
       return findings;
     }),

@@ -20,7 +20,7 @@ function imported(file: SourceFile): Finding[] {
   return (file.syntax?.imports ?? [])
     .filter(({ specifier }) => specifier.startsWith(".") && isTestFile(pathFrom(file, specifier)))
     .map(({ specifier, offset }) =>
-      findingAt(file, offset, `"${specifier}" is for tests: move what both need out of it`),
+      findingAt(file, offset, `"${specifier}" is test code: move the shared code to a non-test file`),
     );
 }
 
@@ -31,7 +31,9 @@ function imported(file: SourceFile): Finding[] {
 function named(file: SourceFile): Finding[] {
   return [...file.text.matchAll(/"(\.\/[^"]+)"(?!\s*:)/g)]
     .filter(([, path = ""]) => isTestFile(pathFrom(file, path)))
-    .map(({ index, 1: path }) => findingAt(file, index, `"${path}" is for tests: it can be no entry point`));
+    .map(({ index, 1: path }) =>
+      findingAt(file, index, `"${path}" is test code and cannot be an entry point`),
+    );
 }
 
 export const contracts: Rule = {
@@ -41,7 +43,7 @@ export const contracts: Rule = {
     files
       .filter(({ syntax }) => syntax?.imports.every(({ specifier }) => specifier !== "node:test"))
       .map((file) =>
-        findingAt(file, 0, "it declares no tests: harnesses and fakes belong in a folder testing/"),
+        findingAt(file, 0, "the file declares no tests: move harnesses and fakes to a testing/ directory"),
       ),
 };
 
@@ -59,7 +61,11 @@ export const sharedHooks: Rule = {
   check: (files) =>
     files.flatMap((file) =>
       Array.from(file.text.matchAll(/^(before|after)Each\(/gm), ({ index }) =>
-        findingAt(file, index, "this hook runs for every test of the workspace: move it into a describe"),
+        findingAt(
+          file,
+          index,
+          "this hook runs for every test in the workspace: move it into a describe block",
+        ),
       ),
     ),
 };

@@ -44,7 +44,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     });
     assert.match(
       failed[0].note,
-      /^The store http:\S+ refuses it for the bucket slipway: .*(503|Unavailable)/,
+      /^The store http:\S+ rejected the request for bucket slipway: .*(503|Unavailable)/,
     );
     assert.equal(await world.statusOf(id), "awaiting_upload");
     bucket.isBusy = false;

@@ -48,7 +48,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     writeFileSync(config, JSON.stringify({ store: "s3://slipway/team", ...settings }));
     await restart();
     await running.untilVersion(1);
-    await running.slipway.says(/The store http:\S+ cannot be reached: .* What is live stays live/);
+    await running.slipway.says(/The store http:\S+ is unreachable: .* What is live stays live/);
   });
 
   it("accepts a source at a presigned URL once the store is back, and stores nothing new on disk", async () => {
@@ -86,7 +86,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     for (const words of [["rollback"], ["backup", root.file("none.tar")]]) {
       const { code, output } = await tryTo(...words);
       assert.equal(code, 1, output);
-      assert.match(output, /The store http:\S+ cannot be reached/);
+      assert.match(output, /The store http:\S+ is unreachable/);
     }
     assert.equal((await running.visit()).version, 4);
     await store.start();

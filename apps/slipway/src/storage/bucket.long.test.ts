@@ -85,7 +85,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   it("stores nothing if the server is killed during an upload, and accepts the blob afterwards", async () => {
     const [blobs, content] = [await blobsAt(), randomBytes(17 * MB)];
     harness.onRequest = ({ url }) => url.includes("partNumber=2") && harness.server.kill();
-    await assert.rejects(putBlob(blobs, "a/cut", content), unavailable(/cannot be reached/));
+    await assert.rejects(putBlob(blobs, "a/cut", content), unavailable(/is unreachable/));
     harness.onRequest = () => undefined;
     await harness.server.start();
     assert.equal(await blobs.sizeOf("a/cut"), undefined);
@@ -105,7 +105,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     harness.onRequest = () => new Promise(() => undefined);
     await assert.rejects(
       (await blobsAt(harness.place({ responseMsMax: 20 }))).sizeOf("a/b"),
-      unavailable(/no answer/),
+      unavailable(/no response/),
     );
   });
 
@@ -118,10 +118,10 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     const old = Object.values(harness.server.keys);
     await harness.server.changeKeys();
     const error = await blobs.sizeOf("a/b").catch((thrown) => thrown);
-    assert.ok(unavailable(/refuses it .*access key/)(error), error);
+    assert.ok(unavailable(/rejected the request .*access key/)(error), error);
     assert.ok(old.every((key) => !error.message.includes(key)));
     writeFileSync(credentialsFile, "");
-    await assert.rejects(blobs.sizeOf("a/b"), unavailable(/lacks aws_access_key_id/));
+    await assert.rejects(blobs.sizeOf("a/b"), unavailable(/is missing aws_access_key_id/));
     writeFileSync(credentialsFile, harness.server.credentialsText);
     assert.equal(await blobs.sizeOf("a/b"), 1);
 

@@ -14,22 +14,22 @@ export const callArgs: readonly ArgumentSpec[] = [
 ];
 
 export function callOptions(verb: "call" | "send") {
-  const help = `${verb}s with the same key are one invocation, so that a ${verb} can be repeated`;
+  const help = `${verb}s with the same key share one invocation, so a ${verb} is safe to retry`;
   return {
     key: {
       type: "string",
       value: "KEY",
-      help: "key of the object or workflow, instead of one in the target",
+      help: "key of the object or workflow, if the target does not include it",
     },
     "idempotency-key": { type: "string", value: "KEY", help },
-    header: { type: "string", value: "NAME:VALUE", multiple: true, help: "send this header" },
+    header: { type: "string", value: "NAME:VALUE", multiple: true, help: "add a request header" },
     scope: { type: "string", value: "SCOPE", help: "scope of the call, e.g. a tenant" },
     "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
     ...queueOptions,
     group: {
       type: "string",
       value: "NAME",
-      help: "for debounce and singleton: only calls with this name are its group",
+      help: "group name for debounce and singleton, which apply only within a group",
     },
   } as const satisfies OptionSpecs;
 }

@@ -19,11 +19,11 @@ export function callTarget(text: string, keyOption: string | undefined): CallTar
   const [service = ""] = parts;
   const handler = parts.at(-1) ?? "";
   if (parts.length < 2 || service === "" || handler === "") {
-    throw usageError(`"${text}" is not the address of a handler`, { hint: `Write ${TARGET_HELP}.` });
+    throw usageError(`"${text}" is not a valid handler address`, { hint: `Use ${TARGET_HELP}.` });
   }
   if (keyOption !== undefined && parts.length > 2) {
-    throw usageError(`The address "${text}" already contains a key, and --key gives another one`, {
-      hint: "With --key, write service/handler.",
+    throw usageError(`The address "${text}" already contains a key, so --key cannot be used`, {
+      hint: "With --key, use the form service/handler.",
     });
   }
   const key = keyOption ?? (parts.length > 2 ? parts.slice(1, -1).join("/") : undefined);

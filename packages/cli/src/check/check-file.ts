@@ -124,7 +124,7 @@ export class FileCheck {
 
   #judge(line: JournalLine): void {
     if (this.#fatal.has(handlerOf(line))) {
-      const reason = "the handler has brought its process down once, and was not tried again";
+      const reason = "the handler already crashed or blocked the process once, so it was not replayed again";
       this.#count(line, { kind: "cannot-tell", cause: "hangs", reason });
       return;
     }

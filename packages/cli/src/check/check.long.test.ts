@@ -73,15 +73,15 @@ describe("holdfast check", { concurrency: 2 }, () => {
     assert.equal(code, 1, stdout);
     assert.match(
       stdout,
-      /^5 open invocations: 1 compatible, 4 incompatible, 0 unknown\.\n\n3 incompatible at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` first\./,
+      /^5 in-flight invocations: 1 compatible, 4 incompatible, 0 unknown\.\n\n3 incompatible at `migrate` \(services-\d+\.mjs:9\): the new code calls `backup` before `migrate`\./,
     );
     assert.match(stdout, /customer +acme \(2\), bolt\n/);
     assert.match(stdout, /if \(ctx\.since\("backup"\)\)/);
     assert.match(
       stdout,
-      /1 incompatible: the input of apps\/bill does not fit the new schema\.\n.*\n +customer +dyna\n.*\n +detail +currency/,
+      /1 incompatible: the input of apps\/bill does not match the new schema\.\n.*\n +customer +dyna\n.*\n +detail +currency/,
     );
-    assert.match(stdout, /A check does not cover/);
+    assert.match(stdout, /The check does not cover/);
     assert.ok(!existsSync(EXECUTED));
   });
 
@@ -91,7 +91,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
       "cents: z.number()",
       "cents: z.number(), currency: z.string().optional()",
     ]);
-    assert.match(await text("check", file), /^5 open invocations: 5 compatible,/);
+    assert.match(await text("check", file), /^5 in-flight invocations: 5 compatible,/);
   });
 
   it("reads an export, and reports unknown for runs that need an omitted field", async () => {
@@ -123,7 +123,7 @@ describe("holdfast check", { concurrency: 2 }, () => {
     const { goOn, stop, cannotTell, groups } = JSON.parse(stdout);
     assert.deepEqual(
       [goOn, stop, cannotTell, groups[0].reason],
-      [1, 1, 3, "the new code ends its process (exit code 3)"],
+      [1, 1, 3, "the new code terminates the process (exit code 3)"],
     );
     const { message } = await refused(
       1,
@@ -149,16 +149,16 @@ it("needs the codec for encrypted values", async (t) => {
   }
   assert.match(
     await text("check", withKeys),
-    /^6 open invocations: 1 compatible, .* 5 not checked\.\n\nNot checked, .*: apps \(5 invocations\)\./,
+    /^6 in-flight invocations: 1 compatible, .* 5 not checked\.\n\nNot checked, .*: apps \(5 invocations\)\./,
   );
   const { code, stdout } = await run("check", version(...edits), "--service", "vault");
   assert.equal(code, 1);
-  assert.match(stdout, /1 unknown: their values are encrypted\./);
-  const [, words] = stdout.match(/ask a running version: holdfast (.*)/);
+  assert.match(stdout, /1 unknown: the journal values are encrypted\./);
+  const [, words] = stdout.match(/check a running deployment: holdfast (.*)/);
   const running = await serve({ services: [vault], codec, port: 0 });
   t.after(() => running.close());
   assert.match(
     await text(...words.replace("URL", running.url).split(" ")),
-    /1 open invocation: 1 compatible/,
+    /1 in-flight invocation: 1 compatible/,
   );
 });

@@ -59,9 +59,9 @@ export async function* journalsAt(
   } finally {
     input.destroy();
   }
-  throw new CliError("journals-cut", "The server ended the connection before it had sent all journals", {
+  throw new CliError("journals-cut", "The server closed the connection before it sent all journals", {
     exitCode: ExitCode.unreachable,
-    hint: "Try again. Its log says why.",
+    hint: "Retry the command. Check the server log for the cause.",
     cause,
   });
 }
@@ -91,12 +91,12 @@ export function journalsIn(path: string): AsyncGenerator<JournalLine, void, void
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory();
   if (isDirectory === false) return readExport(path);
   if (isDirectory === true)
-    throw usageError(`${path} is a directory, and --against takes an address or an export`, {
-      hint: "An embedded engine has an admin API with the option console: { port: 9070 }.",
+    throw usageError(`${path} is a directory, but --against requires a URL or a journal export`, {
+      hint: "To enable the admin API of an embedded engine, set the option console: { port: 9070 }.",
     });
-  throw new CliError("file-not-found", `There is no file ${path}`, {
+  throw new CliError("file-not-found", `File not found: ${path}`, {
     exitCode: ExitCode.notFound,
-    hint: "--against takes a file of holdfast journals export, or the address of an admin API, with http:// or https://.",
+    hint: "--against requires a file written by holdfast journals export, or an admin API URL that starts with http:// or https://.",
   });
 }
 
@@ -104,14 +104,14 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
   const invalid = (why: string): CliError =>
     new CliError("export-invalid", `${path} ${why}`, {
       exitCode: ExitCode.dataDamaged,
-      hint: "Write it again with holdfast journals export.",
+      hint: "Export the journals again with holdfast journals export.",
     });
   const head = JSON.stringify(EXPORT_HEAD).slice(0, -1);
   let number = 0;
   for await (const text of createInterface({ input: createReadStream(path), crlfDelay: Infinity })) {
     number += 1;
     if (number === 1 && !text.startsWith(`${head},`))
-      throw invalid("is no export of journals that this version reads");
+      throw invalid("is not a journal export that this version can read");
     if (number === 1) continue;
     if (text === JOURNALS_END) return;
     let line: JournalLine;
@@ -121,7 +121,7 @@ async function* readExport(path: string): AsyncGenerator<JournalLine, void, void
       for (const message of messages) writer.appendMessage(1, message);
       line = { ...invocation, frames: Buffer.from(writer.take()).toString("base64") };
     } catch {
-      throw invalid(`is damaged in line ${number}`);
+      throw invalid(`is corrupt at line ${number}`);
     }
     yield line;
   }

@@ -73,12 +73,12 @@ export class JudgeProcess {
       child.once("close", (code, signal) => {
         clearTimeout(this.#timer);
         const how = this.#isSilent
-          ? "does not give the thread back"
-          : `ends its process (${signal ?? `exit code ${code}`})`;
+          ? "blocks the event loop"
+          : `terminates the process (${signal ?? `exit code ${code}`})`;
         if (!this.#isReady)
           reject(
             loadError({
-              message: `While it is imported, ${file} ${this.#isSilent ? "takes more than a minute. It may wait for something, or the machine may be overloaded" : how}`,
+              message: `Importing ${file} ${this.#isSilent ? "takes more than a minute. The file may be waiting for something, or the machine may be overloaded" : how}`,
               places: [],
             }),
           );
@@ -109,6 +109,8 @@ export class JudgeProcess {
 function loadError({ message, places, hint }: FileError): CliError {
   return new CliError("services-file-failed", [message, ...places.map((place) => `  ${place}`)].join("\n"), {
     exitCode: ExitCode.failed,
-    hint: hint ?? "The check imports the file as holdfast dev does, with the variables of this shell.",
+    hint:
+      hint ??
+      "The check imports the file in the same way as holdfast dev, with this shell's environment variables.",
   });
 }

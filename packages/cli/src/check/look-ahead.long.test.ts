@@ -73,15 +73,15 @@ describe("holdfast check", { concurrency: 2 }, () => {
       const report = await text("check", version(), "--strict", ...against);
       assert.match(
         report,
-        /^2 open invocations: 2 compatible, 0 incompatible, 0 unknown\. 1 schedule: 1 compatible/,
+        /^2 in-flight invocations: 2 compatible, 0 incompatible, 0 unknown\. 1 schedule: 1 compatible/,
       );
-      assert.match(report, /1 compatible invocation was judged only up to a wait/);
+      assert.match(report, /1 compatible invocation was checked only up to a wait/);
     });
 
     it(`reports an id that a completed step used in a different format, against ${source}`, async () => {
       const { code, stdout } = await run("check", version(["hold_", "hold-"]), "--strict", ...against);
       assert.equal(code, 1);
-      assert.match(stdout, /1 unknown at `hold`: the step has completed with another value of `hold`/);
+      assert.match(stdout, /1 unknown at `hold`: the new code computes a different value for `hold`/);
     });
 
     it(`reports new errors after a sleep and in a schedule, against ${source}`, async () => {

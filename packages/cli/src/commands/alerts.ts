@@ -7,7 +7,7 @@ import { connectTo } from "../shared/connect-to.ts";
 
 export const test: Command = defineCommand({
   description:
-    "The running server sends the alert to each receiver, whatever its severity filter. A PagerDuty test alert is resolved " +
+    "The running server sends the alert to each receiver, regardless of its severity filter. A PagerDuty test alert is resolved " +
     "immediately. The exit code is 1 if a receiver does not accept the alert.",
   args: [{ name: "RECEIVER", help: "test only the receiver with this name", optional: true }],
   options: changeOptions,

@@ -12,25 +12,33 @@ const PAGE_MAX = 1_000;
 
 export const audit: Command = defineCommand({
   description:
-    "What was changed through the admin API, the newest first. What was refused has changed nothing, and is in the server's log.",
+    "Lists changes made through the admin API, newest first. Rejected requests appear only in the server log.",
   args: [
     {
       name: "text",
-      help: "only with this text in the target, the detail or the reason, or about this invocation",
+      help: "filter by text in the target, detail or reason, or by invocation ID",
       optional: true,
     },
   ],
   options: {
-    name: { type: "string", value: "NAME", help: "only by the token with this name" },
-    action: { type: "string", value: "ACTION", help: "only this, e.g. kill" },
-    after: { type: "string", value: "TIME", help: "after this time, or within the last: 2h" },
-    before: { type: "string", value: "TIME", help: "before this time, or longer ago than this: 2h" },
+    name: { type: "string", value: "NAME", help: "filter by token name" },
+    action: { type: "string", value: "ACTION", help: "filter by action, e.g. kill" },
+    after: {
+      type: "string",
+      value: "TIME",
+      help: "only entries after this time, or newer than a duration such as 2h",
+    },
+    before: {
+      type: "string",
+      value: "TIME",
+      help: "only entries before this time, or older than a duration such as 2h",
+    },
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast audit --after 1d", help: "everything since yesterday" },
-    { line: "holdfast audit shop@42", help: "who did something to it, and why" },
+    { line: "holdfast audit --after 1d", help: "show changes from the last 24 hours" },
+    { line: "holdfast audit shop@42", help: "show changes that mention shop@42" },
     { line: "holdfast audit --action kill --json", help: "for scripts: one JSON object per line" },
   ],
   async run({ args, options, out, environment }) {
@@ -57,14 +65,15 @@ export const audit: Command = defineCommand({
     } while (cursor !== undefined && items.length < limit);
     if (out.isJson) for (const entry of items) out.jsonLine(entry);
     else show(items, Object.keys(filter).length > 0, out);
-    if (!out.isJson && cursor !== undefined) out.note("There are more: --limit N shows more.");
+    if (!out.isJson && cursor !== undefined)
+      out.note("More entries are available. Use --limit N to show more.");
   },
 });
 
 function show(entries: readonly AuditEntry[], isFiltered: boolean, out: Output): void {
   const columns: ReadonlyArray<ItemColumn<AuditEntry>> = [
-    ["WHEN", ({ at }) => relativeTime(at, out.now)],
-    ["WHO", ({ name, from }) => name ?? from ?? "the server"],
+    ["TIME", ({ at }) => relativeTime(at, out.now)],
+    ["ACTOR", ({ name, from }) => name ?? from ?? "the server"],
     ["ACTION", ({ action }) => action],
     ["TARGET", ({ target }) => target, "shrinks"],
     [
@@ -75,5 +84,5 @@ function show(entries: readonly AuditEntry[], isFiltered: boolean, out: Output):
     ["OUTCOME", ({ outcome }) => outcome, "shrinks"],
     ["REASON", ({ reason }) => reason, "shrinks"],
   ];
-  out.list(entries, columns, isFiltered ? "No entry matches." : "Nothing was changed.");
+  out.list(entries, columns, isFiltered ? "No matching entries." : "The audit log is empty.");
 }

@@ -28,23 +28,26 @@ const PROGRESS_BYTES = 32 * 1024 * 1024;
 
 export const backup: Command = defineCommand({
   description:
-    "Makes a consistent copy of a running server's data, also from another machine. It has everything that was acknowledged before the " +
-    "command began. With --data it copies the directory of a server that is stopped. The file is as secret as the data itself.",
+    "Creates a consistent backup of a running server, which can be on another machine. The backup contains everything acknowledged before the " +
+    "command started. Use --data to back up the directory of a stopped server. The backup is as sensitive as the data itself.",
   args: [
     {
       name: "target",
-      help: "a new file, a directory in which it gets a name, s3://bucket/prefix, or - for stdout",
+      help: "a new file, an existing directory, s3://bucket/prefix, or - for stdout",
     },
   ],
   options: {
-    data: { type: "string", value: "DIR", help: "a data directory that no server has open" },
+    data: { type: "string", value: "DIR", help: "back up the data directory of a stopped server" },
     ...changeOptions,
   },
   examples: [
-    { line: "holdfast backup /backups/", help: "a new file in this directory" },
-    { line: "holdfast backup s3://backups/shop", help: "with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" },
-    { line: "holdfast backup - | age -r age1… > shop.tar.age", help: "encrypted on the way" },
-    { line: "holdfast backup before-upgrade.tar --data ./data", help: "while the server is stopped" },
+    { line: "holdfast backup /backups/", help: "create a timestamped file in this directory" },
+    {
+      line: "holdfast backup s3://backups/shop",
+      help: "upload to S3, using AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+    },
+    { line: "holdfast backup - | age -r age1… > shop.tar.age", help: "encrypt the backup" },
+    { line: "holdfast backup before-upgrade.tar --data ./data", help: "back up a stopped server" },
   ],
   async run({ args, options, out, environment }) {
     const target = placeFor(args[0] ?? "", environment);
@@ -55,7 +58,7 @@ export const backup: Command = defineCommand({
       out.endProgress();
       const { time, position, version } = await manifest;
       const made = { backup: target.path, bytes: source.bytes, time, position, version };
-      const summary = `${shownBytes(source.bytes)}, with everything that was acknowledged until ${shownLine(time)}`;
+      const summary = `${shownBytes(source.bytes)}, includes everything acknowledged up to ${shownLine(time)}`;
       if (target.path === STDOUT) out.note(summary);
       else out.result(made, () => out.print(`${shownLine(target.path)}: ${summary}`));
     } catch (error) {
@@ -87,28 +90,30 @@ function isDirectory(path: string): boolean {
 function requireFree(path: string): void {
   const directory = dirname(path);
   if (existsSync(path)) {
-    throw new CliError("target-exists", `${path} exists already`, {
+    throw new CliError("target-exists", `${path} already exists`, {
       exitCode: ExitCode.conflict,
-      hint: "Choose another name. In a directory, a backup gets a name with its time.",
+      hint: "Choose another name, or specify a directory to get a timestamped file name.",
     });
   }
   if (!existsSync(directory)) {
-    throw new CliError("target-not-found", `There is no directory ${directory}`, {
+    throw new CliError("target-not-found", `Directory not found: ${directory}`, {
       exitCode: ExitCode.notFound,
-      hint: "Create it first.",
+      hint: "Create the directory first.",
     });
   }
   if (existsSync(join(directory, "checkpoint.db"))) {
     throw new CliError("target-invalid", `${directory} is a data directory`, {
       exitCode: ExitCode.conflict,
-      hint: "Keep backups elsewhere, best on another machine: they are needed when this disk is lost.",
+      hint: "Store backups elsewhere, preferably on another machine, so that they survive the loss of this disk.",
     });
   }
 }
 
 async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: Environment): Promise<void> {
   if (stdout.isTTY === true)
-    throw usageError("A backup cannot be written to a terminal", { hint: "Pipe it into a program." });
+    throw usageError("A backup cannot be written to a terminal", {
+      hint: "Pipe the output to a program, or redirect it to a file.",
+    });
   // Wait for each write, so that a slow reader of the pipe applies backpressure.
   for await (const piece of contents)
     await new Promise<void>((resolve, reject) => {
@@ -136,12 +141,12 @@ async function sourceOf(
     if (error instanceof DirectoryDamagedError)
       throw new CliError("data-damaged", error.message, {
         exitCode: ExitCode.dataDamaged,
-        hint: "holdfast doctor DIR shows what is damaged. To keep the directory as it is, copy its files.",
+        hint: "Run holdfast doctor DIR for details. To preserve the directory in its current state, copy its files.",
       });
     if (!(error instanceof DirectoryLockedError)) throw error;
     throw new CliError("directory-locked", error.message, {
       exitCode: ExitCode.directoryLocked,
-      hint: "A running server makes the backup itself: leave out --data, and name its admin API with --admin-url if it is elsewhere.",
+      hint: "To back up a running server, omit --data. Use --admin-url if the server is not at the default address.",
     });
   }
 }
@@ -150,9 +155,9 @@ async function* piecesOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uin
   try {
     yield* stream;
   } catch (cause) {
-    throw new CliError("backup-cut", "The server ended the connection before the backup was complete", {
+    throw new CliError("backup-cut", "The server closed the connection before the backup was complete", {
       exitCode: ExitCode.unreachable,
-      hint: "Its log says why. Nothing is left of this backup.",
+      hint: "The partial backup was discarded. Check the server log for the cause.",
       cause,
     });
   }

@@ -10,20 +10,20 @@ import { readDuration } from "../shared/read-option.ts";
 
 export const call: Command = defineCommand({
   description:
-    "Waits for the result, however long that takes, and prints it as JSON. If the handler fails, the exit code is " +
-    "1. Ctrl-C and --timeout stop the waiting, not the invocation.",
+    "Waits for the result and prints it as JSON. There is no timeout by default. If the handler fails, the exit code is " +
+    "1. Ctrl-C and --timeout stop the command, but the invocation continues.",
   args: callArgs,
   options: {
     ...callOptions("call"),
-    timeout: { type: "string", value: "DURATION", help: "stop waiting after this time" },
+    timeout: { type: "string", value: "DURATION", help: "stop waiting after this duration" },
     ...connectionOptions,
   },
   examples: [
-    { line: `holdfast call greeter/greet '{"name":"Ada"}'`, help: "a service" },
-    { line: "holdfast call counter/visits/add 1", help: "an object, by its key" },
+    { line: `holdfast call greeter/greet '{"name":"Ada"}'`, help: "call a service" },
+    { line: "holdfast call counter/visits/add 1", help: "call a virtual object by key" },
     {
       line: "holdfast call deploy/shop@42/run @deploy.json --timeout 10m",
-      help: "a workflow, input from a file",
+      help: "run a workflow with input from a file",
     },
   ],
   async run(context) {
@@ -37,11 +37,15 @@ export const call: Command = defineCommand({
       printValue(out, await client.call(target.ref, ...target.keyArgs, input, waiting));
     } catch (error) {
       if (signal?.aborted !== true) throw error;
-      throw new CliError("timeout", `${target.text} has no result after ${timeout}, and continues to run`, {
-        exitCode: ExitCode.failed,
-        hint: `holdfast invocations list ${target.text} finds the invocation; holdfast invocations attach waits for it again.`,
-        cause: error,
-      });
+      throw new CliError(
+        "timeout",
+        `${target.text} did not complete within ${timeout} and is still running`,
+        {
+          exitCode: ExitCode.failed,
+          hint: `Find the invocation with holdfast invocations list ${target.text}, then wait for it with holdfast invocations attach.`,
+          cause: error,
+        },
+      );
     }
   },
 });

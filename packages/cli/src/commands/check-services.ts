@@ -22,14 +22,14 @@ import { exportsOf, loadServices, UsedSdk } from "../dev/load-services.ts";
 const NO_KEY = {
   kind: "cannot-tell",
   cause: "unreadable",
-  edit: "Export the codec with its keys from the file as `codec`, or ask a running version: holdfast deployments register URL --dry-run",
+  edit: "Export the codec and its keys from the file as `codec`, or check a running deployment: holdfast deployments register URL --dry-run",
 } as const;
 
 const LEFT_OUT: Verdict = {
   kind: "cannot-tell",
   cause: "left-out",
-  reason: "the replay needs a field that the export has left out",
-  edit: "Check against the server, or read the field only inside of steps",
+  reason: "the replay reads a field that was omitted from the export",
+  edit: "Check against the server, or read the field only inside steps",
 };
 
 /** An internal command that `check` starts with an IPC channel. It exits when `check` exits. */
@@ -77,7 +77,7 @@ function guarded(codec: ValueCodec): ValueCodec {
 async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec: boolean): Promise<Verdict> {
   const bytes = Buffer.from(line.frames, "base64");
   if (!hasCodec && bytes.includes('["$encrypted",'))
-    return { ...NO_KEY, reason: "their values are encrypted" };
+    return { ...NO_KEY, reason: "the journal values are encrypted" };
   const [start, ...journal] = messagesOf(line);
   const seen = { mark: false };
   if (quotesMark(bytes)) watchMarks([start, ...journal], () => (seen.mark = true));

@@ -17,17 +17,17 @@ const PROGRESS_EVERY = 500;
 
 export const check: Command = defineCommand({
   description:
-    "Replays the journals of all open invocations against the file, wakes each in simulation, and continues up to its next step. " +
-    "Schedules are checked too. No step, call or send is executed, but code outside of steps does run. " +
-    "The exit code is 1 if anything is incompatible, or if nothing could be judged. For encrypted values, the file exports its codec as `codec`.",
+    "Replays the journal of every in-flight invocation against the file, then simulates the handler up to its next step. " +
+    "Schedules are also checked. No step, call or send is executed, but code outside steps does run. " +
+    "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`.",
   args: [{ name: "file", help: "the services file with the new code" }],
   options: {
     against: {
       type: "string",
       value: "URL|FILE",
-      help: "an admin API, or a file of holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
+      help: "an admin API URL, or a file written by holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
     },
-    "admin-url": { type: "string", value: "URL", help: "the same as --against URL" },
+    "admin-url": { type: "string", value: "URL", help: "same as --against URL" },
     strict: {
       type: "boolean",
       help: "also exit with 1 if a verdict is unknown, or if the file lacks the service of an invocation or schedule",
@@ -37,21 +37,23 @@ export const check: Command = defineCommand({
   examples: [
     {
       line: "holdfast check src/services.ts --against https://holdfast.internal:9070",
-      help: "before a deploy",
+      help: "check before a deploy",
     },
     {
       line: "holdfast check src/services.ts --against journals.jsonl --json",
-      help: "in CI, without access to the server",
+      help: "check in CI, without access to the server",
     },
   ],
   async run({ args, options, out, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     if (!existsSync(file)) {
-      const hint = "Name the file that exports your services.";
-      throw new CliError("file-not-found", `There is no file ${file}`, { exitCode: ExitCode.notFound, hint });
+      const hint = "Specify the file that exports your services.";
+      throw new CliError("file-not-found", `File not found: ${file}`, { exitCode: ExitCode.notFound, hint });
     }
     if (options.against !== undefined && options["admin-url"] !== undefined)
-      throw usageError("--against and --admin-url both name the journals", { hint: "Give one of them." });
+      throw usageError("--against and --admin-url cannot be used together", {
+        hint: "Specify only one of them.",
+      });
     const journals = journalsOf(options.against ?? options["admin-url"], options, environment);
     const fileCheck = new FileCheck(file, environment);
     const report = await fileCheck.run(journals, (count) => {
@@ -61,7 +63,7 @@ export const check: Command = defineCommand({
     out.result(report, () => printCheck(out, report));
     // An outage of the current code must not block the deploy of its fix.
     const isVoid = hasJudgedNothing(report) && !fileCheck.hasUncomparedValues;
-    if (isVoid) out.note("The check fails, because it could judge none of them.");
+    if (isVoid) out.note("The check failed because no invocation or schedule could be verified.");
     return !isVoid && passes(report, options.strict) ? ExitCode.ok : ExitCode.failed;
   },
 });
@@ -96,7 +98,7 @@ function journalsOf(
     return { lines: journalsAt(client, filter), withBaselines: (wanted) => baselinesAt(client, wanted) };
   }
   if (Object.keys(filter).length === 0) return { lines: journalsIn(resolve(environment.directory, against)) };
-  throw usageError("Filters select invocations of a server, and --against names a file", {
-    hint: "Give the filters to holdfast journals export.",
+  throw usageError("Filters cannot be used when --against is a file", {
+    hint: "Pass the filters to holdfast journals export instead.",
   });
 }

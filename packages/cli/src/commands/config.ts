@@ -10,7 +10,7 @@ export const config: Command = defineCommand({
     changed: { type: "boolean", help: "only settings that differ from their default" },
     ...connectionOptions,
   },
-  examples: [{ line: "holdfast config --changed", help: "the settings that were changed, and where" }],
+  examples: [{ line: "holdfast config --changed", help: "show changed settings and their sources" }],
   async run({ options, out, environment }) {
     const all = await connectTo(options, environment).admin.config();
     const items = options.changed ? all.filter(({ source }) => source !== "default") : all;
@@ -18,8 +18,8 @@ export const config: Command = defineCommand({
       out.list(items, [
         ["SETTING", ({ key }) => key],
         ["VALUE", ({ value, unit }) => shownSetting(value, unit), "shrinks"],
-        ["FROM", ({ source }) => source],
-        ["MEANING", ({ meaning }) => meaning, "shrinks"],
+        ["SOURCE", ({ source }) => source],
+        ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
       ]),
     );
   },

@@ -14,7 +14,7 @@ import { readPort } from "../shared/read-option.ts";
 /** An internal command that `dev` starts with an IPC channel. It exits when `dev` exits, even if `dev` was killed. */
 export const devServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
-  options: { port: { type: "string", value: "PORT", help: "where to serve them, if it is free" } },
+  options: { port: { type: "string", value: "PORT", help: "port to listen on, if it is free" } },
   examples: [],
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");

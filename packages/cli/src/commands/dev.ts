@@ -23,8 +23,8 @@ const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
 
 export const dev: Command = defineCommand({
   description:
-    "Runs a server, and beside it a process that serves every service, object and workflow that the file exports. That process " +
-    "restarts when the file or one of its imports is saved. The server keeps running, and invocations continue with the new code. " +
+    "Runs a server, and a separate process for the services, objects and workflows that the file exports. That process " +
+    "restarts when you save the file or one of its imports. The server keeps running, and invocations continue with the new code. " +
     "Data is kept between runs.",
   args: [{ name: "file", help: "TypeScript or JavaScript file that exports services" }],
   options: {
@@ -33,13 +33,13 @@ export const dev: Command = defineCommand({
     "service-port": {
       type: "string",
       value: "PORT",
-      help: "port of your services; default: the same as in the last run",
+      help: "port for your services; default: the port of the previous run",
     },
-    fresh: { type: "boolean", help: "delete all data first" },
+    fresh: { type: "boolean", help: "delete all data before starting" },
   },
   examples: [
-    { line: "holdfast dev services.ts", help: "then paste one of the printed commands" },
-    { line: "holdfast dev src/services.ts --fresh", help: "start without data" },
+    { line: "holdfast dev services.ts", help: "start the server and print example calls" },
+    { line: "holdfast dev src/services.ts --fresh", help: "start with an empty data directory" },
     {
       line: "holdfast dev services.ts --ingress-port 0 --admin-port 0 --json",
       help: "for scripts: one JSON event per line",
@@ -97,14 +97,14 @@ function variablesFor({ variables, stdout }: Environment, out: Output): Environm
 }
 
 function noFile(file: string): CliError {
-  return new CliError("file-not-found", `There is no file ${file}`, {
+  return new CliError("file-not-found", `File not found: ${file}`, {
     exitCode: ExitCode.notFound,
-    hint: "Give a file that exports services: holdfast dev services.ts",
+    hint: "Specify a file that exports services: holdfast dev services.ts",
   });
 }
 
 function otherLanguage(file: string): CliError {
-  return usageError(`holdfast dev runs TypeScript and JavaScript, and ${file} is neither`, {
-    hint: "Start the program yourself, and beside it: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
+  return usageError(`holdfast dev runs only TypeScript and JavaScript files, not ${file}`, {
+    hint: "Start your program separately, then run: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
   });
 }

@@ -19,15 +19,13 @@ const PROBLEMS_SHOWN = 20;
 
 export const doctor: Command = defineCommand({
   description:
-    "Reads the checkpoint, the log after it and the tables that result, and changes nothing. The exit code is 0 only if every " +
-    "invocation is accounted for, 12 if anything is damaged or missing, and 11 while a process uses the directory, because files that " +
-    "are being written prove nothing.",
-  args: [
-    { name: "directory", help: "the data directory, or a backup: a file or s3://bucket/prefix/name.tar" },
-  ],
+    "Verifies the checkpoint, the log and the resulting tables without modifying them. The exit code is 0 if every " +
+    "invocation is accounted for, and 12 if data is damaged or missing. It is 11 if a process is using the directory, because files that " +
+    "are being written cannot be verified.",
+  args: [{ name: "directory", help: "a data directory, a backup file, or s3://bucket/prefix/name.tar" }],
   options: {},
   examples: [
-    { line: "holdfast doctor ./data", help: "is anything lost?" },
+    { line: "holdfast doctor ./data", help: "check a data directory" },
     { line: "holdfast doctor /backups/shop.tar --json && echo fine", help: "check a backup in a script" },
   ],
   async run({ args, out, environment }) {
@@ -68,7 +66,7 @@ function noReport(error: unknown, directory: string): unknown {
     return failure;
   return new CliError("data-directory-not-found", error.message, {
     exitCode: ExitCode.notFound,
-    hint: "Give the directory that --data names: it contains log and checkpoint.db.",
+    hint: "Specify the directory that the server uses as --data. It contains log and checkpoint.db.",
     cause: error,
   });
 }
@@ -81,8 +79,8 @@ function show(report: DataDirectoryReport, out: Output): void {
     ["Checkpoint", checkpointText(store)],
     ["Format", formatText(store)],
     ["Log", logText(log)],
-    ["Unfinished write", tornText(log)],
-    ["Invocations", tables === undefined ? "unknown: they could not be read" : countsText(tables)],
+    ["Incomplete write", tornText(log)],
+    ["Invocations", tables === undefined ? "unknown (could not be read)" : countsText(tables)],
     ["Journal entries", tables === undefined ? undefined : String(tables.journalEntries)],
     ["Objects", tables === undefined ? undefined : String(tables.objects)],
     ["Timers", tables === undefined ? undefined : String(tables.timers)],
@@ -90,14 +88,12 @@ function show(report: DataDirectoryReport, out: Output): void {
   out.print();
   if (inUseBy !== undefined) {
     out.print(out.paint("yellow", `In use by ${inUseBy}.`));
-    out.print(
-      "The files are being written while they are checked, so this result proves nothing, and a problem",
-    );
-    out.print("below may not be real. Stop that process and run this again, or check a copy.");
+    out.print("The files may change during the check, so this result is unreliable and any problem");
+    out.print("below may be spurious. Stop that process and run the check again, or check a copy.");
   }
   if (problems.length > 0) showProblems(problems, inUseBy !== undefined, out);
   else if (inUseBy === undefined) {
-    out.print(out.paint("green", "Nothing is lost: every invocation is accounted for."));
+    out.print(out.paint("green", "No data was lost: every invocation is accounted for."));
   }
 }
 
@@ -108,25 +104,25 @@ function showProblems(problems: readonly string[], isInUse: boolean, out: Output
     out.print(`  ${index + 1}. ${shownLine(problem)}`);
   }
   if (problems.length > PROBLEMS_SHOWN)
-    out.print(`  … and ${problems.length - PROBLEMS_SHOWN} more: --json lists them all`);
+    out.print(`  … and ${problems.length - PROBLEMS_SHOWN} more (use --json to list all)`);
   if (isInUse) return;
   out.print();
-  out.print("What to do:");
-  out.print("  1. Copy the directory before you do anything else. This check has not changed it.");
-  out.print("  2. If the disk has reported errors, use another one.");
+  out.print("Suggested fix:");
+  out.print("  1. Copy the directory before you do anything else. This check did not modify it.");
+  out.print("  2. If the disk has reported errors, replace it.");
   out.print(
-    "  3. Restore the newest backup that passes holdfast doctor. `holdfast serve` refuses to start with a damaged log.",
+    "  3. Restore the newest backup that passes holdfast doctor. `holdfast serve` does not start with a damaged log.",
   );
 }
 
 function checkpointText({ exists, appliedPosition, damage }: DataDirectoryReport["store"]): string {
-  if (!exists) return "none yet: everything is in the log";
+  if (!exists) return "none yet (all data is in the log)";
   return damage.length > 0 ? "damaged" : `intact, includes the log up to position ${appliedPosition}`;
 }
 
 function formatText({ format, isOlder }: DataDirectoryReport["store"]): string | undefined {
   if (!isOlder) return undefined;
-  return `${format}, an older one: the next start brings the checkpoint to the present format, which older versions cannot open`;
+  return `${format} (outdated): the next start upgrades the checkpoint to the current format, which older versions cannot open`;
 }
 
 function logText(log: DataDirectoryReport["log"]): string {
@@ -135,16 +131,16 @@ function logText(log: DataDirectoryReport["log"]): string {
   const size = segments.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
   const files = `${segments.length} ${segments.length === 1 ? "segment" : "segments"}, ${shownBytes(size)}`;
   if (corruption !== undefined) {
-    return `damaged in ${corruption.file} at byte ${corruption.offset}; can be read up to position ${lastPosition} (${files})`;
+    return `damaged in ${corruption.file} at byte ${corruption.offset}; readable up to position ${lastPosition} (${files})`;
   }
   if (lastPosition < firstPosition) return `intact and empty (${files})`;
-  return `intact, positions ${firstPosition} to ${lastPosition}, started ${epoch} times (${files})`;
+  return `intact, positions ${firstPosition} to ${lastPosition}, epoch ${epoch} (${files})`;
 }
 
 function tornText(log: DataDirectoryReport["log"]): string | undefined {
   if (log?.tornTail === undefined) return undefined;
   const { file, offset } = log.tornTail;
-  return `in ${file} from byte ${offset}, left by a crash; it contains nothing that was acknowledged, and the next start removes it`;
+  return `in ${file} from byte ${offset}, left by a crash; it contains no acknowledged data and is removed at the next start`;
 }
 
 function countsText({ invocations, byStatus }: NonNullable<DataDirectoryReport["tables"]>): string {

@@ -8,23 +8,23 @@ import { connectTo } from "../shared/connect-to.ts";
 
 export const health: Command = defineCommand({
   description:
-    "The exit code is 0 if the server has no problem, 1 if it has one, including unreachable handlers that an invocation needs, and " +
-    "5 if no server responds. Open incidents are shown, but do not change the exit code: use holdfast incidents for that. With --live it is 1 only if the process has to be replaced: use that where a failed check restarts the " +
-    "server. With --ready it is 1 while the server takes no work, because it starts or its disk is full for example.",
+    "The exit code is 0 if the server is healthy, 1 if it has a problem (such as an unreachable deployment that an invocation needs), and " +
+    "5 if no server responds. Open incidents are shown but do not affect the exit code; use holdfast incidents for that. With --live, the exit code is 1 only if the process must be " +
+    "restarted. With --ready, it is 1 while the server is not accepting work, for example during startup or when its disk is full.",
   args: [],
   options: {
-    live: { type: "boolean", help: "only ask whether the process can go on" },
-    ready: { type: "boolean", help: "only ask whether the server accepts work" },
-    counts: { type: "boolean", help: "count invocations by status; takes time if there are very many" },
+    live: { type: "boolean", help: "check only that the process is alive (liveness probe)" },
+    ready: { type: "boolean", help: "check only that the server accepts work (readiness probe)" },
+    counts: { type: "boolean", help: "count invocations by status; can be slow with many invocations" },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast health", help: "does the server have a problem?" },
-    { line: "holdfast health --live", help: "as the health check of a container" },
-    { line: "until holdfast health --ready; do sleep 1; done", help: "wait for a server that starts" },
+    { line: "holdfast health", help: "check the server for problems" },
+    { line: "holdfast health --live", help: "use as a container health check" },
+    { line: "until holdfast health --ready; do sleep 1; done", help: "wait for the server to start" },
     {
       line: "holdfast health --counts --json | jq .invocations",
-      help: "number of invocations in each status",
+      help: "count the invocations in each status",
     },
   ],
   async run({ options, out, environment }) {
@@ -71,7 +71,7 @@ function show(info: HealthInfo, out: Output): void {
       ({ id, status: state, durablePosition, checkpointPosition }) =>
         [
           `Partition ${id}`,
-          `${state}, durable to ${durablePosition}, checkpoint at ${checkpointPosition}`,
+          `${state}, durable up to ${durablePosition}, checkpoint at ${checkpointPosition}`,
         ] as const,
     ),
     ...Object.entries(invocations ?? {}).map(

@@ -4,15 +4,15 @@ export const help: Command = defineCommand({
   args: [
     {
       name: "command",
-      help: "command to explain; without it, all commands are listed",
+      help: "command to show help for; omit it to list all commands",
       optional: true,
       many: true,
     },
   ],
   options: {},
   examples: [
-    { line: "holdfast help", help: "all commands" },
-    { line: "holdfast help invocations cancel", help: "one command, with its options and examples" },
+    { line: "holdfast help", help: "list all commands" },
+    { line: "holdfast help invocations cancel", help: "show the options and examples of a command" },
   ],
   run: ({ args, help: show }) => show(args),
 });

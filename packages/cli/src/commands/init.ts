@@ -9,15 +9,15 @@ import { writeProject } from "../init/write-project.ts";
 
 export const init: Command = defineCommand({
   description:
-    "Writes a small project: a workflow, its test, and scripts to run them. Files that exist stay as they are. Then it installs " +
-    "typescript and @types/node, with which an editor completes and checks your code, and Node 24 if yours is older.",
-  args: [{ name: "directory", help: "where; default: the current directory", optional: true }],
+    "Creates a small project with a workflow, a test, and scripts to run them. Existing files are not overwritten. The command then installs " +
+    "typescript and @types/node for editor completion and type checking. It also installs Node 24 if your version is older.",
+  args: [{ name: "directory", help: "project directory; default: the current directory", optional: true }],
   options: {
-    "no-install": { type: "boolean", help: "install nothing" },
+    "no-install": { type: "boolean", help: "do not install packages" },
   },
   examples: [
-    { line: "holdfast init", help: "in the current directory" },
-    { line: "holdfast init my-app", help: "in a new one" },
+    { line: "holdfast init", help: "create a project in the current directory" },
+    { line: "holdfast init my-app", help: "create a project in a new directory" },
   ],
   async run({ args, options, out, environment }) {
     const directory = resolve(environment.directory, args[0] ?? "");
@@ -39,20 +39,22 @@ export const init: Command = defineCommand({
       ...(path === "" ? [] : [[`cd ${shownLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
       ...(canImportHoldfast(directory)
         ? []
-        : [["npm install …", "the file or git URL from which you have holdfast"]]),
+        : [["npm install …", "use the file or Git URL from which you got Holdfast"]]),
       ...missing.map((command) => [command, ""] as const),
-      [commands.test, "a workflow that takes 20 seconds, tested in no time"],
-      [commands.dev, "runs it, and shows how to call it"],
+      [commands.test, "test a 20-second workflow without waiting"],
+      [commands.dev, "run the workflow and print example calls"],
     ] as const;
     const width = Math.max(14, ...next.flatMap(([line, what]) => (what === "" ? [] : [line.length])));
     out.result({ directory, written, services, commands, installed }, () => {
       out.print(
-        written.length === 0 ? "Nothing to write: every file exists." : `Wrote ${written.join(", ")}.`,
+        written.length === 0
+          ? "No files written: all of them already exist."
+          : `Wrote ${written.join(", ")}.`,
       );
       if (installed.length > 0) out.print(`Installed ${installed.join(", ")}.`);
       out.print("Next:");
       for (const [line, what] of next) out.print(`  ${line.padEnd(width)} ${what}`.trimEnd());
-      out.print(`Write your own into ${services}. While dev runs, it is reloaded when you save.`);
+      out.print(`Add your own services to ${services}. The dev server reloads the file when you save it.`);
     });
   },
 });

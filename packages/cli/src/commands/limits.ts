@@ -9,7 +9,7 @@ export const limits: Command = defineCommand({
   examples: [
     {
       line: "holdfast limits",
-      help: "each limit with its value, the setting that changes it, and the code of its error",
+      help: "list each limit with its value, setting and error code",
     },
   ],
   async run({ options, out, environment }) {
@@ -18,9 +18,9 @@ export const limits: Command = defineCommand({
       out.list(items, [
         ["SETTING", ({ configKey }) => configKey],
         ["VALUE", ({ value, unit }) => shownAmount(value, unit), "right"],
-        ["FROM", ({ source }) => source],
+        ["SOURCE", ({ source }) => source],
         ["ERROR", ({ code }) => code],
-        ["MEANING", ({ meaning }) => meaning, "shrinks"],
+        ["DESCRIPTION", ({ meaning }) => meaning, "shrinks"],
       ]),
     );
   },

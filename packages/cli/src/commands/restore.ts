@@ -9,23 +9,26 @@ import { openBackup } from "../shared/open-backup.ts";
 
 export const restore: Command = defineCommand({
   description:
-    "Makes a new data directory from a backup. The backup is checked as a whole before anything gets its place, and an existing " +
-    "directory is never changed. Stop the old server before you start one on the restored data: docs/operations/backup.md says what to expect.",
+    "The whole backup is verified before the new directory is put in place. An existing " +
+    "directory is never modified. Stop the old server before you start a server on the restored data. See docs/operations/backup.md.",
   args: [
     {
       name: "source",
-      help: "a backup, or where they are kept, for the newest: a file, a directory, s3://bucket/prefix, or - for stdin",
+      help: "a backup file, - for stdin, or a directory or s3://bucket/prefix to restore its newest backup",
     },
     { name: "directory", help: "the new data directory" },
   ],
   options: {},
   examples: [
-    { line: "holdfast restore /backups/ ./data", help: "the newest one in this directory" },
+    { line: "holdfast restore /backups/ ./data", help: "restore the newest backup in a directory" },
     {
       line: "holdfast restore s3://backups/shop ./data",
-      help: "with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+      help: "restore from S3, using AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
     },
-    { line: "age -d -i key.txt shop.tar.age | holdfast restore - ./data", help: "an encrypted one" },
+    {
+      line: "age -d -i key.txt shop.tar.age | holdfast restore - ./data",
+      help: "restore an encrypted backup",
+    },
   ],
   async run({ args, out, environment }) {
     const [source = "", target = ""] = args;
@@ -37,8 +40,8 @@ export const restore: Command = defineCommand({
         onNotice: (message) => out.note(shownLine(message)),
       });
       out.result({ directory, backup: name, time, position, version, bytes }, () => {
-        out.print(`${shownLine(directory)} has everything that was acknowledged until ${shownLine(time)}.`);
-        out.note("Steps that were recorded later run again when a server starts on it.");
+        out.print(`${shownLine(directory)} contains everything acknowledged up to ${shownLine(time)}.`);
+        out.note("Steps recorded after that time will run again when a server starts on this directory.");
       });
     } catch (error) {
       throw backupFailure(error, directory);

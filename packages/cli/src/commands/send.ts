@@ -5,20 +5,23 @@ import { connectTo } from "../shared/connect-to.ts";
 import { readDuration } from "../shared/read-option.ts";
 
 export const send: Command = defineCommand({
-  description: "Prints the id when the invocation is durable, without waiting for its result.",
+  description: "Prints the invocation ID as soon as the invocation is durably stored.",
   args: callArgs,
   options: {
-    delay: { type: "string", value: "DURATION", help: "start after this time: 90s, 1h30m, 3d" },
+    delay: { type: "string", value: "DURATION", help: "start after this delay, e.g. 90s, 1h30m or 3d" },
     ...callOptions("send"),
     ...connectionOptions,
   },
   examples: [
-    { line: `holdfast send mail/send '{"to":"ada@example.com"}'`, help: "now" },
+    { line: `holdfast send mail/send '{"to":"ada@example.com"}'`, help: "start immediately" },
     {
       line: "holdfast send cleanup/remove @app.json --delay 3d",
-      help: "in three days, unless it is cancelled",
+      help: "start in three days",
     },
-    { line: `id=$(holdfast send mail/send '{}'); holdfast invocations attach "$id"`, help: "in a script" },
+    {
+      line: `id=$(holdfast send mail/send '{}'); holdfast invocations attach "$id"`,
+      help: "send now and wait for the result later",
+    },
   ],
   async run(context) {
     const { options, out, environment } = context;
@@ -35,7 +38,7 @@ export const send: Command = defineCommand({
     out.result({ invocationId, status, executionTime }, () => {
       out.print(invocationId);
       if (status === "PreviouslyAccepted")
-        out.note("It was already sent with this key. This is the id of that invocation.");
+        out.note("A call with this key was already sent. The ID is that of the existing invocation.");
       if (executionTime !== undefined) out.note(`Starts ${fullTime(executionTime, out.now)}`);
     });
   },

@@ -13,9 +13,9 @@ import { stopSignal, untilAborted } from "../server/stop-signal.ts";
 
 export const serve: Command = defineCommand({
   description:
-    "Arguments override environment variables (HOLDFAST_INGRESS_PORT, …), which override the settings file. Ctrl-C and SIGTERM " +
-    "stop the server when running steps have ended (session.drainTimeout) and everything that it has accepted is durable. Nothing is lost by kill -9 either: started again with the " +
-    "same directory, it continues.",
+    "Command-line options override environment variables (HOLDFAST_INGRESS_PORT, …), which override the settings file. On Ctrl-C or SIGTERM, " +
+    "the server waits for running steps to finish (session.drainTimeout) and for accepted work to be durable, and then stops. No data is lost after kill -9 either: restart the server with the " +
+    "same directory, and it resumes.",
   args: [],
   options: {
     ...serverOptions,
@@ -23,16 +23,16 @@ export const serve: Command = defineCommand({
       type: "string",
       value: "URL",
       multiple: true,
-      help: "register the services at this address as soon as it can be reached",
+      help: "register the services at this URL as soon as it is reachable",
     },
-    release: { type: "string", value: "NAME", help: "name of the release at these addresses" },
-    force: { type: "boolean", short: "f", help: "replace what is registered for these addresses" },
-    breaking: { type: "boolean", help: "allow handlers to disappear, and services to change their kind" },
+    release: { type: "string", value: "NAME", help: "release name for these URLs" },
+    force: { type: "boolean", short: "f", help: "replace the existing registrations for these URLs" },
+    breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
   },
   examples: [
     {
       line: "holdfast serve --data ./data --service-url http://localhost:9080",
-      help: "a server for the services at port 9080",
+      help: "run a server and register the services on port 9080",
     },
     {
       line: "holdfast serve --data /var/lib/holdfast --set retention.journal=7d",
@@ -47,7 +47,7 @@ export const serve: Command = defineCommand({
     const config = configOf(options, environment);
     const isWatched = environment.stderr.isTTY === true;
     using stop = stopSignal(() => {
-      if (isWatched) out.note("Stopping. Press Ctrl-C again to stop at once.");
+      if (isWatched) out.note("Stopping. Press Ctrl-C again to stop immediately.");
     });
     const log = logSink(config.values["logging.format"], { out, environment });
     const server = await startServer({
@@ -94,16 +94,21 @@ function announce(server: RunningServer, out: Output): void {
   out.fields([
     ["  Ingress", ingressUrl],
     ["  Admin", adminUrl],
-    ["  Console", "the admin address, in a browser"],
+    ["  Console", "open the admin URL in a browser"],
     ["  Data", data],
     ["  Shared log", cluster === undefined ? undefined : partIn(cluster)],
-    ["  Continued", continued === 0 ? undefined : `${continued} invocations that were running`],
+    [
+      "  Resumed",
+      continued === 0
+        ? undefined
+        : `${continued} ${continued === 1 ? "invocation that was" : "invocations that were"} running`,
+    ],
   ]);
 }
 
 function partIn({ name, isLeading, leader }: ClusterPart): string {
-  if (isLeading) return `this server, ${name}, leads`;
-  return `${leader ?? "no server"} leads, and this one, ${name}, follows`;
+  if (isLeading) return `this server (${name}) is the leader`;
+  return `this server (${name}) is a follower; leader: ${leader ?? "none"}`;
 }
 
 type Registration = Pick<RegisterDeploymentRequest, "url" | "release" | "force" | "breaking">;

@@ -10,25 +10,25 @@ const TABLES =
 
 export const sql: Command = defineCommand({
   description:
-    "Runs one SELECT over the views that docs/reference/sql.md describes. It sees everything up to the moment it is sent, and changes nothing. Each " +
-    "question mark is replaced by the next --parameter.",
-  args: [{ name: "statement", help: "the SELECT", optional: true }],
+    "Runs one read-only SELECT statement on the views described in docs/reference/sql.md. The query sees all changes made before it was sent. Each " +
+    "question mark is bound to the next --parameter.",
+  args: [{ name: "statement", help: "the SELECT statement", optional: true }],
   options: {
-    tables: { type: "boolean", help: "list the views with their columns" },
+    tables: { type: "boolean", help: "list the views and their columns" },
     parameter: {
       type: "string",
       short: "p",
       value: "VALUE",
       multiple: true,
-      help: "value for a question mark, as text",
+      help: "string value for a ? placeholder",
     },
-    csv: { type: "boolean", help: "print comma-separated values, with the column names first" },
+    csv: { type: "boolean", help: "print CSV with a header row" },
     ...connectionOptions,
   },
   examples: [
     {
       line: `holdfast sql "SELECT id, target, last_failure FROM sys_invocation WHERE status = 'paused'"`,
-      help: "what an operator has to look at",
+      help: "list paused invocations",
     },
     {
       line: `holdfast sql "SELECT status, count(*) FROM sys_invocation GROUP BY status" --json`,
@@ -36,17 +36,18 @@ export const sql: Command = defineCommand({
     },
     {
       line: 'holdfast sql "SELECT key, value_utf8 FROM state WHERE service_key = ?" -p ada',
-      help: "a parameter needs no quotes in the statement",
+      help: "use a parameter",
     },
-    { line: "holdfast sql --tables", help: "what can be queried" },
+    { line: "holdfast sql --tables", help: "list the available views" },
   ],
   async run({ args, options, out, environment }) {
     const [statement] = args;
-    if (options.tables && statement !== undefined) throw usageError("Give a statement or --tables, not both");
+    if (options.tables && statement !== undefined)
+      throw usageError("Specify a statement or --tables, not both");
     const query = options.tables ? TABLES : statement;
     if (query === undefined) {
-      const hint = "Write it in quotes. holdfast sql --tables lists what can be queried.";
-      throw usageError("A statement is missing", { hint });
+      const hint = "Pass the statement in quotes. Run holdfast sql --tables to list the available views.";
+      throw usageError("A SQL statement is required", { hint });
     }
     const client = connectTo(options, environment);
     const response = await client.admin.query({ query, parameters: options.parameter });

@@ -11,8 +11,8 @@ export const version: Command = defineCommand({
     server: { type: "boolean", help: "also print the version of the server" },
   },
   examples: [
-    { line: "holdfast version", help: "this program" },
-    { line: "holdfast version --server --json", help: "this program and the server, for scripts" },
+    { line: "holdfast version", help: "print the CLI version" },
+    { line: "holdfast version --server --json", help: "for scripts: print the CLI and server versions" },
   ],
   async run({ options, out, environment }) {
     const own = {

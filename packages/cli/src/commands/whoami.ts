@@ -2,10 +2,12 @@ import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { connectTo } from "../shared/connect-to.ts";
 
 export const whoami: Command = defineCommand({
-  description: "docs/operations/security.md#roles says what each role may do.",
+  description: "See docs/operations/security.md#roles for the permissions of each role.",
   args: [],
   options: connectionOptions,
-  examples: [{ line: "holdfast whoami --json | jq -r .role", help: "viewer, operator or admin" }],
+  examples: [
+    { line: "holdfast whoami --json | jq -r .role", help: "print the role: viewer, operator or admin" },
+  ],
   async run({ options, out, environment }) {
     const who = await connectTo(options, environment).admin.whoami();
     out.result(who, () => out.print(who.name === undefined ? who.role : `${who.name}, ${who.role}`));

@@ -19,10 +19,10 @@ export async function wipe(directory: string): Promise<void> {
   if (foreign !== undefined) {
     throw new CliError(
       "directory-not-wiped",
-      `${directory} contains "${foreign}", which is not a file of Holdfast`,
+      `${directory} contains "${foreign}", which is not a Holdfast file`,
       {
         exitCode: ExitCode.conflict,
-        hint: "--fresh deletes the content of the directory that --data names. Choose one that contains nothing else.",
+        hint: "--fresh deletes the contents of the --data directory. Use a directory that contains only Holdfast data.",
       },
     );
   }

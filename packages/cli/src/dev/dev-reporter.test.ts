@@ -25,5 +25,5 @@ test("log lines about unreachable services are hidden, and a pause is shown with
   assert.equal(printed, "holdfast │ the disk is full\n");
   printed = "";
   log("attempt 1 failed; paused", { by: "handler", status: "paused", invocation: "inv_1" });
-  assert.match(printed, /^holdfast │ Paused\. .*: holdfast invocations resume inv_1\n$/);
+  assert.match(printed, /^holdfast │ Invocation paused\. .*: holdfast invocations resume inv_1\n$/);
 });

@@ -50,7 +50,7 @@ export class DevReporter {
     this.#say("Holdfast is running", "green");
     this.#say(`  ingress  ${ingressUrl}`);
     this.#say(`  admin    ${adminUrl}`);
-    this.#say("  console  the admin address, in a browser");
+    this.#say("  console  open the admin URL in a browser");
     this.#say(`  data     ${shownLine(this.#short(data))}`);
   }
 
@@ -87,7 +87,7 @@ export class DevReporter {
       return;
     }
     this.#say(
-      `${unservedHeadline(report.total)}, and ${report.total === 1 ? "goes" : "go"} on when you save code that fits.`,
+      `${unservedHeadline(report.total)}. ${report.total === 1 ? "It resumes" : "They resume"} when you save compatible code.`,
       "yellow",
     );
     const { paint } = this.#out;
@@ -111,7 +111,7 @@ export class DevReporter {
     for (const line of shownLines(message).split("\n")) this.#say(`  ${line}`);
     for (const place of places) this.#say(`    ${shownLine(place)}`, "dim");
     if (hint !== undefined) this.#say(`  ${shownLine(hint)}`, "yellow");
-    this.#say("The server keeps running. Save the file to try again.");
+    this.#say("The server is still running. Save the file to retry.");
   }
 
   refused(failure: Failure): void {
@@ -123,14 +123,14 @@ export class DevReporter {
     if (this.#out.isJson) this.#out.jsonLine({ event: "exited", how, againMs });
     else
       this.#say(
-        `The process of your services ${how}. It is restarted, and its invocations continue.`,
+        `The services process ${how}. It will be restarted, and its invocations will resume.`,
         "yellow",
       );
   }
 
   moved(from: number, to: number): void {
     const message =
-      `Another program uses port ${from}, so your services are now on port ${to}. Invocations that started on port ${from} wait for it. ` +
+      `Port ${from} is in use by another program, so your services are now on port ${to}. Invocations that started on port ${from} are still waiting for that port. ` +
       "To move them: holdfast invocations move --deployment <deployment>";
     this.warning(message);
   }
@@ -142,7 +142,9 @@ export class DevReporter {
   log({ level, message, fields: { by = "engine", deployment, status, invocation } }: LogLine): void {
     if (level !== "info" && by === "engine" && deployment === undefined) this.warning(message);
     else if (status === "paused")
-      this.warning(`Paused. When the cause is mended: holdfast invocations resume ${String(invocation)}`);
+      this.warning(
+        `Invocation paused. Fix the cause, then run: holdfast invocations resume ${String(invocation)}`,
+      );
   }
 
   warning(message: string): void {

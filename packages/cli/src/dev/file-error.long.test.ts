@@ -43,7 +43,7 @@ for (const type of ["module", "commonjs"]) {
 
   test(`a missing package gets an install hint (${type})`, async () => {
     const { hint } = await errorOf('import "left-pad-nowhere/deep";', manifest);
-    assert.equal(hint, "Install it: npm install left-pad-nowhere");
+    assert.equal(hint, "Install the package: npm install left-pad-nowhere");
   });
 }
 
@@ -92,17 +92,18 @@ test("a project alias is never suggested as a package to install", (t) => {
   }
   assert.match(hintFor("@shop/money"), /npm install$/);
   assert.match(hintFor("@shop/unbuilt"), /build it first/);
-  for (const name of ["tools-nowhere", "lib"]) assert.equal(hintFor(name), `Install it: npm install ${name}`);
+  for (const name of ["tools-nowhere", "lib"])
+    assert.equal(hintFor(name), `Install the package: npm install ${name}`);
 });
 
 test("the error for a file without services lists its exports", async () => {
   const { message, places } = await errorOf("export const answer = 42;\n");
-  assert.match(message, /^services\.ts exports no services: it exports answer\./);
+  assert.match(message, /^services\.ts exports no services \(it exports answer\)\./);
   assert.deepEqual(places, []);
-  assert.match((await errorOf("export {};\n")).message, /exports nothing/);
-  assert.match((await errorOf(`${COMPILED}export const a = 1;`)).message, /it exports a\./);
+  assert.match((await errorOf("export {};\n")).message, /has no exports/);
+  assert.match((await errorOf(`${COMPILED}export const a = 1;`)).message, /it exports a\)/);
   const foreign = await errorOf('export const cart = { name: "cart", object: {} };\n');
-  assert.match(foreign.message, /exports services of Restate's SDK/);
+  assert.match(foreign.message, /exports Restate SDK services/);
 });
 
 test("a thrown value that is not an Error is shown as is", () => {

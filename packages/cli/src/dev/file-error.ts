@@ -47,6 +47,7 @@ function hintFor(error: Error): string | undefined {
     return missingPackageHint(failed);
   if (code === "ERR_REQUIRE_ASYNC_MODULE")
     return 'A CommonJS file imports a module that has a top-level await. Set "type": "module" in package.json, or use import().';
-  if (code === "EADDRINUSE") return "Another program uses the port. Choose another one with --service-port.";
+  if (code === "EADDRINUSE")
+    return "The port is in use by another program. Choose a different port with --service-port.";
   return undefined;
 }

@@ -52,16 +52,16 @@ export async function loadServices(file: string, onFile: OnFile = () => {}): Pro
   if (services.size > 0) return [...services];
   if (candidates.some(isOfRestate))
     throw new NoServicesError(
-      `${basename(file)} exports services of Restate's SDK, which holdfast dev does not run, and holdfast check cannot replay without executing steps. ` +
-        "Start each version at its own address and register it: open invocations stay on theirs until it has drained",
+      `${basename(file)} exports Restate SDK services, which holdfast dev cannot run and holdfast check cannot replay without executing steps. ` +
+        "Start each version at its own URL and register it. In-flight invocations stay on their version until they complete",
     );
   // A file that is compiled to CommonJS also gets all of its exports as the default export.
   const names = Object.keys(exports).filter(
     (name) => !Object.hasOwn(Object(exports[name]) as object, "__esModule"),
   );
   throw new NoServicesError(
-    `${basename(file)} exports no services: ${names.length === 0 ? "it exports nothing" : `it exports ${names.join(", ")}`}. ` +
-      "Export what service(), object() or workflow() returns",
+    `${basename(file)} exports no services (${names.length === 0 ? "it has no exports" : `it exports ${names.join(", ")}`}). ` +
+      "Export the return value of service(), object() or workflow()",
   );
 }
 

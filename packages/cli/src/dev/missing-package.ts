@@ -21,15 +21,15 @@ export function missingPackageHint({ specifier, importer }: FailedImport): strin
   if (!PACKAGE_NAME.test(name) || configsIn(folders).some((config) => isAliasIn(config, name))) {
     return (
       `"${specifier}" looks like an alias, but matches no file. Check "paths" and "baseUrl" in the tsconfig.json nearest to the ` +
-      'importing file, or "imports" in package.json. Aliases in the configuration of a bundler are not read.'
+      'importing file, or "imports" in package.json. Bundler aliases are not supported.'
     );
   }
   if (folders.some((folder) => existsSync(join(folder, "node_modules", name))))
     return `The package ${name} is installed, but does not contain this file. If it is a workspace package, build it first.`;
   const isListed = folders.some((folder) => textOf(join(folder, "package.json")).includes(`"${name}":`));
   return isListed
-    ? "It is in package.json. Install the dependencies: npm install"
-    : `Install it: npm install ${name}`;
+    ? "The package is listed in package.json. Install the dependencies: npm install"
+    : `Install the package: npm install ${name}`;
 }
 
 function isAliasIn(config: string, name: string): boolean {

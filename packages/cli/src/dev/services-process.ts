@@ -66,7 +66,7 @@ export class ServicesProcess {
     });
     const died = this.exited.then((how): StartOutcome => ({
       kind: "failed",
-      error: { message: `The process of the services file ${how} before it was ready`, places: [] },
+      error: { message: `The services process ${how} before it was ready`, places: [] },
     }));
     return Promise.race([outcome, died]);
   }
@@ -77,7 +77,7 @@ function untilExit(child: ChildProcess): Promise<string> {
     child.once("error", (error) => resolve(`could not be started: ${error.message}`));
     // Emitted after the last line of output, unlike "exit".
     child.once("close", (code: number | null, signal: NodeJS.Signals | null) =>
-      resolve(signal === null ? `ended with exit code ${code}` : `was ended by ${signal}`),
+      resolve(signal === null ? `exited with code ${code}` : `was terminated by ${signal}`),
     );
   });
 }

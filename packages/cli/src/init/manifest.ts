@@ -42,7 +42,7 @@ export function writeManifest(
 }
 
 function parse(text: string, file: string): Manifest {
-  let reason = "it holds no object";
+  let reason = "it does not contain a JSON object";
   try {
     const value: unknown = JSON.parse(text.replace(/^\uFEFF/, ""));
     if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Manifest;
@@ -51,6 +51,6 @@ function parse(text: string, file: string): Manifest {
   }
   throw new CliError("manifest-unreadable", `${file} cannot be read: ${reason}`, {
     exitCode: ExitCode.failed,
-    hint: "Correct it, or name another folder: holdfast init my-app",
+    hint: "Fix the file, or specify another directory: holdfast init my-app",
   });
 }

@@ -17,10 +17,10 @@ export const IGNORED = ["node_modules/", ".holdfast/"] as const;
 
 const SERVICES = `import { workflow } from "holdfast";
 
-/** Runs once per key, for example "shop-42". After a crash it continues behind the last step that has finished. */
+/** Runs once per key, for example "shop-42". After a crash, the workflow resumes after its last completed step. */
 export const deploy = workflow("deploy", async (ctx) => {
   const image = await ctx.run("build", () => build(ctx.key));
-  await ctx.sleep("20s"); // Time to end everything with kill -9.
+  await ctx.sleep("20s"); // Try kill -9 during this sleep, then restart.
   await ctx.run("switch traffic", () => switchTraffic(image));
   return \`\${image} is live\`;
 });
@@ -49,7 +49,7 @@ test("a release goes live", async (t) => {
   t.after(() => engine.close());
 
   const release = await engine.send(deploy, "shop-42");
-  await engine.advance("20s"); // The engine's clock moves; the test does not wait.
+  await engine.advance("20s"); // Advances the engine's clock without waiting.
 
   assert.equal(await release.attach(), "image-of-shop-42 is live");
 });

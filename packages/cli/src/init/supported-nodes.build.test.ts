@@ -168,7 +168,7 @@ function testServer(project: Project): void {
       (await sql(INVOCATION_LIST)).map(({ target }) => target),
       ["order/o1/run"],
     );
-    await assert.rejects(sql("SELECT * FROM main.invocations"), /may not use/);
+    await assert.rejects(sql("SELECT * FROM main.invocations"), /not allowed to use/);
   });
 
   it("checks the in-flight invocations against a services file", async () => {

@@ -69,7 +69,7 @@ function write(file: string, text: string): boolean {
   } catch (error) {
     throw new CliError("project-not-written", `Cannot write ${file}: ${(error as Error).message}`, {
       exitCode: ExitCode.failed,
-      hint: "Name a folder that you may write to: holdfast init my-app",
+      hint: "Specify a writable directory: holdfast init my-app",
       cause: error,
     });
   }

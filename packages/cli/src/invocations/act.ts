@@ -26,8 +26,8 @@ import { showSummaries } from "./summary-table.ts";
 
 export const selectionOptions = {
   ...filterOptions,
-  limit: { type: "string", short: "n", value: "N", help: "at most N invocations" },
-  "dry-run": { type: "boolean", help: "show what would be done, and do nothing" },
+  limit: { type: "string", short: "n", value: "N", help: "apply the action to at most N invocations" },
+  "dry-run": { type: "boolean", help: "show what would be done without doing it" },
   ...confirmOption,
   ...changeOptions,
 } as const satisfies OptionSpecs;
@@ -105,7 +105,8 @@ async function onOne(action: Action, id: string, options: SelectionValues): Prom
       isPlanShown: true,
     });
   }
-  if (cautions.length > 0 && !(await out.confirm(`${capitalized(action.name)} it?`))) return declined(out);
+  if (cautions.length > 0 && !(await out.confirm(`${capitalized(action.name)} the invocation?`)))
+    return declined(out);
   await actOnOne(action, id);
   return ExitCode.ok;
 }
@@ -135,7 +136,7 @@ function sentence(action: Action, response: InvocationActionResponse): string {
   const as = newInvocationId === undefined ? "" : ` as ${newInvocationId}`;
   const done = `${pastOf(action)}${as}${reason === undefined ? "" : `: ${shownLine(reason)}`}`;
   if (isDryRun === true) return `${id} would be ${done}`;
-  if (response.onlyResumed === true) return `${id} ${unchanged}, and was resumed`;
+  if (response.onlyResumed === true) return `${id} ${unchanged} and was resumed`;
   switch (outcome) {
     case "done":
       return `${id} ${done}`;
@@ -161,8 +162,8 @@ function filterJob(
   options: SelectionValues,
 ): Job {
   if (args.length === 0 && Object.keys(filter).length === 0) {
-    throw usageError(`Which invocations? holdfast invocations ${action.name} needs ids or a filter`, {
-      hint: "Give ids, an address such as service/key, or a filter such as --status paused.",
+    throw usageError(`holdfast invocations ${action.name} requires invocation IDs or a filter`, {
+      hint: "Specify IDs, an address such as service/key, or a filter such as --status paused.",
     });
   }
   const limit = options.limit === undefined ? undefined : readCount(options.limit, "--limit", 0);
@@ -233,7 +234,9 @@ async function onEach(action: Action, job: Job): Promise<ExitCode> {
     out.print(`${report.done} of ${report.matched} ${pastOf(action)}.`);
     const [first] = report.restarted ?? [];
     if (first !== undefined && !isNamed)
-      out.note(`To see a new run beside its old one: holdfast invocations compare ${first.newInvocationId}`);
+      out.note(
+        `To compare a new run with its original: holdfast invocations compare ${first.newInvocationId}`,
+      );
     noteRest(report, out);
   });
   return report.failedCount > 0 || report.stopped !== undefined ? ExitCode.failed : ExitCode.ok;
@@ -276,15 +279,15 @@ async function showMatches({ client, out }: Action, { requests }: Job): Promise<
 function nothing(action: Action, { hasUsualStatuses = false }: Job): ExitCode {
   const { out } = action;
   const looked = hasUsualStatuses
-    ? ` Without --status, only ${actionInfo(action.name).appliesTo.join(", ")} ones are looked for.`
+    ? ` Without --status, only these statuses match: ${actionInfo(action.name).appliesTo.join(", ")}.`
     : "";
   out.result({ action: action.name, matched: 0, done: 0, failedCount: 0, failed: [], finished: true }, () =>
-    out.print(`No invocation matches: nothing was ${pastOf(action)}.${looked}`),
+    out.print(`No matching invocations: nothing was ${pastOf(action)}.${looked}`),
   );
   return ExitCode.ok;
 }
 
 function declined(out: Output): ExitCode {
-  out.note("Nothing was done.");
+  out.note("No changes were made.");
   return ExitCode.failed;
 }

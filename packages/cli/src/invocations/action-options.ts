@@ -61,41 +61,43 @@ export async function readFields(
     else if (typeof text === "string" && kind !== "flag")
       fields[name] = await READERS[kind].read(text, `--${option}`, given);
     if (isRequired && fields[name] === undefined)
-      throw usageError(`holdfast invocations ${action} needs --${option}`, { hint: `--${option}: ${help}.` });
+      throw usageError(`holdfast invocations ${action} requires --${option}`, {
+        hint: `--${option}: ${help}.`,
+      });
   }
   if ("input" in fields && !isOneId(given.args))
-    throw usageError("--input is for one invocation: give its id, and no other", {
-      hint: "For many, change fields with --patch.",
+    throw usageError("--input requires exactly one invocation ID", {
+      hint: "To change input fields of several invocations, use --patch.",
     });
   const [one = "", other = ""] = actionInfo(action).notBoth ?? [];
   if (!(one in fields && other in fields)) return fields;
   const optionOf = (name: string): string => `--${actionInfo(action).fields[name]?.option}`;
-  throw usageError(`Give ${optionOf(one)} or ${optionOf(other)}, not both`);
+  throw usageError(`Specify ${optionOf(one)} or ${optionOf(other)}, not both`);
 }
 
 function readTime(text: string, option: string): string {
   const ms = parseInstant(text);
   if (ms !== undefined) return new Date(ms).toISOString();
-  throw usageError(`${option} "${text}" is not a time that exists and can be read in one way only`, {
-    hint: "Write 2026-11-24T06:00:00Z, or use --delay 3d.",
+  throw usageError(`${option} "${text}" is not a valid, unambiguous time`, {
+    hint: "Use a time such as 2026-11-24T06:00:00Z, or --delay 3d.",
   });
 }
 
 function readEdit(edit: string, _: string, { args, options }: Given): ActionValues["editedResult"] {
   const [, which, text = ""] = /^([^=]+)=(.*)$/s.exec(edit) ?? [];
   if (which === undefined) {
-    throw usageError(`--edit "${edit}" is not N=JSON`, {
-      hint: `Give the number of a command, as shown by describe, or the name of a step, and its new result: --edit 3='{"ok":true}'.`,
+    throw usageError(`--edit "${edit}" is not in the form N=JSON`, {
+      hint: `Specify a command number (as shown by describe) or a step name, and the new result: --edit 3='{"ok":true}'.`,
     });
   }
   const isNumber = /^\d{1,15}$/.test(which);
   if (isNumber && !isOneId(args))
-    throw usageError("--edit changes one invocation: give its id, and no other", {
-      hint: `For many, name the step: --edit charge='{"ok":true}'.`,
+    throw usageError("--edit with a command number requires exactly one invocation ID", {
+      hint: `To edit several invocations, use the step name: --edit charge='{"ok":true}'.`,
     });
   const value = parseJson(text, `result of ${isNumber ? "command" : "step"} ${which}`);
   if (options["from"] !== undefined)
-    throw usageError("--edit N keeps the journal up to command N: leave out --from");
+    throw usageError("--from cannot be used with --edit N, which keeps the journal up to command N");
   return isNumber ? { command: Number(which), value } : { step: which, value };
 }
 

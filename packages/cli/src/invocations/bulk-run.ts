@@ -53,13 +53,15 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
       const { matched, done, failedCount, dryRun, finished } = progress;
       last = progress;
       if (!finished)
-        out.progress(dryRun ? `${matched} found` : `${done + failedCount} of ${matched} found so far`);
+        out.progress(
+          dryRun ? `${matched} found` : `${done + failedCount} processed, ${matched} found so far`,
+        );
     }
   } catch (error) {
     const { error: code, message, exitCode } = failureOf(error);
     if (begun.dryRun || exitCode !== ExitCode.unreachable) throw error;
     // Repeating a bulk restart would also match the invocations that the first one created.
-    const hint = `Do not repeat the command: its job goes on when the server is back. See holdfast jobs describe ${begun.id}`;
+    const hint = `Do not repeat the command. The job resumes when the server is available again. To check its progress: holdfast jobs describe ${begun.id}`;
     throw new CliError(code, message, { exitCode, hint });
   }
   out.endProgress();
@@ -73,8 +75,8 @@ export function showSteps({ steps = [] }: Report, out: Output): void {
   out.list(steps, [
     ["STEP", ({ name }) => name, "shrinks"],
     ["KEPT", ({ kept }) => kept, "right"],
-    ["DONE AGAIN", ({ again }) => again, "right"],
-    ["WITH THE OLD KEY", ({ sameKey }) => sameKey, "right"],
+    ["REPEATED", ({ again }) => again, "right"],
+    ["SAME KEY", ({ sameKey }) => sameKey, "right"],
   ]);
   out.print();
 }
@@ -93,7 +95,7 @@ export function noteRest(
     out.note(
       action === "move"
         ? `${leftOutCount} already on the target deployment:`
-        : `${leftOutCount} skipped, so that nothing is done twice (--repeat includes those) or after it was called off:`,
+        : `${leftOutCount} skipped because they were cancelled or would repeat work (--repeat allows repeated work):`,
     );
     noteEach(
       leftOut.map(({ id, reason }) => `${id}  ${reason}`),
@@ -101,7 +103,7 @@ export function noteRest(
     );
   }
   if (failedCount > 0) {
-    out.note(dryRun ? `${failedCount} would be refused:` : `${failedCount} failed:`);
+    out.note(dryRun ? `${failedCount} would be rejected:` : `${failedCount} failed:`);
     noteEach(
       failed.map(({ id, message, code }) => `${id}  ${message}  (${code})`),
       out,
@@ -111,5 +113,5 @@ export function noteRest(
 
 function noteEach(lines: readonly string[], out: Output): void {
   for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${shownLine(line)}`);
-  if (lines.length > SHOWN_MAX) out.note(`  … --json lists ${lines.length} of them`);
+  if (lines.length > SHOWN_MAX) out.note(`  … use --json to list ${lines.length} of them`);
 }

@@ -82,13 +82,13 @@ function choicesOf(
   if (unknown === undefined) return words;
   throw usageError(`"${unknown}" is not ${one}`, {
     meant: { word: unknown, candidates },
-    hint: `The ${all} are: ${candidates.join(", ")}.`,
+    hint: `Valid ${all}: ${candidates.join(", ")}.`,
   });
 }
 
 function resultOf(text: string): "success" | "failure" {
   if (text === "success" || text === "failure") return text;
-  throw usageError(`"${text}" is not a result`, { hint: "Write success or failure." });
+  throw usageError(`"${text}" is not a valid result`, { hint: "Use success or failure." });
 }
 
 /** Parses a date, or a duration before now. */
@@ -97,7 +97,7 @@ export function instantOf(text: string, option: string, now: number): string {
   // The duration may reach beyond the range of `Date`.
   const time = new Date(ago === undefined ? (parseInstant(text) ?? Number.NaN) : now - ago);
   if (!Number.isNaN(time.getTime())) return time.toISOString();
-  throw usageError(`${option} "${text}" is neither a time nor a duration`, {
-    hint: "Write a time such as 2026-11-23T08:00:00Z, or a duration before now such as 90m.",
+  throw usageError(`${option} "${text}" is not a valid time or duration`, {
+    hint: "Use a time such as 2026-11-23T08:00:00Z, or a duration such as 90m (90 minutes ago).",
   });
 }

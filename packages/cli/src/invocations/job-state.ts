@@ -6,8 +6,8 @@ export function jobState(job: BulkProgress): string {
   const parts = [
     `${done} of ${matched} done`,
     ...(failedCount === 0 ? [] : [`${failedCount} failed`]),
-    ...(leftOutCount === 0 ? [] : [`${leftOutCount} left out`]),
-    ...(finished ? [] : ["it goes on"]),
+    ...(leftOutCount === 0 ? [] : [`${leftOutCount} skipped`]),
+    ...(finished ? [] : ["in progress"]),
     ...(stopped === undefined ? [] : [stopped]),
   ];
   return parts.join(", ");

@@ -14,11 +14,11 @@ export function planText({ reason, plan }: InvocationActionResponse, isDryRun: b
   return [
     ...(reason === undefined
       ? []
-      : [`Begins ${plan.fromCommand === 0 ? "at the input" : "again"}: ${reason}`]),
+      : [`Restarts${plan.fromCommand === 0 ? " from the beginning" : ""}: ${reason}`]),
     ...(changes.length === 0 ? [] : ["Input:"]),
     ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
     ...stepLines("Kept:", kept, keptCount),
-    ...stepLines("Done again:", again, againCount),
+    ...stepLines("Repeated:", again, againCount),
   ];
 }
 
@@ -28,7 +28,7 @@ function stepLines(title: string, steps: readonly RestartStep[], count: number):
     .slice(0, SHOWN_MAX)
     .map(
       ({ commandIndex, type, name, detail, failure, sameKey }) =>
-        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${sameKey === true ? "  with its old idempotency key" : ""}${failure === undefined ? "" : `  failed: ${failure}`}`,
+        `  ${commandIndex}  ${detail ?? `${type} ${name ?? ""}`}${sameKey === true ? "  with the same idempotency key" : ""}${failure === undefined ? "" : `  failed: ${failure}`}`,
     );
   return [title, ...lines, ...(count > lines.length ? [`  … and ${count - lines.length} more`] : [])];
 }

@@ -66,8 +66,8 @@ test("a duration is relative to now, and a timestamp is used as is", () => {
   const filter = filterOf({ ...none, after: "2h", before: "2029-12-31T23:30:00Z" }, NOW);
   assert.equal(filter.createdAfter, "2029-12-31T22:00:00.000Z");
   assert.equal(filter.createdBefore, "2029-12-31T23:30:00.000Z");
-  assert.throws(() => filterOf({ ...none, before: "yesterday" }, NOW), /neither a time nor a duration/);
-  assert.throws(() => filterOf({ ...none, result: "ok" }, NOW), /not a result/);
+  assert.throws(() => filterOf({ ...none, before: "yesterday" }, NOW), /not a valid time or duration/);
+  assert.throws(() => filterOf({ ...none, result: "ok" }, NOW), /not a valid result/);
 });
 
 test("a duration beyond the range of Date is rejected as a usage error", () => {

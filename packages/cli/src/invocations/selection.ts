@@ -14,7 +14,7 @@ export type Selection =
 const ID_PREFIX = "inv_";
 
 export const ADDRESS_HELP =
-  "id or its first characters (inv_1…), or service, service/handler, service/key, service/key/handler";
+  "invocation ID or ID prefix (inv_1…), or service, service/handler, service/key or service/key/handler";
 
 export async function selectionOf(
   args: readonly string[],
@@ -31,15 +31,15 @@ export async function selectionOf(
     return { kind: "ids", ids: [...new Set(ids)] };
   }
   if (other !== undefined) {
-    throw usageError(`"${address}" and "${other}" are two addresses, and only one is allowed`, {
-      hint: "Give one address at a time, or several ids.",
+    throw usageError(`Only one address is allowed, but got "${address}" and "${other}"`, {
+      hint: "Specify one address, or several IDs.",
     });
   }
   if (address === undefined) return { kind: "filter", filter };
   return { kind: "filter", filter: merged(await addressFilter(address, scope.client), filter) };
 }
 
-export const ONE_HELP = `${ADDRESS_HELP}: of several the newest`;
+export const ONE_HELP = `${ADDRESS_HELP}; if several match, the newest is used`;
 
 /** Returns the given id, or the id of the newest invocation at the given address. */
 export async function oneInvocation(
@@ -55,13 +55,15 @@ export async function oneInvocation(
     if (found.push(id) === 2) break;
   const [newest, other] = found;
   if (newest === undefined) {
-    throw new CliError("invocation-not-found", `There is no invocation of "${given}"`, {
+    throw new CliError("invocation-not-found", `No invocation found for "${given}"`, {
       exitCode: ExitCode.notFound,
-      hint: `Give an ${ADDRESS_HELP}. holdfast invocations list shows what is kept.`,
+      hint: `Specify an ${ADDRESS_HELP}. Run holdfast invocations list to see the retained invocations.`,
     });
   }
   if (other !== undefined)
-    out.note(`${newest} is the newest of several: holdfast invocations list shows the others.`);
+    out.note(
+      `Using ${newest}, the newest of several matches. Run holdfast invocations list to see the others.`,
+    );
   return newest;
 }
 
@@ -76,7 +78,7 @@ async function addressFilter(address: string, client: Client): Promise<Invocatio
   const info = await client.admin.services.get(service).catch((error: unknown) => {
     if (!(error instanceof HoldfastClientError) || error.code !== "service-not-found") throw error;
     throw usageError(
-      `No deployment serves "${service}" any more, so "${rest.join("/")}" may be a key or a handler`,
+      `No deployment serves "${service}", so it is unclear whether "${rest.join("/")}" is a key or a handler`,
       {
         hint: `Use --service ${service} --key … or --service ${service} --handler …`,
       },
@@ -97,7 +99,7 @@ export function targetFilter(info: ServiceInfo, rest: readonly string[]): Invoca
     if (rest.length === 1 && isHandler) return { service, handler: last };
     throw usageError(`Service "${service}" has no handler "${rest.join("/")}"`, {
       meant: { word: rest.join("/"), candidates: info.handlers.map(({ name }) => name) },
-      hint: `It has: ${info.handlers.map(({ name }) => name).join(", ")}. For a removed handler: --service ${service} --handler ${rest.join("/")}`,
+      hint: `Available handlers: ${info.handlers.map(({ name }) => name).join(", ")}. For a removed handler, use --service ${service} --handler ${rest.join("/")}`,
     });
   }
   if (!isHandler) return { service, key: rest.join("/") };
@@ -108,19 +110,19 @@ export function targetFilter(info: ServiceInfo, rest: readonly string[]): Invoca
 function merged(address: InvocationFilter, options: InvocationFilter): InvocationFilter {
   for (const name of ["service", "handler", "key"] as const) {
     if (address[name] === undefined || options[name] === undefined) continue;
-    throw usageError(`The address already contains the ${name}, and --${name} gives it again`, {
-      hint: `Leave --${name} out.`,
+    throw usageError(`The address already contains the ${name}, so --${name} cannot be used`, {
+      hint: `Omit --${name}.`,
     });
   }
   return { ...address, ...options };
 }
 
 function mixed(what: string): Error {
-  return usageError(`Ids cannot be combined with ${what}`, {
-    hint: "Give either ids, or an address with filters.",
+  return usageError(`IDs cannot be combined with ${what}`, {
+    hint: "Specify either IDs, or an address and filters.",
   });
 }
 
 function badAddress(address: string): Error {
-  return usageError(`"${address}" is not an address`, { hint: `Give an ${ADDRESS_HELP}.` });
+  return usageError(`"${address}" is not a valid address`, { hint: `Specify an ${ADDRESS_HELP}.` });
 }

@@ -19,7 +19,7 @@ type Extra = { readonly column: Column; readonly cell: (summary: InvocationSumma
 /** Optional columns, shown only if the list is sorted or filtered by them. */
 const EXTRAS: Readonly<Record<ExtraColumn, Extra>> = {
   duration: {
-    column: { title: "TOOK", align: "right" },
+    column: { title: "DURATION", align: "right" },
     cell: ({ createdAt, completedAt }) =>
       completedAt === undefined ? "" : formatDuration(Date.parse(completedAt) - Date.parse(createdAt), 2),
   },

@@ -176,8 +176,8 @@ export class Output {
   /** Asks for confirmation. If the session is not interactive, throws a usage error that asks for --yes. */
   async confirm(question: string): Promise<boolean> {
     if (!this.isInteractive) {
-      throw usageError(`This needs a confirmation: ${question}`, {
-        hint: "Add --yes to confirm it.",
+      throw usageError(`Confirmation required: ${question}`, {
+        hint: "Add --yes to confirm.",
       });
     }
     const { stdin, stderr } = this.#environment;

@@ -32,7 +32,7 @@ export function backupFailure(error: unknown, directory: string): unknown {
   if (error instanceof DirectoryNotEmptyError) {
     return new CliError("target-exists", error.message, {
       exitCode: ExitCode.conflict,
-      hint: "Nothing was changed. Choose a new directory, or move the old one away first.",
+      hint: "Nothing was changed. Choose a new directory, or move the existing one first.",
       cause: error,
     });
   }

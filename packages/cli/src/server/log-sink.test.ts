@@ -21,17 +21,17 @@ function printed(options: {
   const environment = { ...processEnvironment(), variables: {}, stdout: stream, stderr: stream };
   const out = new Output(environment, { json: options.json === true, noColour: true });
   const sink = logSink(options.format ?? "auto", { out, environment });
-  sink.write(role("b leads now, and this server follows"));
+  sink.write(role("b is now the leader, and this server is a follower"));
   text += "READY\n";
   sink.release();
   sink.write({ ...role("Something else"), level: "warn", kind: "warning" });
-  sink.write(role("This server leads now"));
+  sink.write(role("This server is now the leader"));
   return text;
 }
 
 test("on a terminal, a leader change is one short line, which is omitted during startup", () => {
   const [ready, warning, change, ...more] = printed({ isTTY: true }).trimEnd().split("\n");
-  assert.deepEqual([ready, change, more], ["READY", "14:05:09  This server leads now", []]);
+  assert.deepEqual([ready, change, more], ["READY", "14:05:09  This server is now the leader", []]);
   assert.match(warning ?? "", /^2\d{3}-\S+ \S+ warn +Something else$/);
 });
 

@@ -10,24 +10,24 @@ export const serverOptions = {
   log: {
     type: "string",
     value: "URL",
-    help: "share the log with other servers: postgres://… or nats://… (docs/operations/high-availability.md)",
+    help: "URL of a log shared with other servers: postgres://… or nats://… (docs/operations/high-availability.md)",
   },
   "ingress-port": {
     type: "string",
     value: "PORT",
-    help: `port for callers; default ${settings["ingress.port"].default}; 0: any free one`,
+    help: `ingress port; default ${settings["ingress.port"].default}; 0 picks a free port`,
   },
   "admin-port": {
     type: "string",
     value: "PORT",
-    help: `port for operators; default ${settings["admin.port"].default}; 0: any free one`,
+    help: `admin API port; default ${settings["admin.port"].default}; 0 picks a free port`,
   },
-  config: { type: "string", value: "FILE", help: "settings from a JSON file; default HOLDFAST_CONFIG" },
+  config: { type: "string", value: "FILE", help: "JSON settings file; default HOLDFAST_CONFIG" },
   set: {
     type: "string",
     value: "KEY=VALUE",
     multiple: true,
-    help: "any setting; docs/reference/configuration.md lists them",
+    help: "override a setting (see docs/reference/configuration.md)",
   },
 } as const satisfies OptionSpecs;
 

@@ -23,7 +23,7 @@ import { exitCodeOfFailure, startFailure } from "./start-failure.ts";
 const error = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
 const report = { file: "1.segment", offset: 100, position: 7, witness: "a later frame" };
 const damagedStore = new StoreCorruptError("row 7 is not", { file: "checkpoint.db", table: "objects" });
-const FULL = /^The disk with the data directory \/data is full\nFree some space/;
+const FULL = /^The disk that contains the data directory \/data is full\nFree up disk space/;
 
 /** Each case is an error, its expected code and exit code, and a pattern for its message and hint. */
 for (const [cause, code, exitCode, said] of [
@@ -37,12 +37,12 @@ for (const [cause, code, exitCode, said] of [
     new LogCorruptError("Lost", { ...report, file: SHARED_LOG }),
     "data-damaged",
     12,
-    /^Lost\nThe log's system/,
+    /^Lost\nThe system that stores the log/,
   ],
   [new LogVersionError("format 9"), "data-unsupported", 13, /format 9/],
   [new RecordVersionError("edition 1000"), "data-unsupported", 13, /edition 1000/],
   [new LogMovedError("The log has moved to /data"), "data-moved", 4, /--data/],
-  [new StoreUpgradeError("no room"), "data-not-upgraded", 70, /start again/],
+  [new StoreUpgradeError("no room"), "data-not-upgraded", 70, /restart the server/],
   [error("unable to open", { errcode: 14 }), "data-not-accessible", 70, /Cannot use the data in \/data/],
   [error("not ours", { code: "EACCES", syscall: "open" }), "data-not-accessible", 70, /Cannot use the data/],
   [error("disk I/O error", { errcode: 1034 }), "disk-failed", 70, /disk I\/O error/],
@@ -68,12 +68,16 @@ test("damaged data has a different exit code than a failure that a restart can f
 const file = (path) => writeFileSync(path, "the output of some other program\n");
 
 for (const [name, make, said, data = "."] of [
-  ["log", file, /log is a file, where Holdfast needs a folder\. Move it away/],
-  ["above", file, /above is a file, where Holdfast needs a folder/, "above/data"],
-  ["log", (path) => symlinkSync("not-mounted", path), /log is a link to not-mounted, which is no folder/],
+  ["log", file, /log is a file, but must be a directory\. Move it/],
+  ["above", file, /above is a file, but must be a directory/, "above/data"],
+  [
+    "log",
+    (path) => symlinkSync("not-mounted", path),
+    /log is a link to not-mounted, which is not a directory/,
+  ],
   ["log", (path) => symlinkSync("log", path), /log is a link to log/],
-  ["checkpoint.db-wal", mkdirSync, /-wal is a folder, where Holdfast needs a file/],
-  ["lock.db", file, /lock\.db\. It holds none of the data/],
+  ["checkpoint.db-wal", mkdirSync, /-wal is a directory, but must be a file/],
+  ["lock.db", file, /lock\.db was overwritten.*It contains no data/],
   ["moved", mkdirSync, /^Cannot use the data in .*EISDIR/],
 ] as const) {
   test(`an obstructing entry at ${name} is reported: ${said.source}`, async (t) => {

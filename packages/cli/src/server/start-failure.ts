@@ -20,7 +20,7 @@ import { ExitCode } from "../exit-code.ts";
 const OF_ANOTHER_VERSION = [LogVersionError, RecordVersionError, StoreFormatError];
 
 const DOCTOR_HINT =
-  "Nothing was changed. Copy the directory before you do anything else. holdfast doctor DIR shows what is damaged. " +
+  "Nothing was changed. Copy the directory before you do anything else, then run holdfast doctor DIR for details. " +
   "If the files were copied from a running server, use holdfast backup instead.";
 const IN_THE_WAY = ["EISDIR", "ENOTDIR", "ELOOP"];
 const SQLITE_READ_ONLY = 8;
@@ -37,7 +37,7 @@ export function startFailure(cause: unknown, directory: string): unknown {
   if (cause instanceof DirectoryMovedError) {
     return new CliError("data-moved", cause.message, {
       exitCode: ExitCode.conflict,
-      hint: "Start the server with --log and that address.",
+      hint: "Start the server with --log and the URL of the shared log.",
       cause,
     });
   }
@@ -57,42 +57,42 @@ export function startFailure(cause: unknown, directory: string): unknown {
       exitCode: ExitCode.dataUnsupported,
       hint:
         "Nothing was changed. Use the version of Holdfast that wrote the data, or a newer one. " +
-        "This older one can only open a backup from before the upgrade.",
+        "This version can only open a backup taken before the upgrade.",
       cause,
     });
   }
   if (cause instanceof StoreUpgradeError) {
     return new CliError("data-not-upgraded", cause.message, {
       exitCode: ExitCode.engineFailed,
-      hint: "The old store is unchanged. Remove the reason, and start again.",
+      hint: "The old store is unchanged. Fix the cause and restart the server.",
       cause,
     });
   }
   if (sqliteCode(cause) === SQLITE_FULL || isOutOfSpace(cause)) {
-    return new CliError("disk-full", `The disk with the data directory ${directory} is full`, {
+    return new CliError("disk-full", `The disk that contains the data directory ${directory} is full`, {
       exitCode: ExitCode.engineFailed,
-      hint: "Free some space there, and start again: nothing that was acknowledged is lost. df -h shows how full the disks are.",
+      hint: "Free up disk space and restart the server. No acknowledged data was lost. Run df -h to check disk usage.",
       cause,
     });
   }
   if (sqliteCode(cause) === SQLITE_IO_ERROR || (cause as NodeJS.ErrnoException).code === "EIO") {
-    return new CliError("disk-failed", `The disk with the data directory has an error: ${cause.message}`, {
+    return new CliError("disk-failed", `I/O error on the data directory's disk: ${cause.message}`, {
       exitCode: ExitCode.engineFailed,
-      hint: "Check the system's log (dmesg). Move the directory to a working disk, and start again: everything that was acknowledged is recovered.",
+      hint: "Check the system log (dmesg). Move the directory to a working disk and restart the server. All acknowledged data will be recovered.",
       cause,
     });
   }
   if (isForbidden(cause)) {
     return new CliError("data-not-accessible", `Cannot use the data in ${directory}: ${cause.message}`, {
       exitCode: ExitCode.engineFailed,
-      hint: "All files there must belong to the user that runs the server: chown -R changes that.",
+      hint: "All files in the directory must be owned by the user that runs the server. Use chown -R to change the owner.",
       cause,
     });
   }
   if (IN_THE_WAY.includes((cause as NodeJS.ErrnoException).code ?? "")) {
     return new CliError("data-not-accessible", `Cannot use the data in ${directory}: ${cause.message}`, {
       exitCode: ExitCode.engineFailed,
-      hint: "A folder is where a file is needed, or the other way round. Move away what Holdfast has not made there.",
+      hint: "A directory exists where a file is expected, or vice versa. Move anything that Holdfast did not create out of the data directory.",
       cause,
     });
   }
@@ -104,14 +104,14 @@ function sharedLogFailure(cause: Error): CliError | undefined {
   if (cause instanceof LogUnreachableError) {
     return new CliError("log-unreachable", cause.message, {
       exitCode: ExitCode.engineFailed,
-      hint: "Check the address and the network, or wait until it is there: a supervisor that starts the server again is right.",
+      hint: "Check the URL and the network. If the log is temporarily unavailable, it is safe to have a supervisor restart the server.",
       cause,
     });
   }
   if (cause instanceof LogMovedError) {
     return new CliError("data-moved", cause.message, {
       exitCode: ExitCode.conflict,
-      hint: "Start a server there, with --data and that directory. A new log needs another address.",
+      hint: "Start a server with --data and that directory. To create a new shared log, use a different URL.",
       cause,
     });
   }
@@ -119,8 +119,8 @@ function sharedLogFailure(cause: Error): CliError | undefined {
     return new CliError("data-damaged", cause.message, {
       exitCode: ExitCode.dataDamaged,
       hint:
-        "The log's system has lost entries, or was set back. Restore it to a newer state. If a database that was replaced runs again, stop it. " +
-        "To go on from what is left, stop all servers and remove their data directories: docs/operations/high-availability.md says what to expect.",
+        "The system that stores the log has lost entries or was restored to an earlier state. Restore it to a newer state. If a replaced database is running again, stop it. " +
+        "To continue with the remaining entries, stop all servers and remove their data directories. See docs/operations/high-availability.md.",
       cause,
     });
   }
@@ -152,16 +152,16 @@ function systemFailure(cause: Error): unknown {
   };
   const where = port === undefined ? (address ?? "") : `${address ?? ""}:${port}`;
   if (code === "EADDRINUSE") {
-    return new CliError("address-in-use", `Another program already listens on ${where}`, {
+    return new CliError("address-in-use", `Another program is already listening on ${where}`, {
       exitCode: ExitCode.addressUnavailable,
-      hint: "Stop that program, or choose another port: --ingress-port, --admin-port, or cluster.port between servers. 0 takes any free one.",
+      hint: "Stop that program, or choose another port with --ingress-port, --admin-port or the cluster.port setting. Port 0 picks a free port.",
       cause,
     });
   }
   if (syscall === "listen" || syscall === "bind") {
     return new CliError("address-unavailable", `Cannot listen on ${where}: ${code}`, {
       exitCode: ExitCode.addressUnavailable,
-      hint: "Use an address of this machine. Ports below 1024 need root.",
+      hint: "Use an address that belongs to this machine. Ports below 1024 require root.",
       cause,
     });
   }

@@ -40,7 +40,7 @@ export function printCheck(out: Output, report: CheckReport): void {
     out.print(
       out.paint(
         "yellow",
-        shownLine(`Not checked, because the new code does not have the service: ${unchecked.join(", ")}.`),
+        shownLine(`Not checked, because the new code does not include the service: ${unchecked.join(", ")}.`),
       ),
     );
     out.print(
@@ -50,12 +50,13 @@ export function printCheck(out: Output, report: CheckReport): void {
   printGroups(out, groups);
   printSchedules(out, findings);
   const notes = checkNotes(report).map((note) => shownLine(note));
-  if (report.stop > 0) notes.push("A replay ends at the first difference, so check again after each edit.");
+  if (report.stop > 0)
+    notes.push("A replay stops at the first difference, so run the check again after each edit.");
   if (goOn > 0)
     notes.push(
       out.paint(
         "dim",
-        "A check does not cover code after the next step, or code that reads the outside world between steps.",
+        "The check does not cover code after the next step, or code that reads external state between steps.",
       ),
     );
   if (notes.length > 0) out.print();
@@ -70,16 +71,17 @@ function printSchedules(out: Lines, findings: CheckReport["schedules"]["findings
     printFields(out, [
       ["handler", `${service}/${handler}`],
       ["detail", detail],
-      ["what to do", edit],
+      ["suggested fix", edit],
     ]);
   }
   if (findings.length > GROUPS_SHOWN)
-    out.print(`\n--json has ${findings.length - GROUPS_SHOWN} more schedules.`);
+    out.print(`\nUse --json to see ${findings.length - GROUPS_SHOWN} more schedules.`);
 }
 
 export function printGroups(out: Lines, groups: readonly CheckGroup[]): void {
   for (const group of groups.slice(0, GROUPS_SHOWN)) printGroup(out, group);
-  if (groups.length > GROUPS_SHOWN) out.print(`\n--json has ${groups.length - GROUPS_SHOWN} more causes.`);
+  if (groups.length > GROUPS_SHOWN)
+    out.print(`\nUse --json to see ${groups.length - GROUPS_SHOWN} more causes.`);
 }
 
 function printGroup(out: Lines, group: CheckGroup): void {
@@ -98,8 +100,8 @@ function printGroup(out: Lines, group: CheckGroup): void {
       return [name, listed(shown, distinct)] as const;
     }),
     [count === 1 ? "invocation" : "invocations", listed(ids, count)],
-    [count === 1 ? "detail" : "in the first", detail],
-    ["what to do", edit],
+    [count === 1 ? "detail" : "example", detail],
+    ["suggested fix", edit],
   ]);
 }
 

@@ -43,7 +43,7 @@ function address(
   const url = URL.parse(given);
   if (url?.protocol === "http:" || url?.protocol === "https:") return given;
   const where = option === undefined ? `HOLDFAST_${name.toUpperCase().replace("-", "_")}` : `--${name}`;
-  throw usageError(`${where} is "${given}", which is not an HTTP address`, {
-    hint: "Write it with http:// or https://, e.g. http://localhost:9070.",
+  throw usageError(`${where} is "${given}", which is not an HTTP URL`, {
+    hint: "The URL must start with http:// or https://, e.g. http://localhost:9070.",
   });
 }

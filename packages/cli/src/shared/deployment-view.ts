@@ -13,16 +13,16 @@ export function statusCell({ status, reachability }: DeploymentInfo): Cell {
 export function showDeployment(deployment: DeploymentInfo, out: Output): void {
   const { id, url, wire, sdk, runtime, createdAt, activeInvocations, reachability } = deployment;
   out.fields([
-    ["Id", id],
-    ["URL", url ?? "(in the server)"],
+    ["ID", id],
+    ["URL", url ?? "(in-process)"],
     ["Status", statusCell(deployment)],
     ["Active invocations", String(activeInvocations)],
     ["Last error", reachability.lastError],
     ["Release", deployment.release],
     ["Created", fullTime(createdAt, out.now)],
-    ["Wire", wire],
+    ["Transport", wire],
     ["SDK", `${sdk} on ${runtime}`],
-    ["Sent headers", deployment.additionalHeaders?.join(", ")],
+    ["Request headers", deployment.additionalHeaders?.join(", ")],
     ...Object.entries(deployment.metadata ?? {}).map(([name, value]) => [`Metadata ${name}`, value] as const),
   ]);
   out.heading("Services");
@@ -54,8 +54,8 @@ export function showChanges(changes: readonly ServiceChange[], out: Output): voi
 
 function detailsOf({ change, handlersAdded, handlersRemoved, warnings }: ServiceChange): string {
   return [
-    ...(handlersAdded.length > 0 && change !== "added" ? [`new: ${handlersAdded.join(", ")}`] : []),
-    ...(handlersRemoved.length > 0 ? [`gone: ${handlersRemoved.join(", ")}`] : []),
+    ...(handlersAdded.length > 0 && change !== "added" ? [`added: ${handlersAdded.join(", ")}`] : []),
+    ...(handlersRemoved.length > 0 ? [`removed: ${handlersRemoved.join(", ")}`] : []),
     ...warnings,
   ].join("; ");
 }

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { parseJson, readValue } from "./json-input.ts";
 
 it("rejects an integer that the command would round, and accepts the forms that it suggests", async () => {
-  const rounds = /has the integer 9007199254740993, which JavaScript rounds/;
+  const rounds = /contains the integer 9007199254740993, which JavaScript rounds/;
   await assert.rejects(readValue('{"id":9007199254740993}', "input", {}), rounds);
   assert.throws(() => parseJson("[9007199254740993]", "value"), rounds);
   const exact = '["9007199254740993", {"$bigint":"9007199254740993"}]';

@@ -22,7 +22,7 @@ export async function readValue(
     return decodeValue(new TextEncoder().encode(text));
   } catch (error) {
     throw usageError(`The ${what} cannot be read: ${messageOf(error)}`, {
-      hint: "An object with a single key that begins with $ is a special value, e.g. a date: see docs/internals/decisions/protocol-values.md.",
+      hint: "An object whose only key starts with $ encodes a special value, such as a date. See docs/internals/decisions/protocol-values.md.",
     });
   }
 }
@@ -43,7 +43,7 @@ export function parseJson(text: string, what: string): unknown {
   // JSON.parse turns 1e999 into Infinity, which JSON.stringify would then write as null.
   JSON.stringify(value, (_, part: unknown) => {
     if (part === Infinity || part === -Infinity)
-      throw usageError(`The ${what} has a number that is too large`);
+      throw usageError(`The ${what} contains a number that is too large`);
     return part;
   });
   return value;
@@ -64,14 +64,14 @@ function parseSyntax(text: string, what: string): unknown {
     // Suggested commands use VALUE as a placeholder. The usual hint to quote it would make the user submit that literal
     // string as a decision.
     if (text === "VALUE")
-      throw usageError("VALUE stands for your answer", {
-        hint: `Put JSON in its place, such as true or '"yes"'.`,
+      throw usageError("VALUE is a placeholder", {
+        hint: `Replace it with a JSON value, such as true or '"yes"'.`,
       });
     const isWord = /^[^\s{}[\]"]+$/.test(text);
-    throw usageError(`The ${what} is not JSON: ${messageOf(error)}`, {
+    throw usageError(`The ${what} is not valid JSON: ${messageOf(error)}`, {
       hint: isWord
-        ? `Write a text with its quotes: '"${text}"'.`
-        : `Put it in single quotes, so that the shell keeps its double quotes: '{"name":"Ada"}'.`,
+        ? `A JSON string must include its double quotes: '"${text}"'.`
+        : `Wrap the JSON in single quotes so that the shell keeps the double quotes: '{"name":"Ada"}'.`,
     });
   }
 }
@@ -103,7 +103,7 @@ async function readAll(what: string, { stdin }: Environment): Promise<string> {
 function textOf(bytes: Uint8Array, what: string): string {
   const text = decodeText(bytes);
   if (text !== undefined) return text;
-  throw usageError(`The ${what} is neither UTF-8 nor UTF-16, so some of its letters would be lost`, {
+  throw usageError(`The ${what} is not valid UTF-8 or UTF-16, so some characters would be lost`, {
     hint: "Save it as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE",
   });
 }

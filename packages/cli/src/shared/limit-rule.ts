@@ -6,7 +6,7 @@ import type { ArgumentSpec, OptionSpecs } from "../command.ts";
 
 export const patternArg: ArgumentSpec = {
   name: "pattern",
-  help: 'a scope, or a scope with parts of a limit key: scope/a/b; "*" matches any part',
+  help: 'a scope, optionally followed by a limit key (scope/a/b); "*" matches any segment',
   optional: true,
 };
 
@@ -14,31 +14,31 @@ export const handlerOption = {
   handler: {
     type: "string",
     value: "NAME",
-    help: "instead of a pattern: a service (mail/*), a handler (mail/send) or a key (cart/ada/*), which all callers share",
+    help: "limit a service (mail/*), handler (mail/send) or key (cart/ada/*) across all callers, instead of a scope",
   },
 } as const satisfies OptionSpecs;
 
 export function readPattern(scope: string | undefined, handler: string | undefined): string {
   if (handler === undefined && scope !== undefined) return scope;
   if (handler !== undefined && scope === undefined) return HANDLER_RULE + handler;
-  throw usageError("A rule names either scopes or a handler", {
+  throw usageError("Specify either a scope pattern or --handler", {
     hint: "For example: '*' for each scope, or --handler 'mail/*' for a service",
   });
 }
 
 export const pausedArg: ArgumentSpec = {
   name: "name",
-  help: "a service (billing), a handler (billing/charge) or the key of an object or workflow (cart/ada/*)",
+  help: "a service (billing), a handler (billing/charge), or an object or workflow key (cart/ada/*)",
   optional: true,
 };
 
 export const pausedOption = {
-  scope: { type: "string", value: "SCOPE", help: "instead of a name: a scope, or scope/limit-key" },
+  scope: { type: "string", value: "SCOPE", help: "select a scope or scope/limit-key instead of a name" },
 } as const satisfies OptionSpecs;
 
 export function readPaused(name: string | undefined, scope: string | undefined): string {
   if ((name === undefined) !== (scope === undefined)) return readPattern(scope, name);
-  throw usageError("Name either a service, handler or key, or a scope", {
+  throw usageError("Specify either a service, handler or key, or --scope", {
     hint: "For example: billing, billing/charge, 'cart/ada/*', or --scope acme",
   });
 }
@@ -50,7 +50,7 @@ export function shownName({ pattern, handler }: Pick<LimitRuleInfo, "pattern" | 
 export function shownLimit(rule: LimitRuleInfo): string {
   if (rule.afterPause === undefined) return plainText(rule);
   const pause = ruleText({ concurrency: 0, refuse: rule.refuse === true });
-  return rule.afterPause === null ? pause : `${pause}; afterwards ${ruleText(rule.afterPause)}`;
+  return rule.afterPause === null ? pause : `${pause}; after resuming: ${ruleText(rule.afterPause)}`;
 }
 
 /** A rule that has only a concurrency limit is shown as that number. */

@@ -9,7 +9,7 @@ export function objectAddress(text: string): ObjectAddress {
   const service = text.slice(0, Math.max(0, slash));
   const key = text.slice(slash + 1);
   if (service !== "" && key !== "") return { service, key };
-  throw usageError(`"${text}" is not the address of an object or workflow`, {
-    hint: "Write service/key, e.g. counter/visits.",
+  throw usageError(`"${text}" is not a valid object or workflow address`, {
+    hint: "Use service/key, e.g. counter/visits.",
   });
 }

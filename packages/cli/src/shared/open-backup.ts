@@ -19,20 +19,20 @@ export async function openBackup(source: string, environment: Environment): Prom
   }
   const path = resolve(environment.directory, source);
   const found = statSync(path, { throwIfNoEntry: false });
-  if (found === undefined) throw notFound(`There is no file ${path}`);
+  if (found === undefined) throw notFound(`File not found: ${path}`);
   if (found.isDirectory()) return newest(new BackupDirectory(path), path);
   return { name: path, contents: createReadStream(path) as AsyncIterable<Buffer> };
 }
 
 async function newest(place: BackupPlace, address: string): Promise<OpenedBackup> {
   const name = (await place.list()).at(-1);
-  if (name === undefined) throw notFound(`There is no backup in ${address}`);
+  if (name === undefined) throw notFound(`No backup found in ${address}`);
   return { name: `${address.replace(/\/+$/, "")}/${name}`, contents: await place.read(name) };
 }
 
 function notFound(message: string): CliError {
   return new CliError("backup-not-found", message, {
     exitCode: ExitCode.notFound,
-    hint: "Their names begin with holdfast- and their time, and end with .tar. Any other file can be named itself.",
+    hint: "Backup files are named holdfast-TIME.tar. To use a file with another name, specify its full path.",
   });
 }

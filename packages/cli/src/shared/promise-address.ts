@@ -28,8 +28,8 @@ export const promiseArgs: readonly ArgumentSpec[] = [
  */
 export function settledArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
   return [
-    { name: "workflow", help: `${OBJECT_HELP}; or the id of an awakeable (sign_1…)` },
-    { name: "promise", help: "the name of the promise; an awakeable has none", optional: true },
+    { name: "workflow", help: `${OBJECT_HELP}; or an awakeable ID (sign_1…)` },
+    { name: "promise", help: "the name of the promise; omit it for an awakeable", optional: true },
     { ...value, optional: true },
   ];
 }
@@ -41,15 +41,19 @@ export function awakeableIn(
   const [id = "", text, ...rest] = args;
   if (parseAwakeableId(id) === undefined) return undefined;
   if (rest.length === 0) return { id, text };
-  throw usageError("An awakeable has no name: write its id, then the value");
+  throw usageError("An awakeable has no name: specify its ID, followed by the value");
 }
 
 export function reportAwakeable(id: string, isFirst: boolean, out: Output): ExitCode {
   if (!isFirst) {
-    throw new CliError("promise-already-completed", `${id} is settled already, or its invocation has ended`, {
-      exitCode: ExitCode.conflict,
-      hint: "An outcome never changes.",
-    });
+    throw new CliError(
+      "promise-already-completed",
+      `${id} is already settled, or its invocation has completed`,
+      {
+        exitCode: ExitCode.conflict,
+        hint: "An awakeable can be settled only once.",
+      },
+    );
   }
   out.result({ settled: "now", awakeable: id }, () => out.print("settled"));
   return ExitCode.ok;
@@ -66,7 +70,7 @@ export type PromiseAddress = ObjectAddress & { readonly name: string };
 type Peek = PromisePeek<unknown>;
 
 export function promiseAddress(args: readonly string[]): PromiseAddress {
-  if (args[1] === undefined) throw usageError("The name of the promise is missing");
+  if (args[1] === undefined) throw usageError("A promise name is required");
   return { ...objectAddress(args[0] ?? ""), name: args[1] ?? "" };
 }
 

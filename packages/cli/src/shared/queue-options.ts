@@ -8,23 +8,23 @@ export const queueOptions = {
   priority: {
     type: "string",
     value: "N",
-    help: "from -10 to 10: a call counts as that many minutes older in its queue",
+    help: "from -10 to 10; a call is queued as if it had arrived N minutes earlier",
   },
   "expire-after": {
     type: "string",
     value: "DURATION",
-    help: "a call fails if it has not begun this long after it was due; 0: unless it can begin at once",
+    help: "fail a call that has not started this long after it was due; 0 fails it unless it can start immediately",
   },
   debounce: {
     type: "string",
     value: "DURATION",
-    help: "a call starts after this time, unless a newer one of its group takes its place",
+    help: "delay a call by this duration; a newer call in the same group replaces it",
   },
-  "debounce-max": { type: "string", value: "DURATION", help: "longest time that debounce puts a start off" },
+  "debounce-max": { type: "string", value: "DURATION", help: "maximum total delay that debounce can add" },
   singleton: {
     type: "string",
     value: "drop|replace",
-    help: "one call of a group at a time: a new one is dropped, or cancels the other and takes its place",
+    help: "allow one call per group at a time: drop the new call, or cancel and replace the existing one",
   },
 } as const satisfies OptionSpecs;
 

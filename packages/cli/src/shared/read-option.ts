@@ -8,14 +8,14 @@ export function readCount(text: string | undefined, option: string, fallback: nu
   if (text === undefined) return fallback;
   const count = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (count > 0) return count;
-  throw usageError(`${option} "${text}" is not a whole number of at least 1`);
+  throw usageError(`${option} "${text}" is not a positive integer`);
 }
 
 /** Parses an integer of at least 0. */
 export function readIndex(text: string | undefined, option: string): number | undefined {
   if (text === undefined) return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw usageError(`${option} "${text}" is not a whole number of at least 0`);
+  throw usageError(`${option} "${text}" is not a non-negative integer`);
 }
 
 /** Parses a port. 0 means any free port. */
@@ -23,8 +23,8 @@ export function readPort(text: string | undefined, option: string): number | und
   if (text === undefined) return undefined;
   const port = /^\d{1,5}$/.test(text) ? Number(text) : Number.NaN;
   if (port <= 65_535) return port;
-  throw usageError(`${option} "${text}" is not a port`, {
-    hint: "Ports are 0 to 65535; 0 takes any free one.",
+  throw usageError(`${option} "${text}" is not a valid port`, {
+    hint: "Use a port from 0 to 65535. Port 0 picks a free port.",
   });
 }
 
@@ -39,8 +39,8 @@ export function choiceOf<const T extends string>(choices: readonly T[], text: st
 export function readDuration(text: string | undefined, option: string): Duration | undefined {
   if (text === undefined) return undefined;
   if (parseDuration(text) !== undefined) return text as Duration;
-  const hint = durationAmbiguity(text) ?? "Write 90s, 1h30m, 3d or PT1H30M";
-  throw usageError(`${option} "${text}" is not a duration`, { hint: `${hint}.` });
+  const hint = durationAmbiguity(text) ?? "Use a duration such as 90s, 1h30m, 3d or PT1H30M";
+  throw usageError(`${option} "${text}" is not a valid duration`, { hint: `${hint}.` });
 }
 
 /** Parses any number of headers of the form "name: value". */
@@ -56,5 +56,5 @@ export function readPairs(texts: readonly string[], option: string): Readonly<Re
 function splitAt(text: string, separator: string, option: string, form: string): [string, string] {
   const at = text.indexOf(separator);
   if (at > 0) return [text.slice(0, at).trim(), text.slice(at + 1).trim()];
-  throw usageError(`${option} "${text}" does not have the form ${form}`);
+  throw usageError(`${option} "${text}" is not in the form ${form}`);
 }

@@ -27,7 +27,7 @@ export async function registerChecked(
     ? await checked(deployments, request, out)
     : undefined;
   if (check !== undefined && hasVerdicts(check) && !out.isJson) {
-    out.print("The open invocations, replayed against this code:");
+    out.print("Replay check of in-flight invocations against this code:");
     printCheck(out, withoutOtherServices(check));
     for (const sentence of takeOverSentences(planned, check)) out.print(shownLine(sentence));
     out.print();
@@ -41,7 +41,7 @@ async function checked(
   { url, additionalHeaders }: RegisterDeploymentRequest,
   out: Output,
 ): Promise<CheckReport | undefined> {
-  out.progress("Replaying the open invocations…");
+  out.progress("Replaying in-flight invocations…");
   try {
     return await deployments.check({
       url,
@@ -49,7 +49,7 @@ async function checked(
     });
   } catch (error) {
     if (!(error instanceof HoldfastClientError)) throw error;
-    out.note(`The open invocations were not checked: ${shownLine(error.message)}`);
+    out.note(`In-flight invocations were not checked: ${shownLine(error.message)}`);
     return undefined;
   } finally {
     out.endProgress();

@@ -11,7 +11,7 @@ export const versionOption = {
   "expect-version": {
     type: "string",
     value: "N",
-    help: "refuse the change (exit code 4) if the state no longer has this version, which get shows",
+    help: "fail with exit code 4 unless the state has this version (see state get)",
   },
 } as const satisfies OptionSpecs;
 

@@ -4,7 +4,7 @@ import { splitTag, TAG_NAME_RULE, type TagInfo, type Tags } from "@holdfast/prot
 import { usageError } from "../cli-error.ts";
 import type { Output } from "../output/output.ts";
 
-export const TARGET_HELP = "service, or service/handler";
+export const TARGET_HELP = "service or service/handler";
 
 /** Parses arguments of the form NAME=VALUE. `example` is shown in the error hint. */
 export function readTags(words: readonly string[], example: string): Tags {
@@ -12,8 +12,10 @@ export function readTags(words: readonly string[], example: string): Tags {
   for (const word of words) {
     const [name, value] = splitTag(word) ?? [];
     if (name === undefined || value === undefined || value === "")
-      throw usageError(`"${word}" is not a tag`, { hint: `Write ${example}. A name is ${TAG_NAME_RULE}.` });
-    if (tags.has(name)) throw usageError(`The tag "${name}" is given twice, and it has only one value`);
+      throw usageError(`"${word}" is not a valid tag`, {
+        hint: `Use the form ${example}. A tag name is ${TAG_NAME_RULE}.`,
+      });
+    if (tags.has(name)) throw usageError(`Tag "${name}" is specified twice, but can have only one value`);
     tags.set(name, value);
   }
   return Object.fromEntries(tags);
@@ -22,7 +24,7 @@ export function readTags(words: readonly string[], example: string): Tags {
 export function tagTarget(address: string): { readonly service: string; readonly handler?: string } {
   const [service = "", handler, more] = address.split("/");
   if (service === "" || handler === "" || more !== undefined)
-    throw usageError(`"${address}" is not a ${TARGET_HELP}`);
+    throw usageError(`"${address}" is not in the form ${TARGET_HELP}`);
   return handler === undefined ? { service } : { service, handler };
 }
 
@@ -31,12 +33,12 @@ export function showTagInfos(infos: readonly TagInfo[], out: Output): void {
     out.list(
       infos,
       [
-        ["OF", ({ service, handler }) => (handler === undefined ? service : `${service}/${handler}`)],
+        ["TARGET", ({ service, handler }) => (handler === undefined ? service : `${service}/${handler}`)],
         ["TAG", ({ name }) => name],
-        ["FROM", ({ path }) => path ?? "computed, at the first attempt", "shrinks"],
+        ["SOURCE", ({ path }) => path ?? "computed in the first attempt", "shrinks"],
         ["SET BY", ({ setBy }) => setBy],
       ],
-      "There are no tags. Give a handler the option tags, or see holdfast help tags set.",
+      "No tags found. Set the tags option on a handler, or see holdfast help tags set.",
     ),
   );
 }

@@ -7,7 +7,7 @@ import type { OptionSpecs } from "../command.ts";
 import type { Output } from "../output/output.ts";
 
 export const watchOption = {
-  watch: { type: "boolean", short: "w", help: "show it again whenever something has changed, until Ctrl+C" },
+  watch: { type: "boolean", short: "w", help: "refresh the output on every change, until Ctrl-C" },
 } as const satisfies OptionSpecs;
 
 const AGAIN_MS = 1_000;
@@ -39,7 +39,7 @@ export async function showWhile(
     } catch (error) {
       const isAway = error instanceof HoldfastClientError && error.code === "unreachable";
       if (!isAway || !hasShown) throw error;
-      out.progress(`${error.message}. Trying again`);
+      out.progress(`${error.message}. Retrying`);
       await wait(AGAIN_MS);
     }
   }

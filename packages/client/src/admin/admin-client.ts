@@ -224,7 +224,7 @@ export class AdminClient {
   async backup(): Promise<BackupStream> {
     const response = await this.#transport.send(["backup"]);
     const contents = response.body ?? new Response("").body;
-    if (contents === null) throw new TypeError("This runtime has no streams");
+    if (contents === null) throw new TypeError("This runtime does not support streams");
     return { bytes: Number(response.headers.get("content-length")), contents };
   }
 
@@ -397,7 +397,9 @@ class DeploymentAdmin {
 
 function addressOf({ id, url }: DeploymentInfo): string {
   if (url !== undefined) return url;
-  throw new TypeError(`${id} is served by the server's own process, and is its newest whenever that starts.`);
+  throw new TypeError(
+    `${id} runs in the server's own process, and becomes the newest deployment whenever that process starts.`,
+  );
 }
 
 /** Options for `admin.services.send`. */

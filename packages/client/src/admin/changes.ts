@@ -36,10 +36,10 @@ export async function* followChanges(
       if (line.changes > last.changes) yield { isOfInvocation };
       last = line;
     }
-    throw lost("it was closed");
+    throw lost("the server closed it");
   } catch (error) {
     if (signal?.aborted === true) return;
-    throw error instanceof HoldfastClientError ? error : lost("it broke", error);
+    throw error instanceof HoldfastClientError ? error : lost("a network error occurred", error);
   } finally {
     own.abort();
   }
@@ -62,7 +62,7 @@ async function* linesOf({ body }: Response): AsyncGenerator<ChangeLine, void, un
 async function inTime<Value>(wanted: Promise<Value>): Promise<Value> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(lost("nothing came for a while")), SILENT_MS);
+    timer = setTimeout(() => reject(lost("it timed out")), SILENT_MS);
   });
   try {
     return await Promise.race([wanted, late]);
@@ -74,10 +74,10 @@ async function inTime<Value>(wanted: Promise<Value>): Promise<Value> {
 }
 
 function lost(reason: string, cause?: unknown): HoldfastClientError {
-  return new HoldfastClientError(`The connection for changes was lost: ${reason}`, {
+  return new HoldfastClientError(`The connection to the change stream was lost: ${reason}`, {
     code: "unreachable",
     status: 0,
-    hint: "Connect again, and read anew what you need: changes may have been missed.",
+    hint: "Reconnect and reload your data, because changes may have been missed.",
     source: "client",
     ...(cause === undefined ? {} : { cause }),
   });

@@ -21,10 +21,10 @@ export async function handOver(transport: Transport): Promise<ClusterInfo> {
     const isWhole = (now: ClusterInfo): boolean => now.servers.length >= before.servers.length;
     return lookFor(transport, FOLLOW_MS_MAX, isWhole);
   }
-  throw new HoldfastClientError("The same server still leads, a minute after it was asked to hand over", {
+  throw new HoldfastClientError("The leader did not change within one minute of the handover request", {
     code: "not-ready",
     status: 0,
-    hint: "Its log says what it is busy with.",
+    hint: "Check the leader's log for the cause.",
     source: "client",
   });
 }

@@ -285,7 +285,7 @@ export class InvocationAdmin implements ActionMethods {
       isRepeatable: true,
     };
     const { body } = await this.#transport.send(["journals"], request);
-    if (body === null) throw new TypeError("This runtime has no streams");
+    if (body === null) throw new TypeError("This runtime does not support streams");
     return body;
   }
 }

@@ -9,6 +9,7 @@ import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Moment } from "../parts/names.tsx";
+import { actionText } from "./action-text.ts";
 import { auditWords, PERIODS, readAuditQuery, type AuditQuery } from "./audit-query.ts";
 
 const PATH = ["audit"];
@@ -35,18 +36,16 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
     path: `/audit${queryText({ ...filter(at) })}`,
   };
   return (
-    <Page title="Who did what" heading={headingOf(value, isFiltered, cursor)} same={same}>
+    <Page title="Audit log" heading={headingOf(value, isFiltered, cursor)} same={same}>
       <Filters key={JSON.stringify(chosen)} chosen={chosen} />
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {value === undefined && error === undefined && <p class="lead">{isSlow && "Reading…"}</p>}
+      {value === undefined && error === undefined && <p class="lead">{isSlow && "Loading…"}</p>}
       {value?.items.length === 0 && !isFiltered && (
-        <p class="empty">
-          What operators change here, on the command line or by the API will be in this list.
-        </p>
+        <p class="empty">Changes that operators make through the console, the CLI or the API appear here.</p>
       )}
       {value !== undefined && value.items.length > 0 && <AuditEntries entries={value.items} now={at} />}
       <p class="pages">
-        {cursor !== undefined && <a href={linkTo(PATH, chosen)}>The newest</a>}
+        {cursor !== undefined && <a href={linkTo(PATH, chosen)}>Newest</a>}
         {value?.nextCursor !== undefined && (
           <a href={linkTo(PATH, { ...chosen, cursor: value.nextCursor })}>Older</a>
         )}
@@ -65,11 +64,11 @@ function headingOf(
   isFiltered: boolean,
   cursor: string | undefined,
 ): string {
-  if (page === undefined) return "Who did what";
+  if (page === undefined) return "Audit log";
   const { items, nextCursor } = page;
-  if (items.length === 0) return isFiltered ? "No change matches" : "Nothing was changed yet";
+  if (items.length === 0) return isFiltered ? "No matching changes" : "No changes yet";
   if (cursor !== undefined) return "Earlier changes";
-  if (nextCursor !== undefined) return `The last ${shownCount(items.length)} changes`;
+  if (nextCursor !== undefined) return `Latest ${shownCount(items.length)} changes`;
   return counted(items.length, "change");
 }
 
@@ -82,16 +81,16 @@ function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
   };
   return (
     <form class="filters" onSubmit={submit}>
-      <input name="name" aria-label="Who" placeholder="Who" defaultValue={chosen.name} autocomplete="off" />
+      <input name="name" aria-label="User" placeholder="User" defaultValue={chosen.name} autocomplete="off" />
       <input
         name="contains"
-        aria-label="Target, id or reason"
-        placeholder="Target, id or reason"
+        aria-label="Target, ID or reason"
+        placeholder="Target, ID or reason"
         defaultValue={chosen.contains}
         autocomplete="off"
       />
-      <select name="since" aria-label="Since">
-        <option value="">At any time</option>
+      <select name="since" aria-label="Time range">
+        <option value="">All time</option>
         {PERIODS.map(({ value, text }) => (
           <option key={value} value={value} selected={value === chosen.since}>
             {text}
@@ -99,7 +98,7 @@ function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
         ))}
       </select>
       <button>Filter</button>
-      {Object.keys(chosen).length > 0 && <a href={linkTo(PATH)}>Show all</a>}
+      {Object.keys(chosen).length > 0 && <a href={linkTo(PATH)}>Clear filters</a>}
     </form>
   );
 }
@@ -131,9 +130,9 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
       </span>
       <span>
         <strong>
-          {name === undefined ? from === undefined ? "The server" : "Somebody" : <Name>{name}</Name>}
+          {name === undefined ? from === undefined ? "The server" : "An anonymous user" : <Name>{name}</Name>}
         </strong>{" "}
-        {action}{" "}
+        {actionText(action)}{" "}
         {link === undefined ? <Name>{target}</Name> : <a href={linkTo(link)}>{<Name>{target}</Name>}</a>}
         {(detail ?? value) !== undefined && (
           <Name>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</Name>
@@ -145,7 +144,7 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
         )}
         <span class="more">
           {role}
-          {from !== undefined && ` at ${from}`}
+          {from !== undefined && ` from ${from}`}
           {outcome !== "done" && <Name>{`: ${outcome}`}</Name>}
         </span>
       </span>

@@ -12,9 +12,9 @@ export type AuditQuery = {
 
 /** The selectable periods. Each value is a duration that the CLI also accepts. */
 export const PERIODS = [
-  { value: "1h", text: "In the last hour", ms: HOUR },
-  { value: "1d", text: "In the last day", ms: DAY },
-  { value: "7d", text: "In the last 7 days", ms: 7 * DAY },
+  { value: "1h", text: "Last hour", ms: HOUR },
+  { value: "1d", text: "Last 24 hours", ms: DAY },
+  { value: "7d", text: "Last 7 days", ms: 7 * DAY },
 ] as const;
 
 export function readAuditQuery({

@@ -53,9 +53,7 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
   return (
     <Page
       title="Compare"
-      heading={
-        offered.length === 0 ? "There is no other run to compare it with" : "Compare it with which run?"
-      }
+      heading={offered.length === 0 ? "No other runs to compare with" : "Select a run to compare with"}
       same={{
         cli: ["invocations", "list", "--service", own.service, "--handler", own.handler],
         path: `/invocations${queryText({ service: own.service, handler: own.handler })}`,
@@ -79,8 +77,8 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
 }
 
 function relationOf(own: InvocationDetail, { id }: InvocationSummary): string {
-  if (id === own.restartedFrom) return "The run before, of";
-  return id === own.restartedAs ? "The run after, of" : "The run of";
+  if (id === own.restartedFrom) return "Original run, created";
+  return id === own.restartedAs ? "Restarted run, created" : "Run created";
 }
 
 function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
@@ -126,8 +124,8 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
       }}
     >
       <div class="runs">
-        <Run title="First" run={first} now={at} />
-        <Run title="Second" run={second} now={at} />
+        <Run title="First run" run={first} now={at} />
+        <Run title="Second run" run={second} now={at} />
       </div>
       <h2>
         {isWhole ? "All steps" : "Steps that differ"}{" "}
@@ -137,7 +135,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
       </h2>
       <p class="lead">
         <a href={linkTo(["invocations", ids[0], "compare", ids[1]], { all: isWhole ? undefined : "1" })}>
-          {isWhole ? "Show only what differs" : "Show all steps"}
+          {isWhole ? "Show only differences" : "Show all steps"}
         </a>
       </p>
       <ol class="compared">
@@ -151,8 +149,8 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
         ({ id, journal, journalEntries }) =>
           journal.length < journalEntries && (
             <p class="empty" key={id}>
-              Of <code>{id}</code> the first {shownCount(journal.length)} of {shownCount(journalEntries)}{" "}
-              entries are compared.
+              Only the first {shownCount(journal.length)} of {shownCount(journalEntries)} journal entries of{" "}
+              <code>{id}</code> were compared.
             </p>
           ),
       )}
@@ -164,13 +162,13 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
 function headingOf(different: readonly ComparedStep[]): string {
   const step =
     different.find(({ differences }) => differences.some((each) => each !== "duration")) ?? different[0];
-  if (step === undefined) return "Both did the same";
-  if (step.type === "Input") return "They had different inputs";
-  return `The first difference is ${nameOf(step)}: ${differenceText(step)}`;
+  if (step === undefined) return "No differences found";
+  if (step.type === "Input") return "The runs had different inputs";
+  return `First difference: ${nameOf(step)} (${differenceText(step)})`;
 }
 
 function nameOf({ type, name }: ComparedStep): string {
-  return shownLine(name === "" ? `the ${wordsOf(type)}` : `${wordsOf(type)} ${name}`);
+  return shownLine(name === "" ? wordsOf(type) : `${wordsOf(type)} ${name}`);
 }
 
 type RunProps = { readonly title: string; readonly run: InvocationDetail; readonly now: number };
@@ -212,8 +210,8 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
       </summary>
       {isOpen && (
         <div class="runs">
-          <Whole title="First" side={one} />
-          <Whole title="Second" side={other} />
+          <Whole title="First run" side={one} />
+          <Whole title="Second run" side={other} />
         </div>
       )}
     </details>
@@ -246,7 +244,7 @@ function Whole({ title, side }: SideProps & { readonly title: string }): JSX.Ele
   const { entry, value, failure } = side ?? {};
   return (
     <div>
-      {side === undefined && <p class="none">It did not do this.</p>}
+      {side === undefined && <p class="none">This run does not have this step.</p>}
       {entry?.value !== undefined && value !== entry.value && (
         <StoredValue label={`${title}: input`} value={entry.value} />
       )}

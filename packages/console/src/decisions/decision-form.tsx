@@ -25,22 +25,24 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
   const submit = submitting(async (event) => {
     const isRejected = event.submitter?.getAttribute("value") === "reject";
     const reason = fieldOf(event, "reason");
-    if (isRejected && reason === "") throw new Error("Say why: the handler gets it as an error.");
+    if (isRejected && reason === "") throw new Error("Enter a reason. The handler receives it as an error.");
     const given = isRejected ? undefined : value.read();
     if (given === undefined && !isRejected) return;
     const settling = settlingOf(admin, decision, workflow);
     try {
       const isFirst = await (given === undefined ? settling.reject(reason) : settling.resolve(given.value));
       const done = `${isRejected ? "Rejected" : "Resolved"} ${promise ?? awakeable}.`;
-      onDone(isFirst ? done : "Somebody was faster, and an outcome never changes.");
+      onDone(
+        isFirst ? done : "This decision was already resolved or rejected. Its outcome cannot be changed.",
+      );
     } catch (error) {
       if (!value.refuse(error)) throw error;
     }
   });
 
-  if (!mayAct) return <p class="lead">An operator has to decide this.</p>;
+  if (!mayAct) return <p class="lead">You need the operator role to resolve or reject this decision.</p>;
   return (
-    <form class="decision" onSubmit={submit} aria-label={`Decide ${shownLine(promise ?? awakeable)}`}>
+    <form class="decision" onSubmit={submit} aria-label={`Decision: ${shownLine(promise ?? awakeable)}`}>
       {value.fields}
       <div class="actions">
         <button class="main" name="verb" value="resolve" disabled={isBusy}>
@@ -48,8 +50,8 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
         </button>
         <input
           name="reason"
-          aria-label="Reason to reject"
-          placeholder="Reason to reject"
+          aria-label="Rejection reason"
+          placeholder="Rejection reason"
           autocomplete="off"
         />
         <button name="verb" value="reject" disabled={isBusy}>

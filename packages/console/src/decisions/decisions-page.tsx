@@ -24,7 +24,7 @@ export function DecisionsPage(): JSX.Element {
   /** The expanded decisions. The user may be typing in them, so they stay visible even if they are settled elsewhere. */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
   if (value === undefined)
-    return unanswered(answer, { title: "Decisions", failed: "The decisions could not be read" });
+    return unanswered(answer, { title: "Decisions", failed: "Could not load decisions" });
   const { items, nextCursor } = value;
   const ids = new Set(items.map(idOf));
   const gone = opened.filter((each) => !ids.has(idOf(each)));
@@ -78,12 +78,12 @@ function idOf({ invocation, promise, awakeable }: OpenDecision): string {
 
 function headingOf(items: readonly OpenDecision[], hasMore: boolean, now: number): string {
   const [oldest] = items.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
-  if (oldest === undefined) return "Nothing waits for a decision";
+  if (oldest === undefined) return "No pending decisions";
   const age = shownDuration(now - Date.parse(oldest.since));
-  if (hasMore) return `The oldest decision has been open for ${age}`;
+  if (hasMore) return `The oldest decision has been pending for ${age}`;
   return items.length === 1
-    ? `1 decision is open, for ${age}`
-    : `${shownCount(items.length)} decisions are open, the oldest for ${age}`;
+    ? `1 decision has been pending for ${age}`
+    : `${shownCount(items.length)} decisions are pending, the oldest for ${age}`;
 }
 
 type DecisionProps = {
@@ -114,23 +114,23 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
           </span>
           <Target of={invocation} />
           <span class="more">
-            for {shownDuration(now - Date.parse(since))}
+            pending for {shownDuration(now - Date.parse(since))}
             {until !== undefined && `, ${shownDuration(Date.parse(until) - now)} left`}
           </span>
         </summary>
         {isOpen && (
           <div class="inside">
             {isGone && (
-              <Problem text="It is not open any more: somebody has settled it, or the invocation has gone on." />
+              <Problem text="This decision is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
             )}
             <p class="more">
-              Since <Moment at={since} now={now} />
+              Pending since <Moment at={since} now={now} />
               {until !== undefined && (
                 <>
-                  , until <Moment at={until} now={now} />
+                  , times out at <Moment at={until} now={now} />
                 </>
               )}
-              , <a href={linkTo(["invocations", invocation.id])}>what has led to it</a>
+              . <a href={linkTo(["invocations", invocation.id])}>View invocation</a>
             </p>
             <DecisionForm decision={decision} workflow={invocation} onDone={onDone} />
           </div>
@@ -183,7 +183,7 @@ export function InvocationDecisions({
       {decisions.map((decision) => (
         <section key={decision.promise ?? decision.awakeable}>
           <h2>
-            Decide <Asked decision={decision} />
+            Decision: <Asked decision={decision} />
           </h2>
           <DecisionForm
             decision={decision}

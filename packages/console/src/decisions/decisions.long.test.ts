@@ -48,28 +48,28 @@ describe("decisions in the console", IN_BROWSER, () => {
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
       // Submit this form by name, because it fails validation. The other forms would settle their decisions, and the forms
       // can appear in any order.
-      await press(page.getByRole("form", { name: "Decide approval" }), "Resolve");
+      await press(page.getByRole("form", { name: "Decision: approval" }), "Resolve");
     });
   });
 
   test("a workflow receives the entered value after the validation errors are corrected", async () => {
     const page = await harness.open("/decisions");
-    await heading(page, /^3 decisions are open, the oldest for/);
+    await heading(page, /^3 decisions are pending, the oldest for/);
     await page.getByText("Ship it to everybody?").click();
     await page.getByText(/left$/).first().waitFor();
-    const form = page.getByRole("form", { name: "Decide approval" });
+    const form = page.getByRole("form", { name: "Decision: approval" });
     const resolve = form.getByRole("button", { name: "Resolve" });
     await form.getByLabel("percent").fill("250");
     await resolve.click();
-    await form.getByText("250 is more than 100.").waitFor();
-    assert.equal(await form.getByText("Choose one.").count(), 2);
+    await form.getByText("The value must be at most 100.").waitFor();
+    assert.equal(await form.getByText("Select a value.").count(), 2);
     await form.getByRole("radiogroup", { name: "ok" }).getByLabel("true").check();
     await form.getByLabel("percent").fill("25");
     await form.getByRole("radiogroup", { name: "how" }).getByLabel("later").check();
     await form.getByLabel("hours").fill("3");
     await resolve.click();
     await page.getByText("Resolved approval.").waitFor();
-    await heading(page, /^3 decisions are open/); // The workflow is now waiting for its next promise.
+    await heading(page, /^3 decisions are pending/); // The workflow is now waiting for its next promise.
     const { value } = await harness.holdfast.admin.promise("release", "shop@42", "approval");
     assert.deepEqual(value?.json, {
       ok: true,
@@ -81,9 +81,9 @@ describe("decisions in the console", IN_BROWSER, () => {
   test("a promise can be settled before the workflow waits for it", async () => {
     const { items } = await harness.holdfast.admin.invocations.list({ service: "release", key: HOSTILE });
     const page = await harness.open(`/invocations/${items[0]?.id}`);
-    await page.getByText("Settle a promise ahead of time").click();
+    await page.getByText("Resolve or reject a promise in advance").click();
     await press(page, "anything");
-    const form = page.getByRole("form", { name: "Decide anything" });
+    const form = page.getByRole("form", { name: "Decision: anything" });
     await form.getByLabel("Value").fill('{"$date":"2030-01-31T00:00:00.000Z"}');
     await press(form, "Resolve");
     await page.getByText("Resolved anything.").waitFor();
@@ -94,10 +94,10 @@ describe("decisions in the console", IN_BROWSER, () => {
   test("an awakeable is resolved, or rejected with a reason that the handler receives", async () => {
     const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
-    const form = page.getByRole("form", { name: /^Decide sign_1/ });
+    const form = page.getByRole("form", { name: /^Decision: sign_1/ });
     await press(form, "Reject");
-    await form.getByText("Say why").waitFor();
-    await form.getByLabel("Reason to reject").fill("not before Monday");
+    await form.getByText("Enter a reason").waitFor();
+    await form.getByLabel("Rejection reason").fill("not before Monday");
     await press(form, "Reject");
     await page.getByText(/^Rejected sign_1/).waitFor();
     await harness.reaches("ask", "person", ({ status }) => status === "completed");
@@ -109,13 +109,13 @@ describe("decisions in the console", IN_BROWSER, () => {
     await harness.reaches("ask", "person", ({ waitingFor }) => waitingFor?.[0]?.kind === "awakeable");
     const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
-    const form = page.getByRole("form", { name: /^Decide sign_1/ });
+    const form = page.getByRole("form", { name: /^Decision: sign_1/ });
     await form.getByLabel("Value").fill('"my answer"');
     const { items } = await harness.holdfast.admin.decisions();
     const id = items.find(({ awakeable }) => awakeable !== undefined)?.awakeable ?? "";
     assert.equal(await harness.holdfast.admin.settleAwakeable(id).resolve("theirs"), true);
     assert.equal(await harness.holdfast.admin.settleAwakeable(id).resolve("theirs"), false);
-    await page.getByText("It is not open any more").waitFor();
+    await page.getByText("This decision is no longer pending").waitFor();
     assert.equal(await form.getByLabel("Value").inputValue(), '"my answer"');
   });
 });

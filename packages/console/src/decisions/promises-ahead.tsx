@@ -18,7 +18,7 @@ export function PromisesAhead({ detail, onDone }: AheadProps): JSX.Element | nul
   if (!useMay("operator")) return null;
   return (
     <details class="ahead" onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
-      <summary>Settle a promise ahead of time</summary>
+      <summary>Resolve or reject a promise in advance</summary>
       {isOpen && <Ahead detail={detail} onDone={onDone} />}
     </details>
   );
@@ -42,7 +42,7 @@ function Ahead({ detail, onDone }: AheadProps): JSX.Element {
   return (
     <>
       <p role="status">{said}</p>
-      {open.length === 0 && <p class="lead">There is none left.</p>}
+      {open.length === 0 && <p class="lead">There are no other pending promises.</p>}
       <div class="actions">
         {open.map(({ name }) => (
           <button key={name} aria-pressed={name === chosen} onClick={() => setChosen(name)}>

@@ -48,10 +48,10 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
             </strong>
           )}
           <span>
-            First <Moment at={since} now={now} />, newest <Moment at={newest} now={now} />
+            First seen <Moment at={since} now={now} />, last seen <Moment at={newest} now={now} />
           </span>
-          {open > 0 && open < count && <span>{shownCount(open)} are tried again or paused</span>}
-          {repeated > 0 && <span>{shownCount(repeated)} were run again</span>}
+          {open > 0 && open < count && <span>{shownCount(open)} retrying or paused</span>}
+          {repeated > 0 && <span>{shownCount(repeated)} restarted</span>}
         </p>
         {Object.entries(group.tags ?? {}).map(([name, values]) => (
           <p key={name}>

@@ -34,7 +34,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   );
   const { value, at = 0, askAgain } = answer;
   if (value === undefined)
-    return unanswered(answer, { title: "Failures", failed: "The failures could not be read" });
+    return unanswered(answer, { title: "Failures", failed: "Could not load failures" });
   const { items } = value;
   // Include groups that started with any deployment, because other services may have been deployed since.
   const begun = items
@@ -54,9 +54,9 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
     >
       <Times chosen={time.within} service={service} />
       <Limits report={value} now={at} />
-      <Groups title="Began with a deployment" groups={begun} report={value} now={at} onDone={askAgain} />
+      <Groups title="New since a deployment" groups={begun} report={value} now={at} onDone={askAgain} />
       <Groups
-        title={others.length === items.length ? "The most frequent first" : "All others"}
+        title={others.length === items.length ? "Most frequent first" : "Other failures"}
         groups={others}
         report={value}
         now={at}
@@ -64,9 +64,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
       />
       {items.length === 0 && (
         <p class="empty">
-          <a href={linkTo(["invocations"], { result: "failure" })}>
-            See all that have failed and are still kept
-          </a>
+          <a href={linkTo(["invocations"], { result: "failure" })}>View all failed invocations</a>
         </p>
       )}
     </Page>
@@ -81,7 +79,7 @@ function Times({
   readonly service: string | undefined;
 }): JSX.Element {
   return (
-    <ul class="views" aria-label="Time">
+    <ul class="views" aria-label="Time range">
       {TIMES.map(({ within, name }) => (
         <li key={within}>
           <a
@@ -117,15 +115,16 @@ function headingOf(
   begun: readonly FailureGroupInfo[],
   now: number,
 ): string {
-  if (items.length === 0) return "Nothing has failed in this time";
-  const all = counted(items.length, "kind of failure", "kinds of failure");
+  if (items.length === 0) return "No failures in this time range";
+  const all = counted(items.length, "failure group", "failure groups");
   if (lastDeployment === undefined) return all;
   const last = begun[0]?.newWith ?? lastDeployment;
   const when = shownMoment(Date.parse(last.at), now);
-  const which = last.id === lastDeployment.id ? `the last deployment, ${when}` : `the deployment of ${when}`;
+  const which =
+    last.id === lastDeployment.id ? `the latest deployment (${when})` : `an earlier deployment (${when})`;
   const count = begun.filter(({ newWith }) => newWith?.id === last.id).length;
-  if (count === 0) return `${all}, none of them began with ${which}`;
-  return `${shownCount(count)} of ${all} began with ${which}`;
+  if (count === 0) return `${all}, none new since ${which}`;
+  return `${shownCount(count)} of ${all} started with ${which}`;
 }
 
 /** Explains which failures the counts do not include. */
@@ -141,11 +140,11 @@ function Limits({
   return (
     <p class="lead">
       {completeSince !== undefined &&
-        `There are too many to count all: of those that have ended, only failures since ${shownMoment(Date.parse(completeSince), now)} are here. `}
+        `There are too many failures to count. Completed invocations are included only if they failed after ${shownMoment(Date.parse(completeSince), now)}. `}
       {isOld === true && (
         <>
-          <StateMark mark="fail" tone="stop" /> The store cannot be written, so the newest failures are
-          missing.
+          <StateMark mark="fail" tone="stop" /> The server cannot write to its store, so the most recent
+          failures are missing.
         </>
       )}
     </p>

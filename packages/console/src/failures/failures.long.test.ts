@@ -55,7 +55,7 @@ describe("the failures page", IN_BROWSER, () => {
 
   test("shows which failures started with the latest deployment", async () => {
     const page = await harness.open("/failures");
-    await heading(page, /^1 of 2 kinds of failure began with the last deployment/);
+    await heading(page, /^1 of 2 failure groups started with the latest deployment/);
     const groups = page.getByRole("list").filter({ has: page.getByText(/^New since/) });
     await groups.getByText("card of order").waitFor();
     assert.equal(await groups.getByText("has no address").count(), 0);
@@ -66,8 +66,8 @@ describe("the failures page", IN_BROWSER, () => {
   test("still shows them after a later deployment of another service", async () => {
     await harness.deploy([service("stock", { count: async () => 0 })]);
     const page = await harness.open("/failures");
-    await heading(page, /^1 of 2 kinds of failure began with the deployment of/);
-    await page.getByRole("heading", { name: "Began with a deployment" }).waitFor();
+    await heading(page, /^1 of 2 failure groups started with an earlier deployment/);
+    await page.getByRole("heading", { name: "New since a deployment" }).waitFor();
   });
 
   test("is legible, works with a screen reader and fits the window", async () => {
@@ -76,13 +76,13 @@ describe("the failures page", IN_BROWSER, () => {
 
   test("retries all invocations in a group, which complete once the cause is fixed", async () => {
     const page = await harness.open("/failures");
-    await press(page, `Try these ${CALLS} again…`);
-    const dialog = page.getByRole("dialog", { name: "Try failed invocations again" });
-    await dialog.getByText(`${CALLS / 2} that have ended run again`).waitFor();
+    await press(page, `Retry all ${CALLS}…`);
+    const dialog = page.getByRole("dialog", { name: "Retry failed invocations" });
+    await dialog.getByText(`${CALLS / 2} failed invocations will restart`).waitFor();
     // Some invocations may be retried automatically before the bulk action reaches them.
     isMended = true;
-    await press(dialog, /^Try \d+ again$/);
-    await page.getByText(/^\d+ are on the way/).waitFor();
+    await press(dialog, /^Retry \d+$/);
+    await page.getByText(/^Retrying \d+ invocations/).waitFor();
     const { invocations } = harness.holdfast.admin;
     await until(async () => {
       const { items } = await invocations.count("status", { handler: "charge" });

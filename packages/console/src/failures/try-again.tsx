@@ -55,18 +55,16 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
     <div class="again">
       {count > 0 && mayAct && (
         <button disabled={isBusy} onClick={() => void ask()}>
-          Try {count === 1 ? "this" : `these ${shownCount(count)}`} again…
+          {count === 1 ? "Retry…" : `Retry all ${shownCount(count)}…`}
         </button>
       )}
       <span role="status">{said}</span>
-      <dialog ref={dialog} aria-label="Try failed invocations again">
+      <dialog ref={dialog} aria-label="Retry failed invocations">
         <h2>{questionOf(plan, total)}</h2>
-        {resumes > 0 && (
-          <p>{shownCount(resumes)} that are tried again or paused go on now, where they were.</p>
-        )}
+        {resumes > 0 && <p>{counted(resumes, "retrying or paused invocation")} will resume immediately.</p>}
         {restarts > 0 && (
           <p>
-            {shownCount(restarts)} that have ended run again from the step that failed, on the newest
+            {counted(restarts, "failed invocation")} will restart from the failed step on the latest
             deployment.
           </p>
         )}
@@ -75,10 +73,10 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
         <div class="actions">
           {total > 0 && (
             <button class="main" onClick={() => void perform()}>
-              Try {shownCount(total)} again
+              Retry {shownCount(total)}
             </button>
           )}
-          <button onClick={() => dialog.current?.close()}>{total > 0 ? "Leave them" : "Close"}</button>
+          <button onClick={() => dialog.current?.close()}>{total > 0 ? "Cancel" : "Close"}</button>
         </div>
       </dialog>
     </div>
@@ -87,7 +85,7 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
 
 function questionOf(plan: readonly BulkProgress[] | undefined, total: number): string {
   if (plan === undefined) return "Counting…";
-  return total === 0 ? "None of them can be tried again" : `Try ${shownCount(total)} again?`;
+  return total === 0 ? "None of these invocations can be retried" : `Retry ${counted(total, "invocation")}?`;
 }
 
 const REASONS_MAX = 5;
@@ -114,11 +112,14 @@ function Rest({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element
   return (
     <>
       {leftOut > 0 && (
-        <p>{shownCount(leftOut)} are left out: they were cancelled or killed, or would be done twice.</p>
+        <p>
+          {counted(leftOut, "invocation")} will be skipped (cancelled, killed, or a restart would duplicate
+          work).
+        </p>
       )}
       {first !== undefined && (
         <p>
-          {shownCount(refused)} cannot be tried again: {first.message}
+          {counted(refused, "invocation")} cannot be retried: {first.message}
         </p>
       )}
     </>
@@ -131,9 +132,9 @@ function outcomeOf(plan: readonly BulkProgress[]): string {
   const stopped = plan.find((each) => each.stopped !== undefined)?.stopped;
   const [first] = plan.flatMap(({ failed }) => failed);
   return [
-    `${counted(done, "is", "are")} on the way.`,
-    ...(first === undefined ? [] : [`${shownCount(refused)} refused: ${first.message}.`]),
-    ...(stopped === undefined ? [] : [`Stopped early: ${stopped}.`]),
+    `Retrying ${counted(done, "invocation")}.`,
+    ...(first === undefined ? [] : [`${shownCount(refused)} rejected: ${first.message}.`]),
+    ...(stopped === undefined ? [] : [`Ended early: ${stopped}.`]),
   ].join(" ");
 }
 

@@ -73,18 +73,18 @@ test("each field reports its own validation problem", () => {
   const to = { text: "", parts: { "a/b": { text: "x", parts: {} } } };
   const { problems } = valueOf(field, entered({ percent: "250", note: "too long", to, tags: "x" }));
   assert.deepEqual(Object.fromEntries(problems), {
-    "/ok": "Choose one.",
-    "/percent": "250 is more than 100.",
+    "/ok": "Select a value.",
+    "/percent": "The value must be at most 100.",
     "/note": '"too long" has more than 5 characters.',
-    "/to/name": "It is missing.",
-    "/how": "Choose one.",
-    "/tags": 'This is no JSON. A text needs quotation marks: "yes".',
-    "/mail": "It is missing.",
+    "/to/name": "This field is required.",
+    "/how": "Select a value.",
+    "/tags": 'Invalid JSON. Strings need double quotes, as in "yes".',
+    "/mail": "This field is required.",
   });
   for (const [text, expected] of [
-    ["abc", '"abc" is no number.'],
-    ["2.5", "2.5 is no whole number."],
-    ["0", "0 is less than 1."],
+    ["abc", '"abc" is not a number.'],
+    ["2.5", "2.5 is not an integer."],
+    ["0", "The value must be at least 1."],
   ] as const)
     assert.equal(valueOf(field, entered({ percent: text })).problems.get("/percent"), expected);
 });

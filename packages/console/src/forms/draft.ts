@@ -96,7 +96,7 @@ function read(
     if (isRequired)
       problems.set(
         at,
-        field.kind === "choice" || field.kind === "variants" ? "Choose one." : "It is missing.",
+        field.kind === "choice" || field.kind === "variants" ? "Select a value." : "This field is required.",
       );
     return undefined;
   }
@@ -116,7 +116,7 @@ function read(
       try {
         return JSON.parse(text) as unknown;
       } catch {
-        return problem('This is no JSON. A text needs quotation marks: "yes".');
+        return problem('Invalid JSON. Strings need double quotes, as in "yes".');
       }
     }
     case "number":
@@ -163,17 +163,17 @@ function readNumber(
 ): number | undefined {
   const number = Number(text);
   const { minimum, maximum, exclusiveMinimum: above, exclusiveMaximum: below } = limits;
-  if (!Number.isFinite(number)) return problem(`${shown(text)} is no number.`);
-  if (isWhole && !Number.isSafeInteger(number)) return problem(`${text.trim()} is no whole number.`);
+  if (!Number.isFinite(number)) return problem(`${shown(text)} is not a number.`);
+  if (isWhole && !Number.isSafeInteger(number)) return problem(`${text.trim()} is not an integer.`);
   const rounded = roundedInteger(new TextEncoder().encode(text));
   if (rounded !== undefined) return problem(roundedIntegerMessage("This value", rounded));
-  if (minimum !== undefined && number < minimum) return problem(`${number} is less than ${minimum}.`);
-  if (maximum !== undefined && number > maximum) return problem(`${number} is more than ${maximum}.`);
-  if (above !== undefined && number <= above) return problem(`${number} is not more than ${above}.`);
-  if (below !== undefined && number >= below) return problem(`${number} is not less than ${below}.`);
+  if (minimum !== undefined && number < minimum) return problem(`The value must be at least ${minimum}.`);
+  if (maximum !== undefined && number > maximum) return problem(`The value must be at most ${maximum}.`);
+  if (above !== undefined && number <= above) return problem(`The value must be greater than ${above}.`);
+  if (below !== undefined && number >= below) return problem(`The value must be less than ${below}.`);
   return number;
 }
 
 function shown(text: string): string {
-  return text.length > SHOWN_MAX ? "The text" : `"${text.trim()}"`;
+  return text.length > SHOWN_MAX ? "The value" : `"${text.trim()}"`;
 }

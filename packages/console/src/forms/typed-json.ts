@@ -9,7 +9,7 @@ export function typedJson(text: string): unknown {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw new Error('This is no JSON. A text needs quotation marks: "yes".', { cause });
+    throw new Error('Invalid JSON. Strings need double quotes, as in "yes".', { cause });
   }
   const unsafe = text
     .match(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g)

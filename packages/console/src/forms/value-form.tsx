@@ -78,7 +78,7 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
         <Elsewhere problems={problems} field={shownField} />
         {field.kind !== "json" && field.kind !== "choice" && (
           <button type="button" class="quiet" onClick={switchForm}>
-            {json === undefined ? "Write JSON instead" : "Use the fields"}
+            {json === undefined ? "Edit as JSON" : "Edit as form"}
           </button>
         )}
       </div>
@@ -179,7 +179,7 @@ function Choices(props: InputProps & { readonly labels: readonly string[] }): JS
           {...described(props, id)}
           onChange={({ currentTarget }) => choose(currentTarget.value)}
         >
-          <option value="">{isRequired ? "Choose one" : "None"}</option>
+          <option value="">{isRequired ? "Select…" : "None"}</option>
           {labels.map((label, place) => (
             <option key={label} value={String(place)}>
               {shownLine(label)}
@@ -243,7 +243,7 @@ function Labelled(
 }
 
 function Label({ name = "", field, isRequired }: InputProps): JSX.Element {
-  const notes = [field.kind === "json" ? "as JSON" : "", isRequired ? "" : "may be left out"].filter(Boolean);
+  const notes = [field.kind === "json" ? "as JSON" : "", isRequired ? "" : "optional"].filter(Boolean);
   return (
     <>
       <bdi>{shownLine(name)}</bdi> {notes.length > 0 && <span>{notes.join(", ")}</span>}
@@ -292,12 +292,12 @@ function limitsOf(field: Field): string {
       limit === undefined || Math.abs(limit) >= Number.MAX_SAFE_INTEGER ? undefined : limit,
     );
     if (least !== undefined && most !== undefined) return `${least} to ${most}`;
-    return least === undefined ? (most === undefined ? "" : `Up to ${most}`) : `From ${least}`;
+    return least === undefined ? (most === undefined ? "" : `Up to ${most}`) : `At least ${least}`;
   }
   if (field.kind !== "text") return "";
   const { format, maxLength } = field.limits;
-  if (format === "date-time") return "A time such as 2030-01-31T09:00:00Z";
-  if (format !== undefined) return `A text of the form ${format}`;
+  if (format === "date-time") return "A timestamp, such as 2030-01-31T09:00:00Z";
+  if (format !== undefined) return `Format: ${format}`;
   return maxLength === undefined ? "" : `Up to ${maxLength} characters`;
 }
 

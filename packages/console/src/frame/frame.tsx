@@ -59,13 +59,9 @@ export function Console(): JSX.Element {
       setIsRefused(false);
     };
     return (
-      <SignIn
-        heading="Holdfast asks for its admin token"
-        label="Admin token"
-        check={checkToken}
-        onToken={enter}
-      >
-        The server has it in its setting <code>admin.token</code> or <code>admin.tokens</code>.
+      <SignIn heading="Sign in to Holdfast" label="Admin token" check={checkToken} onToken={enter}>
+        Enter a token that is configured in the server's <code>admin.token</code> or <code>admin.tokens</code>{" "}
+        setting.
       </SignIn>
     );
   }
@@ -125,9 +121,9 @@ function Shown({ place: { path, query } }: { readonly place: Place }): JSX.Eleme
   const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
   if (shown !== undefined) return shown;
   return (
-    <Page title="Not found" heading="There is no such page">
+    <Page title="Not found" heading="Page not found">
       <p class="lead">
-        The address may be cut off. <a href={linkTo([])}>See what is going on</a>
+        Check that the URL is complete. <a href={linkTo([])}>Go to the overview</a>
       </p>
     </Page>
   );
@@ -137,7 +133,7 @@ function healthText({ value: health, error }: Answer<HealthInfo>): JSX.Element |
   if (error !== undefined) {
     return (
       <>
-        <StateMark mark="off" tone="stop" /> No answer
+        <StateMark mark="off" tone="stop" /> Disconnected
       </>
     );
   }
@@ -179,17 +175,17 @@ function Problems({ health }: { readonly health: Answer<HealthInfo> }): JSX.Elem
           <StateMark mark="off" tone="stop" />
           <span>
             {isUnreachable(error) && at !== undefined
-              ? `No answer from the server since ${shownMoment(at, Date.now())}. What you see is from then.`
+              ? `The server has been unreachable since ${shownMoment(at, Date.now())}. This page may be out of date.`
               : errorText(error)}
           </span>
-          <button onClick={askAgain}>Try now</button>
+          <button onClick={askAgain}>Reconnect</button>
         </p>
       )}
       {value?.pauses?.map((rule) => (
         <p key={rule.pattern}>
           <StateMark mark="pause" tone="stop" />
           <span>{shownLine(pauseLine(rule))}</span>
-          <a href={linkTo(["limits"])}>See what waits</a>
+          <a href={linkTo(["limits"])}>View limits</a>
           <ResumeButton rule={rule} onDone={askAgain} />
         </p>
       ))}
@@ -197,9 +193,11 @@ function Problems({ health }: { readonly health: Answer<HealthInfo> }): JSX.Elem
         <p key={`${code} ${deployment}`}>
           <StateMark mark="fail" tone="stop" />
           <span>{message}.</span>
-          {code === "version-unserved" && <a href={linkTo(["services"])}>See them</a>}
+          {code === "version-unserved" && <a href={linkTo(["services"])}>View details</a>}
           {deployment !== undefined && (
-            <a href={linkTo(["invocations"], { deployment, status: OPEN_STATUSES.join(",") })}>See them</a>
+            <a href={linkTo(["invocations"], { deployment, status: OPEN_STATUSES.join(",") })}>
+              View invocations
+            </a>
           )}
         </p>
       ))}

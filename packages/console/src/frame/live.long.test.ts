@@ -26,7 +26,7 @@ describe("live changes", IN_BROWSER, () => {
     const page = await harness.openApart("/");
     await page.clock.install();
     await page.reload();
-    await page.getByText("Nothing is open.").waitFor();
+    await page.getByText("No invocations are in flight.").waitFor();
     const asked: string[] = [];
     page.on("request", (request) => request.url().endsWith("/health") && asked.push(request.url()));
     await pass(page, 15);
@@ -36,16 +36,16 @@ describe("live changes", IN_BROWSER, () => {
     await harness.send(["shop", "a", "open"]);
     await harness.send(["shop", "a", "sell"]);
     await pass(page, 10);
-    await page.getByRole("link", { name: /^1 Wait for a key/ }).waitFor();
+    await page.getByRole("link", { name: /^1 waiting for a key/ }).waitFor();
     await page.close();
   });
 
   test("an invocation's page updates until the invocation completes", async () => {
     const id = await harness.send(["deploy", "live@1", "run"], "shop");
     const page = await harness.open(`/invocations/${id}`);
-    await heading(page, /^Waits for promise/);
+    await heading(page, /^Waiting for promise/);
     await harness.holdfast.admin.settlePromise("deploy", "live@1", "approval").resolve({ ok: true });
-    await heading(page, /^Done after/);
+    await heading(page, /^Succeeded after/);
   });
 
   test("a lost connection is shown and then restored", async () => {
@@ -73,7 +73,7 @@ describe("live changes", IN_BROWSER, () => {
     await page.keyboard.press("Enter");
     await page.getByText("Server is healthy").waitFor();
     await cut();
-    await page.getByText(/^No answer from the server since/).waitFor();
+    await page.getByText(/^The server has been unreachable since/).waitFor();
     await listen();
     await page.getByText("Server is healthy").waitFor();
     await page.close();
@@ -84,11 +84,11 @@ describe("live changes", IN_BROWSER, () => {
     const page = await harness.openApart("/", ["**/changes*"]);
     await page.clock.install();
     await page.reload();
-    await page.getByRole("link", { name: /^1 Wait for a key/ }).waitFor();
+    await page.getByRole("link", { name: /^1 waiting for a key/ }).waitFor();
     await harness.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
     await harness.reaches("shop", "sell", ({ status }) => status === "completed");
     await pass(page, 10);
-    await page.getByText("Nothing is open.").waitFor();
+    await page.getByText("No invocations are in flight.").waitFor();
     await page.close();
   });
 });

@@ -44,7 +44,7 @@ type UnansweredWords = {
   readonly heading?: string;
   /** The heading after an error. */
   readonly failed: string;
-  /** The text shown while loading is slow. Defaults to "Reading…". */
+  /** The text shown while loading is slow. Defaults to "Loading…". */
   readonly slow?: string;
 };
 
@@ -53,7 +53,7 @@ type UnansweredWords = {
  * remain the same element when the response arrives.
  */
 export function unanswered({ error, isSlow }: Answer<unknown>, words: UnansweredWords): JSX.Element {
-  const { title, heading = title, failed, slow = "Reading…" } = words;
+  const { title, heading = title, failed, slow = "Loading…" } = words;
   return (
     <Page title={title} heading={error === undefined ? heading : failed}>
       <p class="lead">{error === undefined ? isSlow && slow : errorText(error)}</p>

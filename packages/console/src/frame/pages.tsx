@@ -110,7 +110,7 @@ export const PAGES: readonly PageInfo[] = [
     },
   },
   {
-    name: "Who did what",
+    name: "Audit log",
     section: "audit",
     show: ({ length }, query) => (length === 0 ? <AuditPage query={query} /> : undefined),
   },

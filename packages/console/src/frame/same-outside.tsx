@@ -18,7 +18,7 @@ export function SameOutside({ commands, beside }: SameOutsideProps): JSX.Element
   const shown = possible.find(({ way }) => way === chosen) ?? possible[0];
   if (shown === undefined) return null;
   return (
-    <section class="same" aria-label="The same from the command line">
+    <section class="same" aria-label="Equivalent command">
       {possible.map(({ way }) => (
         <button key={way} aria-pressed={way === shown.way} onClick={() => setChosen(way)}>
           {way}

@@ -17,9 +17,9 @@ const EVERY_MS = 2_000;
 
 const SOURCES: Readonly<Record<ConfigEntryInfo["source"], string>> = {
   default: "nowhere",
-  file: "the file",
-  environment: "the environment",
-  argument: "an argument",
+  file: "the configuration file",
+  environment: "an environment variable",
+  argument: "a command-line argument",
 };
 
 type Known = {
@@ -42,7 +42,7 @@ export function HealthPage(): JSX.Element {
   const answer = useAnswer(() => askForAll(admin), [], EVERY_MS);
   const { value, at = 0, askAgain } = answer;
   if (value === undefined)
-    return unanswered(answer, { title: "Health", failed: "The server does not say how it is" });
+    return unanswered(answer, { title: "Health", failed: "Could not load server health" });
   const { health, version, changed, cluster } = value;
   return (
     <Page title="Health" heading={headingOf(health)} same={{ cli: ["health"], path: "/health" }}>
@@ -53,9 +53,13 @@ export function HealthPage(): JSX.Element {
       <h2>Versions</h2>
       <Facts facts={versionFacts(version)} />
       <h2>
-        Settings that were changed <span>{changed.length}</span>
+        Changed settings <span>{changed.length}</span>
       </h2>
-      {changed.length === 0 ? <p class="empty">All have their defaults.</p> : <Settings changed={changed} />}
+      {changed.length === 0 ? (
+        <p class="empty">All settings have their default values.</p>
+      ) : (
+        <Settings changed={changed} />
+      )}
     </Page>
   );
 }
@@ -65,18 +69,18 @@ function headingOf({ status, problems, incidents }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
   const open = incidentCountsText(incidents);
   if (problems.length === 0)
-    return open === undefined ? "The server is healthy" : `The server works, with ${open}`;
+    return open === undefined ? "The server is healthy" : `The server is running, with ${open}`;
   return problems.length === 1
-    ? "The server works, with 1 problem"
-    : `The server works, with ${problems.length} problems`;
+    ? "The server is running, with 1 problem"
+    : `The server is running, with ${problems.length} problems`;
 }
 
 function versionFacts({ version, runtime, restateProtocol, ingressUrl }: VersionInfo): readonly Fact[] {
   return [
     ["Holdfast", version],
     ["Runtime", runtime],
-    ["Restate's protocol", restateProtocol.join(", ")],
-    ["Address for callers", ingressUrl === "" ? "none: the engine runs inside a program" : ingressUrl],
+    ["Restate protocol versions", restateProtocol.join(", ")],
+    ["Ingress URL", ingressUrl === "" ? "none (embedded engine)" : ingressUrl],
   ];
 }
 
@@ -88,16 +92,16 @@ function healthFacts(health: HealthInfo, leader: string | undefined, now: number
   const deployed = (
     <>
       <a href={linkTo(["services"])}>{shownCount(deployments.total)}</a>
-      {deployments.unreachable > 0 && `, ${shownCount(deployments.unreachable)} cannot be reached`}
+      {deployments.unreachable > 0 && `, ${shownCount(deployments.unreachable)} unreachable`}
     </>
   );
   return [
-    ["Leading server", leader === undefined ? undefined : <Name>{leader}</Name>],
+    ["Leader", leader === undefined ? undefined : <Name>{leader}</Name>],
     ["Started", <Moment at={startedAt} now={now} />],
     ["Memory", shownBytes(memory.residentBytes)],
-    ["Log, durable to", log && shownCount(log.durablePosition)],
-    ["Not durable yet", log && shownCount(log.appliedPosition - log.durablePosition)],
-    ["Since the checkpoint", log && shownCount(log.durablePosition - log.checkpointPosition)],
+    ["Durable log position", log && shownCount(log.durablePosition)],
+    ["Batches not yet durable", log && shownCount(log.appliedPosition - log.durablePosition)],
+    ["Batches since checkpoint", log && shownCount(log.durablePosition - log.checkpointPosition)],
     ["Running attempts", <a href={running}>{shownCount(runningAttempts)}</a>],
     ["Deployments", deployed],
   ];
@@ -107,13 +111,13 @@ function Disk({ disk }: { readonly disk: NonNullable<HealthInfo["disk"]> }): JSX
   const { usedBytes, logBytes, freeBytes } = disk;
   const parts = [
     { title: "Log", fill: "code", amount: logBytes },
-    { title: "Checkpoint and the rest", fill: "call", amount: Math.max(0, usedBytes - logBytes) },
+    { title: "Checkpoint and other data", fill: "call", amount: Math.max(0, usedBytes - logBytes) },
     { title: "Free", fill: "sleep", amount: freeBytes },
   ];
   return (
     <>
       <h2>
-        Disk <span>without the files of others</span>
+        Disk <span>Holdfast data and free space</span>
       </h2>
       <BarWithLegend parts={parts} shown={shownBytes} />
     </>
@@ -129,9 +133,9 @@ function Settings({ changed }: { readonly changed: readonly ConfigEntryInfo[] })
             {key} = {shownLine(shownSetting(value, unit))}
           </code>
           <span class="more">
-            {meaning}. From {SOURCES[source]}
+            {meaning}. Set by {SOURCES[source]}
             {usual !== undefined &&
-              `, default ${usual === "" ? "empty" : shownLine(shownSetting(usual, unit))}`}
+              ` (default: ${usual === "" ? "empty" : shownLine(shownSetting(usual, unit))})`}
           </span>
         </li>
       ))}

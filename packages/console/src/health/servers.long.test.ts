@@ -47,21 +47,21 @@ describe("the servers of a cluster", options, () => {
   test("a viewer sees the leader but no handover button", async () => {
     const page = await harness.open("/health", TOKENS["vera:viewer"]);
     const rows = page.locator(".servers li");
-    await rows.filter({ hasText: "Follows since" }).waitFor();
-    assert.match(await rows.first().innerText(), new RegExp(`^${await leading()}\\s+Leads since `));
+    await rows.filter({ hasText: "Follower since" }).waitFor();
+    assert.match(await rows.first().innerText(), new RegExp(`^${await leading()}\\s+Leader since `));
     assert.equal(await page.getByRole("button", { name: /lead/ }).count(), 0);
   });
 
   test("an operator hands over leadership, and the page keeps working", async () => {
     const before = await leading();
     const page = await harness.open("/health", TOKENS["otto:operator"]);
-    await press(page, "Let another server lead…");
-    await page.getByLabel("Why").fill("a new disk");
+    await press(page, "Hand over leadership…");
+    await page.getByLabel(/^Reason/).fill("a new disk");
     await press(page, "Hand over");
-    await page.getByText(/ leads now\.$/).waitFor();
+    await page.getByText(/ is now the leader\.$/).waitFor();
     const next = await leading();
     assert.notEqual(next, before);
-    await page.locator(".servers li", { hasText: "Leads since" }).filter({ hasText: next }).waitFor();
+    await page.locator(".servers li", { hasText: "Leader since" }).filter({ hasText: next }).waitFor();
     const { items } = await harness.holdfast.admin.audit({ action: "hand over" });
     assert.deepEqual([items[0]?.name, items[0]?.target, items[0]?.reason], ["otto", before, "a new disk"]);
   });

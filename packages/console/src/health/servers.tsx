@@ -30,8 +30,8 @@ export function Servers({ cluster, now, onDone }: ServersProps): JSX.Element {
       </ul>
       {servers.length === 1 ? (
         <p class="lead">
-          <StateMark mark="fail" tone="stop" /> No other server follows, so nobody takes over when this one
-          dies.
+          <StateMark mark="fail" tone="stop" /> There are no followers, so no server can take over if this one
+          fails.
         </p>
       ) : (
         <HandOver leading={servers[0]?.name ?? ""} onDone={onDone} />
@@ -54,12 +54,10 @@ function Server({
         <Name>{name}</Name>
       </strong>
       <span>
-        {isLeading && <StateMark mark="run" tone="run" />} {isLeading ? "Leads" : "Follows"} since{" "}
+        {isLeading && <StateMark mark="run" tone="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
         <Moment at={since} now={now} />
       </span>
-      <span>
-        {!isLeading && (behind === 0 ? "Has read everything" : `${shownCount(behind)} entries behind`)}
-      </span>
+      <span>{!isLeading && (behind === 0 ? "Up to date" : `${shownCount(behind)} entries behind`)}</span>
       <span class="more">
         {version} at {address}
       </span>
@@ -84,7 +82,9 @@ function HandOver({
       setSaid("");
       const next = (await withReason(admin, reason).handOver()).servers[0]?.name ?? "";
       setSaid(
-        next === leading ? `No other server has taken over: ${leading} leads again.` : `${next} leads now.`,
+        next === leading
+          ? `No other server took over. ${leading} is still the leader.`
+          : `${next} is now the leader.`,
       );
       onDone();
     });
@@ -92,23 +92,23 @@ function HandOver({
     <>
       <div class="actions">
         <button disabled={isBusy} onClick={() => setIsAsked(true)}>
-          Let another server lead…
+          Hand over leadership…
         </button>
         <span role="status">{isBusy ? "Handing over…" : said}</span>
       </div>
       <Problem text={problem} />
       {isAsked && (
         <Question
-          title="Let another server lead?"
+          title="Hand over leadership?"
           yes="Hand over"
-          no="Leave it"
+          no="Cancel"
           takesReason
           onYes={(reason) => void handOver(reason)}
           onEnd={() => setIsAsked(false)}
         >
           <p>
-            {leading} finishes what it has accepted, and another server goes on with all work. No request
-            fails; some take a little longer.
+            {leading} finishes the requests that it has accepted, and another server takes over all work. No
+            requests fail, but some may be briefly delayed.
           </p>
         </Question>
       )}

@@ -1,5 +1,6 @@
 /** The history plots for a service, a key's queue and the disk. */
 import {
+  counted,
   shownBytes,
   type HistoryFilter,
   type HistoryInfo,
@@ -28,7 +29,7 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
   const release = history?.releases.at(-1);
   return (
     <section aria-label="History">
-      <ul class="views" aria-label="Time">
+      <ul class="views" aria-label="Time range">
         {Object.entries(RANGES).map(([range, name]) => (
           <li key={range}>
             <a
@@ -40,10 +41,11 @@ export function ServiceHistory({ service }: { readonly service: string }): JSX.E
           </li>
         ))}
       </ul>
-      {history !== undefined && handlers.size === 0 && <p class="empty">Nothing was called in this time.</p>}
+      {history !== undefined && handlers.size === 0 && <p class="empty">No calls in this time range.</p>}
       {history !== undefined && release !== undefined && handlers.size > 0 && (
         <p class="more">
-          A dashed line is a release or a rollback; the last was at {shownMoment(release.at, history.to)}.
+          Dashed lines mark releases and rollbacks. The most recent was at{" "}
+          {shownMoment(release.at, history.to)}.
         </p>
       )}
       {history !== undefined &&
@@ -66,14 +68,14 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
     at,
     name: `release of ${name ?? deployment}`,
   }));
-  const counted = (kind: SeriesKind) => {
+  const countsOf = (kind: SeriesKind) => {
     const points = series.find((one) => one.kind === kind)?.points ?? [];
     return { total: sumOf(points, 1), values: new Map(points.map(([at, count]) => [at, count])) };
   };
-  const [calls, retries, failed] = [counted("calls"), counted("retries"), counted("failed")];
+  const [calls, retries, failed] = [countsOf("calls"), countsOf("retries"), countsOf("failed")];
   const failures: PlotLine[] = [
-    { name: "failed tries", tone: "retry", ...retries },
-    { name: "failed for good", tone: "stop", ...failed },
+    { name: "failed attempts", tone: "retry", ...retries },
+    { name: "permanent failures", tone: "stop", ...failed },
   ];
   const counting = { range: history, marks, shown: shownCount, counts: true };
   return (
@@ -83,8 +85,8 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
       </Plot>
       {retries.total + failed.total > 0 && (
         <Plot title="Failures" lines={failures.filter(({ values }) => values.size > 0)} {...counting}>
-          <em class="retry">{shownCount(retries.total)} tries</em>,{" "}
-          <em class={failed.total > 0 ? "stop" : undefined}>{shownCount(failed.total)} calls for good</em>
+          <em class="retry">{counted(retries.total, "failed attempt")}</em>,{" "}
+          <em class={failed.total > 0 ? "stop" : undefined}>{counted(failed.total, "permanent failure")}</em>
         </Plot>
       )}
       {series
@@ -103,8 +105,8 @@ function HandlerPlots({ history, series }: HandlerPlotsProps): JSX.Element {
               `${shownDuration(sumOf(points, 2) / sumOf(points, 1))} on average`
             ) : (
               <em class="retry">
-                slower since the release of {shownMoment(slower.since, history.to)}:{" "}
-                {shownDuration(slower.afterMs)}, before {shownDuration(slower.beforeMs)}
+                slower since the release at {shownMoment(slower.since, history.to)}:{" "}
+                {shownDuration(slower.afterMs)}, previously {shownDuration(slower.beforeMs)}
               </em>
             )}
           </Plot>
@@ -123,13 +125,13 @@ export function QueueHistory({ service, name, scope }: KeyProps): JSX.Element | 
   const lines = [meansOf("waiting", series.points)];
   return (
     <Plot
-      title="Length of the queue"
+      title="Queue length"
       range={history}
       lines={lines}
       shown={(value) => shownCount(Math.round(value))}
       counts
     >
-      in the last 7 days
+      last 7 days
     </Plot>
   );
 }
@@ -148,10 +150,10 @@ export function DiskHistory(): JSX.Element | null {
       shown={(bytes) => shownBytes(Math.round(bytes))}
     >
       {emptyAt !== undefined
-        ? `At this rate the disk is full in ${shownDuration(Math.max(0, emptyAt - history.to))}.`
+        ? `At this rate, the disk will be full in ${shownDuration(Math.max(0, emptyAt - history.to))}.`
         : isKnown
-          ? "At this rate the disk is not full within a year."
-          : "A forecast needs some hours more."}
+          ? "At this rate, the disk will not fill up within a year."
+          : "A forecast needs a few more hours of data."}
     </Plot>
   );
 }

@@ -22,8 +22,8 @@ function placeOf({ look, question }: ActionOffer): number {
 }
 
 function said({ done }: Offer, { outcome, reason }: InvocationActionResponse): string {
-  if (outcome === "unchanged") return "There was nothing to do.";
-  if (outcome === "requested") return "Asked for. It takes effect at the handler's next wait.";
+  if (outcome === "unchanged") return "No change was needed.";
+  if (outcome === "requested") return "Requested. The action takes effect at the handler's next wait.";
   return reason === undefined ? done : `${done} (${reason})`;
 }
 
@@ -42,17 +42,17 @@ function jsonOf(text: string): unknown {
   try {
     JSON.parse(text);
   } catch {
-    throw new Error(`Nothing was done: ${text} is not JSON. A text needs its double quotes.`);
+    throw new Error(`${text} is not valid JSON. Strings need double quotes. Nothing was changed.`);
   }
   return typedJson(text);
 }
 
 const FROM_FAILED: Restart = {
-  title: "Run this again from the failed step?",
+  title: "Restart from the failed step?",
   fromCommand: "failed",
   isDirect: true,
 };
-const FROM_INPUT: Restart = { title: "Run this again from its input?", fromCommand: 0 };
+const FROM_INPUT: Restart = { title: "Restart from the beginning?", fromCommand: 0 };
 
 type ActionsProps = {
   readonly detail: InvocationDetail;
@@ -63,7 +63,7 @@ type ActionsProps = {
 export function Actions(props: ActionsProps): JSX.Element {
   const identity = useIdentity();
   if (useMay("operator")) return <Offers {...props} />;
-  return <p class="lead">{identity !== undefined && `The role ${identity.role} can look, but not act.`}</p>;
+  return <p class="lead">{identity !== undefined && `The ${identity.role} role has read-only access.`}</p>;
 }
 
 function Offers({ detail, onDone, onRestart }: ActionsProps): JSX.Element {
@@ -144,7 +144,7 @@ function Restarts({
   if (status !== "completed" || !journalKept) return null;
   const json = journal[0]?.value?.json;
   const editing: Restart = {
-    title: "Run this again with another input?",
+    title: "Restart with a different input?",
     fromCommand: result === "failure" ? "failed" : 0,
     input: json === undefined ? "" : JSON.stringify(json, null, 2),
   };
@@ -152,11 +152,11 @@ function Restarts({
     <>
       {result === "failure" && (
         <button class={restartedAs === undefined ? "main" : undefined} onClick={() => onRestart(FROM_FAILED)}>
-          Run again from the failed step
+          Restart from failed step
         </button>
       )}
-      <button onClick={() => onRestart(FROM_INPUT)}>Run again…</button>
-      <button onClick={() => onRestart(editing)}>Edit the input…</button>
+      <button onClick={() => onRestart(FROM_INPUT)}>Restart…</button>
+      <button onClick={() => onRestart(editing)}>Edit input and restart…</button>
     </>
   );
 }

@@ -41,11 +41,11 @@ export function EntryValue({ label, value, entry: { id, index } }: EntryValuePro
         <div class="actions">
           {whole === undefined && isText && value.bytes <= READ_BYTES_MAX && (
             <button disabled={isBusy} onClick={() => void perform(read)}>
-              Show all of it
+              Show full value
             </button>
           )}
           <button disabled={isBusy} onClick={() => void perform(save)}>
-            Save as a file
+            Download
           </button>
           <Problem text={problem} />
         </div>

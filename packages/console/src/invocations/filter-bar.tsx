@@ -20,8 +20,8 @@ import { checkedFilter, type Filters } from "./list-query.ts";
 
 /** The label of each chip, as in "Service payments". */
 const LABELS: Readonly<Record<FilterName, string>> = {
-  ids: "Id is one of",
-  idPrefix: "Id begins with",
+  ids: "ID is one of",
+  idPrefix: "ID prefix",
   service: "Service",
   handler: "Handler",
   key: "Key",
@@ -74,10 +74,7 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
                   <Name>{wordsFor(name, value).join(", ")}</Name>
                 </b>
               </span>
-              <button
-                aria-label={`Remove the filter ${LABELS[name]}`}
-                onClick={() => onChange(without(name))}
-              >
+              <button aria-label={`Remove filter: ${LABELS[name]}`} onClick={() => onChange(without(name))}>
                 ×
               </button>
             </li>
@@ -121,12 +118,12 @@ function Find({ onFind }: { readonly onFind: (found: Filters) => void }): JSX.El
         {...findField}
         name="text"
         type="search"
-        aria-label="Find an id or a key"
-        placeholder="Id or key"
+        aria-label="Search by ID or key"
+        placeholder="ID or key"
         autocomplete="off"
         spellcheck={false}
       />
-      <button>Find</button>
+      <button>Search</button>
     </form>
   );
 }

@@ -67,11 +67,11 @@ describe("many invocations in the console", IN_BROWSER, () => {
       .getByRole("link", { name: /bank\/charge/ })
       .first()
       .click();
-    await press(page, "Resume after the cause is fixed…");
+    await press(page, "Resume after fixing the cause…");
     const question = page.getByRole("dialog", { name: "Resume 2 invocations?" });
-    await press(question, "Leave them");
+    await press(question, "Cancel");
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
-    await press(page, "Resume after the cause is fixed…");
+    await press(page, "Resume after fixing the cause…");
     await press(question, "Resume 2");
     await page.getByText("2 resumed.").waitFor();
     await until(async () => !(await statuses()).includes("paused"), "nothing is paused");
@@ -83,9 +83,9 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await choose(page, 0);
     isMended = true;
     await press(page, "Select all 6");
-    await press(page, "Try now…");
-    await press(page, "Try 6 now");
-    await page.getByText("6 tried now.").waitFor();
+    await press(page, "Retry now…");
+    await press(page, "Retry 6 now");
+    await page.getByText("6 retried.").waitFor();
     await until(async () => (await statuses()).every((status) => status === "completed"), "all are paid");
   });
 
@@ -98,14 +98,14 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.keyboard.press("/");
     await page.keyboard.type("jx");
     await page.getByText("2 selected").waitFor();
-    assert.equal(await page.getByLabel("Find an id or a key").inputValue(), "jx");
-    await press(page, "Turn single keys off");
+    assert.equal(await page.getByLabel("Search by ID or key").inputValue(), "jx");
+    await press(page, "Disable keyboard shortcuts");
     await page.keyboard.press("/");
     assert.equal(
-      await page.getByLabel("Find an id or a key").evaluate((field) => field === document.activeElement),
+      await page.getByLabel("Search by ID or key").evaluate((field) => field === document.activeElement),
       false,
     );
-    await press(page, "Turn single keys on");
+    await press(page, "Enable keyboard shortcuts");
     await page.keyboard.press("j");
     await page.keyboard.press("Enter");
     await page.waitForURL(/#\/invocations\/inv_/);
@@ -118,11 +118,11 @@ describe("many invocations in the console", IN_BROWSER, () => {
     const services = (): Promise<string[]> => page.locator("tbody .of bdi:first-of-type").allTextContents();
     await until(async () => (await services()).at(-1) === "deploy", "the list by service");
     await press(page, "Save this view…");
-    await page.getByLabel("Name of the view").fill(`by <b>service</b>`);
+    await page.getByLabel("View name").fill(`by <b>service</b>`);
     await page.keyboard.press("Enter");
     await page.getByRole("link", { name: "Delayed" }).click();
     await heading(page, "1 invocation");
-    await page.getByRole("row", { name: /Starts later bank\/later Starts in/ }).waitFor();
+    await page.getByRole("row", { name: /Scheduled bank\/later Starts in/ }).waitFor();
     await page.reload();
     await page.getByRole("link", { name: "by <b>service</b>" }).click();
     await heading(page, "8 invocations");
@@ -130,7 +130,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
       await page.getByRole("columnheader", { name: "Target" }).getAttribute("aria-sort"),
       "ascending",
     );
-    await press(page, "Forget the view by <b>service</b>");
+    await press(page, "Delete view: by <b>service</b>");
     await page.getByRole("link", { name: "by <b>service</b>" }).waitFor({ state: "detached" });
   });
 
@@ -138,14 +138,14 @@ describe("many invocations in the console", IN_BROWSER, () => {
     const page = await harness.open("/invocations?reason=scheduled");
     await heading(page, "1 invocation");
     await choose(page, 0);
-    await press(page, "Move the start…");
-    const question = page.getByRole("dialog", { name: "Move the start of 1 invocation?" });
-    const yes = question.getByRole("button", { name: "Move the start of 1" });
-    await question.getByLabel("Start them in").fill("soon");
+    await press(page, "Reschedule…");
+    const question = page.getByRole("dialog", { name: "Reschedule 1 invocation?" });
+    const yes = question.getByRole("button", { name: "Reschedule 1" });
+    await question.getByLabel("Start in").fill("soon");
     assert.equal(await yes.isDisabled(), true);
-    await question.getByLabel("Start them in").fill("7d");
+    await question.getByLabel("Start in").fill("7d");
     await yes.click();
-    await page.getByText("1 moved.").waitFor();
+    await page.getByText("1 rescheduled.").waitFor();
     const { scheduledAt = "" } = await harness.find("bank", "later");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     await press(page, "Cancel…");
@@ -159,7 +159,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
       if (path === "/") return;
       await page.getByRole("checkbox").nth(1).check();
       await page
-        .getByRole("button", { name: "Run again…" })
+        .getByRole("button", { name: "Restart…" })
         .or(page.getByRole("button", { name: "Kill…" }))
         .last()
         .click();

@@ -44,8 +44,8 @@ const PATH = ["invocations"];
 const NONE: Selection = new Set();
 const SORT_NAMES: Readonly<Record<InvocationSort, string>> = {
   created: "Created",
-  duration: "How long",
-  start: "Start, of the delayed",
+  duration: "Duration",
+  start: "Scheduled start",
   reason: "Reason",
   service: "Service",
   handler: "Handler",
@@ -169,28 +169,28 @@ function PageLinks({ first, next, at, isSlow, onRefresh }: PageLinksProps): JSX.
           As of {shownMoment(at, at)} <button onClick={onRefresh}>Refresh</button>
         </span>
       )}
-      <span role="status">{isSlow && "Reading…"}</span>
+      <span role="status">{isSlow && "Loading…"}</span>
     </p>
   );
 }
 
 function headingOf(total: number | undefined, isSlow: boolean): string {
-  if (total === undefined) return isSlow ? "Invocations, counting…" : "Invocations";
+  if (total === undefined) return isSlow ? "Counting invocations…" : "Invocations";
   return counted(total, "invocation");
 }
 
 function Empty({ filters, isLater }: { readonly filters: Filters; readonly isLater: boolean }): JSX.Element {
-  if (isLater) return <p class="empty">There is nothing on this page any more.</p>;
+  if (isLater) return <p class="empty">This page no longer has any invocations.</p>;
   if (Object.keys(filters).length > 0) {
     return (
       <p class="empty">
-        No invocation matches these filters. <a href={linkTo(PATH)}>Show all</a>
+        No invocations match these filters. <a href={linkTo(PATH)}>Clear filters</a>
       </p>
     );
   }
   return (
     <p class="empty">
-      There is none yet. <code>holdfast help call</code> says how to start one.
+      No invocations yet. Run <code>holdfast help call</code> to learn how to start one.
     </p>
   );
 }
@@ -225,7 +225,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
           <th role="columnheader" class="choice">
             <input
               type="checkbox"
-              aria-label="Select all shown"
+              aria-label="Select all on this page"
               checked={isAll}
               onChange={() =>
                 select(
@@ -242,10 +242,10 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
               {name}
             </th>
           ))}
-          <th role="columnheader">Why</th>
-          {heading("duration", "How long")}
+          <th role="columnheader">Details</th>
+          {heading("duration", "Duration")}
           {heading("created", "Created")}
-          <th role="columnheader">Id</th>
+          <th role="columnheader">ID</th>
         </tr>
       </thead>
       <tbody role="rowgroup">

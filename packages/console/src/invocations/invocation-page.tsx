@@ -38,7 +38,7 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
     return unanswered(answer, {
       title: id,
       heading: "Invocation",
-      failed: "This invocation cannot be shown",
+      failed: "Could not load the invocation",
     });
   const state = stateOf(value);
   const path = `/invocations/${value.id}`;
@@ -86,9 +86,9 @@ function headingOf(detail: InvocationDetail): string {
   const sentence = sentenceOf(detail);
   if (status === "completed") {
     const took = shownDuration(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
-    return result === "failure" ? `Failed after ${took}: ${sentence}` : `Done after ${took}`;
+    return result === "failure" ? `Failed after ${took}: ${sentence}` : `Succeeded after ${took}`;
   }
-  return sentence === "" ? "Runs" : sentence;
+  return sentence === "" ? "Running" : sentence;
 }
 
 /** Shows the final failure with its stack trace, or the latest failure while the invocation is in flight. */
@@ -124,7 +124,7 @@ function WhoDidWhat({
   if (value === undefined || value.items.length === 0) return null;
   return (
     <>
-      <h2>Who did what</h2>
+      <h2>Audit log</h2>
       <AuditEntries entries={value.items} now={now} />
     </>
   );
@@ -141,9 +141,9 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
       <TagLink key={name} name={name} value={value} />,
     ]),
     ["Created", time(createdAt)],
-    ["Starts", detail.status === "scheduled" ? time(scheduledAt) : undefined],
+    ["Scheduled for", detail.status === "scheduled" ? time(scheduledAt) : undefined],
     ["Started", time(startedAt)],
-    ["Ended", time(completedAt)],
+    ["Completed", time(completedAt)],
     ["Attempts", attempt > 0 ? shownCount(attempt) : undefined],
     ["Called by", invokedBy?.kind === "invocation" ? <Link id={invokedBy.id} /> : undefined],
     [
@@ -152,10 +152,10 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         <a href={linkTo(["schedules", invokedBy.name])}>{invokedBy.name}</a>
       ) : undefined,
     ],
-    ["Row of the outbox", invokedBy?.kind === "outbox" ? invokedBy.row : undefined],
+    ["Outbox row", invokedBy?.kind === "outbox" ? invokedBy.row : undefined],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],
-    ["Has called", callees.length === 0 ? undefined : <Called by={detail} />],
+    ["Outgoing calls", callees.length === 0 ? undefined : <Called by={detail} />],
     [
       "Key",
       key === undefined ? undefined : (
@@ -177,7 +177,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
       ),
     ],
     ["Idempotency key", named(detail.idempotencyKey)],
-    ["Kept until", time(detail.retentionUntil)],
+    ["Retained until", time(detail.retentionUntil)],
   ];
 }
 

@@ -35,7 +35,7 @@ const WORDS: Readonly<Record<string, readonly [what: string, fill: Fill]>> = {
   Sleep: ["sleep", "sleep"],
   Call: ["call", "call"],
   OneWayCall: ["send", "call"],
-  AttachInvocation: ["wait for", "call"],
+  AttachInvocation: ["attach", "call"],
   GetPromise: ["promise", "ask"],
 };
 
@@ -49,7 +49,7 @@ const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], Fill>>> = {
   operator: "stop",
 };
 const WAIT_WORDS: Readonly<Partial<Record<WaitInfo["kind"], string>>> = {
-  retry: "until the next try",
+  retry: "retry delay",
   operator: "paused",
 };
 
@@ -133,7 +133,7 @@ function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] 
     if (fill === undefined || entryIndex !== undefined) return [];
     const from = Date.parse(since);
     const what = WAIT_WORDS[kind];
-    const words = what === undefined ? { what: "waits for", name: detail } : { what };
+    const words = what === undefined ? { what: "waiting for", name: detail } : { what };
     return [{ key: `wait ${place}`, ...words, fill, from, to: undefined }];
   });
 }

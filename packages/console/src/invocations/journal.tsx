@@ -44,7 +44,7 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
   const { journalEntries, journalKept, completedAt, createdAt } = detail;
   const from = Date.parse(createdAt);
   const scale = { from, to: Math.max(from + 1, completedAt === undefined ? now : Date.parse(completedAt)) };
-  if (!journalKept) return <p class="empty">The journal is no longer kept.</p>;
+  if (!journalKept) return <p class="empty">The journal is no longer retained.</p>;
   return (
     <>
       <Axis scale={scale} />
@@ -87,7 +87,7 @@ function Axis({ scale }: { readonly scale: Scale }): JSX.Element {
           </span>
         ))}
       </span>
-      <span class="took">took</span>
+      <span class="took">duration</span>
     </div>
   );
 }
@@ -154,7 +154,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
       <span class="index">{index}</span>
       <span class="what">
         {what} {name !== undefined && <code title={shownLine(name)}>{<Name>{name}</Name>}</code>}
-        {failures !== undefined && failures > 0 && <em class="retry">failed {failures} times</em>}
+        {failures !== undefined && failures > 0 && <em class="retry">failed {counted(failures, "time")}</em>}
         {isRepeated && <em class="retry">executed {executedTimes(command)}</em>}
         {hasFailed === true && <em class="stop">failed</em>}
         {row.wasLeft === true && <em>no result</em>}
@@ -162,7 +162,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
       </span>
       <Bar row={row} scale={scale} now={now} />
       <span class="took">
-        {to === undefined ? `${shownDuration(now - from)}, open` : to > from && shownDuration(to - from)}
+        {to === undefined ? `${shownDuration(now - from)} so far` : to > from && shownDuration(to - from)}
       </span>
     </>
   );
@@ -237,7 +237,9 @@ function Executions({ step }: { readonly step: JournalEntryInfo }): JSX.Element 
           , with the idempotency key <code>{idempotencyKey}</code> <CopyButton text={idempotencyKey} />
         </>
       )}
-      {executionsUnknown !== undefined && <span> An attempt broke off while it may have been running.</span>}
+      {executionsUnknown !== undefined && (
+        <span> An attempt was interrupted while this step may have been running.</span>
+      )}
     </p>
   );
 }
@@ -258,18 +260,20 @@ function Restarts({
   const result = json === undefined ? "" : JSON.stringify(json, null, 2);
   return (
     <div class="actions">
-      <button
-        onClick={() => onRestart({ title: `Run this again from ${step}?`, fromCommand: commandIndex - 1 })}
-      >
+      <button onClick={() => onRestart({ title: `Restart from ${step}?`, fromCommand: commandIndex - 1 })}>
         Restart from here…
       </button>
       {EDITABLE.has(type) && (
         <button
           onClick={() =>
-            onRestart({ title: `Go on with another result of ${step}?`, fromCommand: commandIndex, result })
+            onRestart({
+              title: `Restart with a different result for ${step}?`,
+              fromCommand: commandIndex,
+              result,
+            })
           }
         >
-          Edit the result and restart…
+          Edit result and restart…
         </button>
       )}
     </div>
@@ -289,7 +293,7 @@ function Callee({
   const { value, error } = useAnswer(() => admin.invocations.get(id), [id]);
   return (
     <div class="callee">
-      <a href={linkTo(["invocations", id])}>Open this invocation</a>
+      <a href={linkTo(["invocations", id])}>View invocation</a>
       {error !== undefined && <p>{errorText(error)}</p>}
       {value !== undefined && <Rows detail={value} entries={value.journal} scale={scale} now={now} />}
     </div>

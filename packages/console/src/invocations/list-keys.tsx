@@ -37,12 +37,12 @@ export function ListKeys(): JSX.Element {
             <kbd>Enter</kbd> open
           </span>
           <span>
-            <kbd>/</kbd> find an id or key
+            <kbd>/</kbd> search
           </span>
         </>
       )}
       <button class="link" onClick={change}>
-        {isOn ? "Turn single keys off" : "Turn single keys on"}
+        {isOn ? "Disable keyboard shortcuts" : "Enable keyboard shortcuts"}
       </button>
     </p>
   );

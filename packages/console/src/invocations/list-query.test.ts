@@ -20,8 +20,8 @@ test("a URL query round-trips, without its unknown parameters", () => {
 
 test("a filter reports why its value is invalid", () => {
   assert.equal(checkedFilter("service", "", NOW), "Enter a value.");
-  assert.match(checkedFilter("createdAfter", "soon", NOW) ?? "", /"soon" is no time/);
-  assert.match(checkedFilter("longerThan", "long", NOW) ?? "", /"long" is no duration/);
+  assert.match(checkedFilter("createdAfter", "soon", NOW) ?? "", /"soon" is not a valid time/);
+  assert.match(checkedFilter("longerThan", "long", NOW) ?? "", /"long" is not a valid duration/);
   for (const [name, value] of [
     ["createdBefore", "2h"],
     ["createdBefore", "2030-01-01"],

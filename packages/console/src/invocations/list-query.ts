@@ -81,10 +81,11 @@ export function checkedFilter(name: FilterName, value: string, now: number): str
   const { kind } = INVOCATION_FILTERS[name];
   if (value === "") return "Enter a value.";
   if (kind === "time" && timeOf(value, now) === undefined)
-    return `"${value}" is no time: write 2h, or a date.`;
-  if (kind === "tags" && !splitTag(value)?.[1]) return `"${value}" is no tag: write customer=ada.`;
+    return `"${value}" is not a valid time. Enter a duration such as 2h, or a date.`;
+  if (kind === "tags" && !splitTag(value)?.[1])
+    return `"${value}" is not a valid tag. Use the form customer=ada.`;
   if (kind === "duration" && parseDuration(value) === undefined)
-    return `"${value}" is no duration: write 5s, 2m or 1h.`;
+    return `"${value}" is not a valid duration. Enter a value such as 5s, 2m or 1h.`;
   return undefined;
 }
 

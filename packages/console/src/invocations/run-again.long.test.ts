@@ -61,8 +61,8 @@ describe("restarts in the console", IN_BROWSER, () => {
       ],
       async (page, path) => {
         if (path.endsWith(ordered) && !path.includes("compare")) {
-          await press(page, "Run again from the failed step");
-          await page.getByText("Done again").waitFor();
+          await press(page, "Restart from failed step");
+          await page.getByText("Steps to repeat").waitFor();
         } else if (path.endsWith(ordered)) await page.locator(".compared summary").first().click();
       },
     );
@@ -71,8 +71,8 @@ describe("restarts in the console", IN_BROWSER, () => {
   test("a failed workflow restarts from its failed step with one click", async () => {
     broken.delete("migrate");
     const page = await harness.open(`/invocations/${released}`);
-    await press(page, "Run again from the failed step");
-    await heading(page, /^Done after/);
+    await press(page, "Restart from failed step");
+    await heading(page, /^Succeeded after/);
     assert.deepEqual(Object.fromEntries(executed), {
       build: 1,
       migrate: 2,
@@ -83,8 +83,8 @@ describe("restarts in the console", IN_BROWSER, () => {
     assert.equal((await harness.find("release", "run")).restartedFrom, released);
 
     await page.getByRole("link", { name: "Compare…" }).click();
-    await page.getByRole("link", { name: /^The run before/ }).click();
-    await heading(page, /^The first difference is step migrate: failed in the first/);
+    await page.getByRole("link", { name: /^Original run/ }).click();
+    await heading(page, /^First difference: step migrate \(failed in the first run\)/);
     assert.equal(await page.locator(".compared li").count(), 3);
     await page.getByRole("link", { name: "Show all steps" }).click();
     await page.getByText("step build").waitFor();
@@ -92,24 +92,24 @@ describe("restarts in the console", IN_BROWSER, () => {
 
   test("the steps that would be repeated are shown first, and the restart can be cancelled", async () => {
     const page = await harness.open(`/invocations/${ordered}`);
-    await press(page, "Run again from the failed step");
-    const dialog = page.getByRole("dialog", { name: "Run this again from the failed step?" });
+    await press(page, "Restart from failed step");
+    const dialog = page.getByRole("dialog", { name: "Restart from the failed step?" });
     await dialog.getByText("Step `charge` failed, and step `reserve` was undone.").waitFor();
-    await press(dialog, "Leave it");
+    await press(dialog, "Cancel");
     assert.equal((await harness.find("orders", "place")).id, ordered);
   });
 
   test("a run continues with an edited step result", async () => {
     const page = await harness.open(`/invocations/${ordered}`);
     await page.getByText("step charge").first().click();
-    await press(page, "Edit the result and restart…");
-    const dialog = page.getByRole("dialog", { name: "Go on with another result of step charge?" });
+    await press(page, "Edit result and restart…");
+    const dialog = page.getByRole("dialog", { name: "Restart with a different result for step charge?" });
     await dialog.getByLabel("Result").fill("paid in cash");
-    await press(dialog, "Run it again");
-    await dialog.getByText("This is no JSON").waitFor();
+    await press(dialog, "Restart");
+    await dialog.getByText("Invalid JSON").waitFor();
     await dialog.getByLabel("Result").fill('"paid in cash"');
-    await press(dialog, "Run it again");
-    await heading(page, /^Done after/);
+    await press(dialog, "Restart");
+    await heading(page, /^Succeeded after/);
     await page.getByText("step charge").click();
     await page.getByText('"paid in cash"', { exact: true }).waitFor();
     assert.equal(executed.get("charge"), 1);
@@ -120,9 +120,9 @@ describe("restarts in the console", IN_BROWSER, () => {
     const page = await harness.open(`/invocations/${ordered}`);
     await page.getByText("step reserve").first().click();
     await press(page, "Restart from here…");
-    await page.getByRole("dialog", { name: "Run this again from step reserve?" }).waitFor();
-    await press(page, "Run it again");
-    await heading(page, /^Done after/);
+    await page.getByRole("dialog", { name: "Restart from step reserve?" }).waitFor();
+    await press(page, "Restart");
+    await heading(page, /^Succeeded after/);
     assert.deepEqual([executed.get("reserve"), executed.get("charge")], [2, 2]);
   });
 
@@ -130,12 +130,12 @@ describe("restarts in the console", IN_BROWSER, () => {
     const id = await harness.send(["bills", "pay"]);
     const page = await harness.open(`/invocations/${id}`);
     const give = async (text: string): Promise<void> => {
-      await press(page, "Give a step its result…");
-      await page.getByLabel("Result, as JSON").fill(text);
-      await press(page, "Give it");
+      await press(page, "Set step result…");
+      await page.getByLabel("Result (JSON)").fill(text);
+      await press(page, "Set result");
     };
     await give("paid");
-    await page.getByText("paid is not JSON").waitFor();
+    await page.getByText("paid is not valid JSON").waitFor();
     await give('"paid"');
     assert.equal(await harness.holdfast.invocation(id).attach(), "paid");
   });

@@ -79,7 +79,9 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
     <dialog ref={dialog} aria-labelledby="run-again" onClose={onClose}>
       <form class="run-again" onSubmit={submit}>
         <h2 id="run-again">{title}</h2>
-        <p>A new invocation does this on the newest deployment. This one stays as it is.</p>
+        <p>
+          A restart creates a new invocation on the latest deployment. The original invocation is not changed.
+        </p>
         {plan?.reason !== undefined && <p>{sentenceFrom(shownLine(plan.reason))}</p>}
         {result !== undefined && <Edited what="Result" before={result} />}
         {input !== undefined && <Edited what="Input" before={input} onInput={() => setIsTyped(true)} />}
@@ -87,9 +89,9 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
         <ReasonField />
         <Problem text={problem} />
         <div class="actions">
-          <button class="main">{isTyped ? "Show what it would do" : "Run it again"}</button>
+          <button class="main">{isTyped ? "Preview" : "Restart"}</button>
           <button type="button" onClick={() => dialog.current?.close()}>
-            Leave it
+            Cancel
           </button>
         </div>
       </form>
@@ -123,7 +125,7 @@ function Plan({ plan }: { readonly plan: RestartPlan | undefined }): JSX.Element
   if (plan === undefined) return null;
   return (
     <>
-      {plan.changes !== undefined && <h3>Changed</h3>}
+      {plan.changes !== undefined && <h3>Changes</h3>}
       <ul>
         {plan.changes?.map(({ path, before = "(none)", after = "(none)" }) => (
           <li key={path}>
@@ -131,8 +133,8 @@ function Plan({ plan }: { readonly plan: RestartPlan | undefined }): JSX.Element
           </li>
         ))}
       </ul>
-      <Steps title="Kept" steps={plan.kept} count={plan.keptCount} />
-      <Steps title="Done again" steps={plan.again} count={plan.againCount} />
+      <Steps title="Steps to keep" steps={plan.kept} count={plan.keptCount} />
+      <Steps title="Steps to repeat" steps={plan.again} count={plan.againCount} />
     </>
   );
 }
@@ -152,9 +154,9 @@ function Steps({ title, steps, count }: StepsProps): JSX.Element | null {
       <ul>
         {shown.map(({ commandIndex, type, name, detail, succeeded, sameKey }) => (
           <li key={commandIndex}>
-            {!succeeded && <span>not done: </span>}
+            {!succeeded && <span>did not succeed: </span>}
             <bdi>{shownLine(name ?? detail ?? type)}</bdi>
-            {sameKey === true && <span>, with its old idempotency key</span>}
+            {sameKey === true && <span>, with the same idempotency key</span>}
           </li>
         ))}
         {count > shown.length && <li>and {shownCount(count - shown.length)} more</li>}

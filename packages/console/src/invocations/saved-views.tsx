@@ -11,8 +11,8 @@ type View = { readonly name: string; readonly query: Readonly<Record<string, str
 const STORED_AS = "holdfast.views";
 const EVERYONES: readonly View[] = [
   { name: "All", query: {} },
-  { name: "Open", query: { status: OPEN_STATUSES.join(",") } },
-  { name: "Held up", query: { reason: "no-process,decision,paused,retry,key,limit" } },
+  { name: "In flight", query: { status: OPEN_STATUSES.join(",") } },
+  { name: "Blocked", query: { reason: "no-process,decision,paused,retry,key,limit" } },
   { name: "Failed", query: { result: "failure" } },
   { name: "Delayed", query: { reason: "scheduled", sort: "start" } },
 ];
@@ -47,7 +47,7 @@ export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
             <ViewLink view={view} shown={shown} />
             <button
               class="link"
-              aria-label={`Forget the view ${view.name}`}
+              aria-label={`Delete view: ${view.name}`}
               onClick={() => keep(own.filter((each) => each !== view))}
             >
               ×
@@ -57,7 +57,7 @@ export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
       </ul>
       {isNaming && (
         <form onSubmit={save}>
-          <input name="name" type="text" aria-label="Name of the view" autocomplete="off" ref={focus} />
+          <input name="name" type="text" aria-label="View name" autocomplete="off" ref={focus} />
           <button>Save</button>
         </form>
       )}

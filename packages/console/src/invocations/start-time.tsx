@@ -21,7 +21,9 @@ export function StartTime({ detail: { id }, onDone }: StartTimeProps): JSX.Eleme
     const at = parseInstant(text);
     setProblem("");
     if (at === undefined && parseDuration(text) === undefined) {
-      setProblem(`"${text}" is no time: write 3d, or a date such as 2030-01-31T09:00:00Z.`);
+      setProblem(
+        `"${text}" is not a valid time. Enter a delay such as 3d, or a date such as 2030-01-31T09:00:00Z.`,
+      );
       return;
     }
     try {
@@ -29,7 +31,11 @@ export function StartTime({ detail: { id }, onDone }: StartTimeProps): JSX.Eleme
         id,
         at === undefined ? { delay: text as Duration } : { at: new Date(at) },
       );
-      setSaid(at === undefined ? `It starts in ${text}.` : `It starts at ${shownMoment(at, Date.now())}.`);
+      setSaid(
+        at === undefined
+          ? `Rescheduled to start in ${text}.`
+          : `Rescheduled to start at ${shownMoment(at, Date.now())}.`,
+      );
       onDone();
     } catch (error) {
       setProblem(errorText(error));
@@ -37,13 +43,13 @@ export function StartTime({ detail: { id }, onDone }: StartTimeProps): JSX.Eleme
   };
   if (!mayAct) return null;
   return (
-    <form onSubmit={(event) => void move(event)} aria-label="Move the start">
+    <form onSubmit={(event) => void move(event)} aria-label="Reschedule invocation">
       <div class="actions">
         <label>
-          Start it in{" "}
+          New start time{" "}
           <input name="start" placeholder="3d, or a date" required autocomplete="off" spellcheck={false} />
         </label>
-        <button>Move it</button>
+        <button>Reschedule</button>
         <span role="status">{said}</span>
       </div>
       <p class="problem" role="alert">

@@ -31,9 +31,9 @@ describe("a step in the console", IN_BROWSER, () => {
     await page.locator("summary", { hasText: "executed 2 times" }).click();
     await page.getByText(`Executed 2 times, with the idempotency key ${keys[0]}`).waitFor();
     assert.equal(await page.getByText("the last line").count(), 0);
-    await press(page, "Show all of it");
+    await press(page, "Show full value");
     await page.getByText("the last line").waitFor();
-    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Save as a file")]);
+    const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download")]);
     assert.equal(await readFile(await download.path(), "utf8"), JSON.stringify(STATEMENT));
   });
 });

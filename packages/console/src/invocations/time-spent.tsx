@@ -35,7 +35,7 @@ export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
   return (
     <>
       <h2>
-        Where the time went <span>{shownDuration(totalMs)} in all</span>
+        Time breakdown <span>{shownDuration(totalMs)} total</span>
       </h2>
       <BarWithLegend parts={bar} shown={shownDuration} />
     </>

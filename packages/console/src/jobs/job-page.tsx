@@ -19,7 +19,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
   const { value: job, at = 0, askAgain } = answer;
-  if (job === undefined) return unanswered(answer, { title: "Job", failed: "This job cannot be shown" });
+  if (job === undefined) return unanswered(answer, { title: "Job", failed: "Could not load the job" });
   return (
     <Page
       title={jobHeading(job)}
@@ -29,7 +29,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
       <p class="lead" role="status">
         {jobSentence(job)}
       </p>
-      <BarWithLegend parts={jobParts(job)} whole={{ title: "All", amount: job.matched }} />
+      <BarWithLegend parts={jobParts(job)} whole={{ title: "Total", amount: job.matched }} />
       {!job.finished && <Stop job={job} onDone={askAgain} />}
       <Facts facts={factsOf(job, at)} />
       <Refused job={job} />
@@ -59,9 +59,9 @@ function Stop({
   return (
     <p class="actions">
       <button class="final" disabled={job.stopped !== undefined} onClick={() => void stop()}>
-        Stop it
+        Stop job
       </button>
-      <span>What it has done stays done.</span>
+      <span>Stopping the job does not undo the changes that it has made.</span>
       <span role="alert">{problem}</span>
     </p>
   );
@@ -70,10 +70,10 @@ function Stop({
 function factsOf(job: BulkProgress, now: number): readonly Fact[] {
   const { startedAt, finishedAt, reason, filter = {} } = job;
   return [
-    ["Ordered by", <Name>{whoOrdered(job)}</Name>],
-    ["Why", reason === undefined ? undefined : <Name>{reason}</Name>],
-    ["Begun", <Moment at={startedAt} now={now} />],
-    ["Ended", finishedAt === undefined ? undefined : <Moment at={finishedAt} now={now} />],
+    ["Started by", <Name>{whoOrdered(job)}</Name>],
+    ["Reason", reason === undefined ? undefined : <Name>{reason}</Name>],
+    ["Started", <Moment at={startedAt} now={now} />],
+    ["Finished", finishedAt === undefined ? undefined : <Moment at={finishedAt} now={now} />],
     ...Object.entries({ ...filter, tags: filter.tags && tagTexts(filter.tags) })
       .filter(([, value]) => value !== undefined)
       .map(([name, value]): Fact => [name, <Name>{[value].flat().join(", ")}</Name>]),
@@ -85,10 +85,10 @@ function Refused({ job: { failed, failedCount } }: { readonly job: BulkProgress 
   return (
     <>
       <h2>
-        Refused{" "}
+        Rejected{" "}
         <span>
           {failedCount > failed.length
-            ? `the first ${failed.length} of ${shownCount(failedCount)}`
+            ? `first ${failed.length} of ${shownCount(failedCount)}`
             : shownCount(failedCount)}
         </span>
       </h2>
@@ -113,7 +113,7 @@ function Restarted({ job: { restarted = [] } }: { readonly job: BulkProgress }):
   return (
     <>
       <h2>
-        Run again <span>{restarted.length === 1 ? "1" : `the first ${restarted.length}`}</span>
+        Restarted <span>{restarted.length === 1 ? "1" : `first ${restarted.length}`}</span>
       </h2>
       <ul class="lines">
         {restarted.map(({ id, newInvocationId }) => (

@@ -11,13 +11,13 @@ export function jobHeading({ action, matched }: BulkProgress): string {
 }
 
 export function jobSentence({ finished, stopped, failedCount }: BulkProgress): string {
-  if (!finished) return stopped === undefined ? "Goes on" : "Stops";
+  if (!finished) return stopped === undefined ? "Running" : "Stopping";
   if (stopped !== undefined) return `Ended early: ${stopped}`;
-  return failedCount === 0 ? "Done" : `Done, ${shownCount(failedCount)} refused`;
+  return failedCount === 0 ? "Completed" : `Completed, ${shownCount(failedCount)} rejected`;
 }
 
 export function whoOrdered({ by }: BulkProgress): string {
-  return by?.name ?? by?.role ?? "somebody";
+  return by?.name ?? by?.role ?? "an anonymous user";
 }
 
 /** Splits a job's invocations by outcome, for its progress bar. */
@@ -31,16 +31,16 @@ export function jobParts({
 }: BulkProgress): readonly BarPart[] {
   const rest = Math.max(0, matched - done - failedCount - leftOutCount);
   return [
-    { title: "Done", fill: "code", amount: done },
-    { title: "Refused", fill: "stop", amount: failedCount },
+    { title: "Succeeded", fill: "code", amount: done },
+    { title: "Rejected", fill: "stop", amount: failedCount },
     {
       title:
         action === "move"
           ? "Already on the target deployment"
-          : "Left out: cancelled, killed, or would be done twice",
+          : "Skipped: cancelled, killed, or would duplicate work",
       fill: "call",
       amount: leftOutCount,
     },
-    { title: finished ? "Not reached" : "To do", fill: "sleep", amount: rest },
+    { title: finished ? "Not processed" : "Remaining", fill: "sleep", amount: rest },
   ].filter(({ amount }) => amount > 0);
 }

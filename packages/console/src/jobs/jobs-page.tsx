@@ -21,11 +21,11 @@ export function JobsPage(): JSX.Element {
   return (
     <Page title="Jobs" heading={headingOf(jobs)} same={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {jobs === undefined && error === undefined && <p class="lead">{isSlow && "Reading…"}</p>}
+      {jobs === undefined && error === undefined && <p class="lead">{isSlow && "Loading…"}</p>}
       {jobs?.length === 0 && (
         <p class="empty">
-          An action on many invocations becomes a job.{" "}
-          <a href={linkTo(["invocations"])}>See the invocations</a>
+          Each bulk action on invocations runs as a job.{" "}
+          <a href={linkTo(["invocations"])}>View invocations</a>
         </p>
       )}
       {jobs !== undefined && jobs.length > 0 && (
@@ -42,8 +42,8 @@ export function JobsPage(): JSX.Element {
 function headingOf(jobs: readonly BulkProgress[] | undefined): string {
   if (jobs === undefined) return "Jobs";
   const running = jobs.filter(({ finished }) => !finished).length;
-  if (running > 0) return counted(running, "job runs", "jobs run");
-  return jobs.length === 0 ? "There was no job yet" : "No job runs";
+  if (running > 0) return counted(running, "job is running", "jobs are running");
+  return jobs.length === 0 ? "No jobs yet" : "No jobs are running";
 }
 
 function Job({ job, now }: { readonly job: BulkProgress; readonly now: number }): JSX.Element {

@@ -35,33 +35,33 @@ describe("jobs and the audit log", IN_BROWSER, () => {
 
   test("a job shows its counts, its reason, and a line for each rejected invocation", async () => {
     const page = await harness.open("/jobs");
-    await heading(page, "No job runs");
+    await heading(page, "No jobs are running");
     await page.getByRole("link", { name: "Kill 2 invocations" }).click();
     await heading(page, "Kill 2 invocations");
-    await page.getByText("Done, 1 refused").waitFor();
+    await page.getByText("Completed, 1 rejected").waitFor();
     await page.getByText("otto", { exact: true }).waitFor();
     assert.equal(await page.locator("img").count(), 0);
     const { id } = await harness.find("bank", "add");
     await page.getByRole("link", { name: id }).click();
-    await heading(page, /^Done after/);
+    await heading(page, /^Succeeded after/);
   });
 
   test("a reason entered in a dialog appears in the audit log with the operator's name", async () => {
     const { id } = await harness.find("bank", "add");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
-    await press(page, "Run again…");
-    const dialog = page.getByRole("dialog", { name: /^Run this again/ });
-    await dialog.getByLabel("Why").fill("the bank was closed");
-    await press(page, "Run it again");
+    await press(page, "Restart…");
+    const dialog = page.getByRole("dialog", { name: /^Restart from/ });
+    await dialog.getByLabel(/^Reason/).fill("the bank was closed");
+    await press(page, "Restart");
     await harness.reaches("bank", "add", ({ restartedFrom }) => restartedFrom === id);
-    await page.getByRole("link", { name: "Who did what" }).click();
+    await page.getByRole("link", { name: "Audit log" }).click();
     await heading(page, /changes$/);
-    await page.getByLabel("Target, id or reason").fill("bank was closed");
+    await page.getByLabel("Target, ID or reason").fill("bank was closed");
     await page.keyboard.press("Enter");
     await heading(page, "1 change");
     const [entry] = await page.locator(".audit li").allInnerTexts();
-    assert.match(entry ?? "", /otto restart bank\/add/);
+    assert.match(entry ?? "", /otto restarted bank\/add/);
     await page.getByRole("link", { name: "bank/add" }).click();
-    await heading(page, /^Done after/);
+    await heading(page, /^Succeeded after/);
   });
 });

@@ -26,8 +26,7 @@ export function LimitsPage(): JSX.Element {
   const [edited, setEdited] = useState<string>();
   const [said, setSaid] = useState("");
   const mayAct = useMay("operator");
-  if (value === undefined)
-    return unanswered(answer, { title: "Limits", failed: "The limits could not be read" });
+  if (value === undefined) return unanswered(answer, { title: "Limits", failed: "Could not load limits" });
   const done = (text: string): void => {
     setEdited(undefined);
     setSaid(text);
@@ -71,21 +70,21 @@ export function LimitsPage(): JSX.Element {
 }
 
 function headingOf(rules: readonly LimitRuleUse[]): string {
-  if (rules.length === 0) return "Nothing limits how many invocations run at once";
+  if (rules.length === 0) return "No limit rules";
   // Use the maximum instead of the sum, because an invocation counts under the rules of its scope and of each part of its
   // limit key.
   const most = Math.max(...rules.map(({ waiting }) => waiting));
-  if (most === 0) return "No invocation waits for its turn";
+  if (most === 0) return "No invocations are waiting for a limit";
   const [fullest] = rules.filter(({ waiting }) => waiting === most);
-  return `${counted(most, "waits", "wait")} for room under the rule ${fullest?.handler ?? fullest?.pattern}`;
+  return `${counted(most, "invocation is", "invocations are")} waiting under rule ${fullest?.handler ?? fullest?.pattern}`;
 }
 
 function Lead({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {
   return (
     <p class="lead">
-      A rule limits each scope that it matches, such as a tenant. Or it limits a handler for all callers
-      together, whose scopes then take turns.{" "}
-      {isWaiting && <a href={linkTo(["invocations"], { status: "ready" })}>See those that wait</a>}
+      A scope rule limits each matching scope, such as a tenant. A handler rule limits all callers of a
+      handler together, and serves their scopes round-robin.{" "}
+      {isWaiting && <a href={linkTo(["invocations"], { status: "ready" })}>View waiting invocations</a>}
     </p>
   );
 }
@@ -104,7 +103,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
   const isPause = rule.concurrency === 0 && !disabled;
   const resume = submitting(async () => {
     await admin.limitRules.resume(pattern);
-    onDone(`${name} goes on.`);
+    onDone(`Resumed ${name}.`);
   });
   return (
     <>
@@ -117,16 +116,16 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
         </span>
         <span>
           {ruleText(afterPause === undefined ? rule : { concurrency: 0, refuse: rule.refuse === true })}
-          {afterPause && `; afterwards ${ruleText(afterPause)}`}
+          {afterPause && `; when resumed: ${ruleText(afterPause)}`}
         </span>
         <span>
           {disabled ? (
             "disabled"
           ) : (
             <>
-              {waiting > 0 && <StateMark {...waitState("limit")} />} {shownCount(running)} run,{" "}
-              {shownCount(waiting)} wait
-              {lanes > 1 && `, in ${shownCount(lanes)} scopes or keys`}
+              {waiting > 0 && <StateMark {...waitState("limit")} />} {shownCount(running)} running,{" "}
+              {shownCount(waiting)} waiting
+              {lanes > 1 && `, across ${shownCount(lanes)} scopes or keys`}
             </>
           )}
         </span>
@@ -137,8 +136,8 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
                 Resume
               </button>
             )}
-            <button type="button" onClick={onEdit} aria-label={`Change the rule ${name}`}>
-              Change…
+            <button type="button" onClick={onEdit} aria-label={`Edit rule ${name}`}>
+              Edit…
             </button>
           </form>
         )}

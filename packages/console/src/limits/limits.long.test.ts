@@ -21,58 +21,58 @@ describe("limits in the console", IN_BROWSER, () => {
   test("a rule is set, and the page counts the invocations that wait for it", async () => {
     const { limitRules, services } = harness.holdfast.admin;
     const page = await harness.open("/limits");
-    await heading(page, "Nothing limits how many invocations run at once");
+    await heading(page, "No limit rules");
     await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
     await form.getByLabel("Scope").fill("not a scope");
-    await form.getByLabel("How many run at once").fill("none");
+    await form.getByLabel("Concurrency").fill("none");
     await press(form, "Save");
-    await form.getByText('"none" is no whole number').waitFor();
-    await form.getByLabel("How many run at once").fill("1");
+    await form.getByText('"none" is not an integer').waitFor();
+    await form.getByLabel("Concurrency").fill("1");
     await press(form, "Save");
     await form.getByText("The rule is invalid").waitFor();
     await form.getByLabel("Scope").fill("tenant-1");
-    await form.getByLabel("What it is for").fill(HOSTILE);
+    await form.getByLabel("Description").fill(HOSTILE);
     await press(form, "Save");
-    await page.getByText("tenant-1 is in force.").waitFor();
+    await page.getByText("Saved rule tenant-1.").waitFor();
     for (let each = 0; each < 3; each++) await services.send("builds", "build", { scope: "tenant-1" });
-    await heading(page, "2 wait for room under the rule tenant-1");
+    await heading(page, "2 invocations are waiting under rule tenant-1");
     assert.equal((await limitRules.list())[0]?.concurrency, 1);
   });
 
   test("editing a rule that another user has changed reports the conflict", async () => {
     const { limitRules } = harness.holdfast.admin;
     const page = await harness.open("/limits");
-    await press(page, "Change the rule tenant-1");
-    const form = page.getByRole("form", { name: "Change the rule tenant-1" });
-    await form.getByLabel("How many run at once").fill("3");
+    await press(page, "Edit rule tenant-1");
+    const form = page.getByRole("form", { name: "Edit rule tenant-1" });
+    await form.getByLabel("Concurrency").fill("3");
     await limitRules.set({ pattern: "tenant-1", concurrency: 2 });
     await press(form, "Save");
-    await form.getByText("Somebody has changed the rule since you read it: 2 at once").waitFor();
+    await form.getByText("The rule was changed after you opened it, and is now: 2 concurrent").waitFor();
     await press(form, "Save");
     await until(async () => (await limitRules.list())[0]?.concurrency === 3, "the change");
-    await heading(page, "No invocation waits for its turn");
-    await press(page, "Change the rule tenant-1");
-    await press(page, "Remove the rule");
-    await heading(page, "Nothing limits how many invocations run at once");
+    await heading(page, "No invocations are waiting for a limit");
+    await press(page, "Edit rule tenant-1");
+    await press(page, "Remove rule");
+    await heading(page, "No limit rules");
   });
 
   test("a rate limit survives pausing and resuming its service, and every page shows the pause", async () => {
     const page = await harness.open("/limits");
     await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
-    await form.getByLabel("Or a handler").fill("builds/*");
+    await form.getByLabel("Or handler").fill("builds/*");
     await form.getByLabel("Rate").first().fill("5/m");
     await press(form, "Save");
     await page.getByText("5/1m").waitFor();
     const other = await harness.open("/services/builds");
-    await press(other, "Pause its calls…");
-    await other.getByLabel("Why").fill("the compiler is broken");
+    await press(other, "Pause service…");
+    await other.getByLabel(/^Reason/).fill("the compiler is broken");
     await press(other.getByRole("form", { name: "Pause calls" }), "Pause");
     await other.getByText("builds/* is paused: the compiler is broken").waitFor();
-    await other.getByRole("link", { name: "See what waits" }).click();
+    await other.getByRole("link", { name: "View limits" }).click();
     await press(page, "Resume builds/*");
-    await page.getByText("builds/* goes on.").waitFor();
+    await page.getByText("Resumed builds/*.").waitFor();
     assert.equal((await harness.holdfast.admin.limitRules.list())[0]?.rate, "5/1m");
   });
 

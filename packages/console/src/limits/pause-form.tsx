@@ -25,22 +25,22 @@ export function PauseForm({ service, onDone, onLeave }: PauseFormProps): JSX.Ele
   });
   return (
     <form class="panel" aria-label="Pause calls" onSubmit={submit}>
-      <p>No attempt begins. Handlers that run end their present steps, and nothing is lost.</p>
+      <p>No new attempts start. Running handlers finish their current steps, and no work is lost.</p>
       {service === undefined && <NameFields />}
       <label>
-        Why <span>shown with everything that waits</span>
+        Reason <span>shown on every waiting invocation</span>
         <input name="because" required maxLength={500} autocomplete="off" />
       </label>
       <label class="check">
-        <input type="checkbox" name="refuse" value="yes" /> Answer callers with 503 and the reason, instead of
-        queuing their calls
+        <input type="checkbox" name="refuse" value="yes" /> Reject new calls with 503 and the reason, instead
+        of queuing them
       </label>
       <div class="actions">
         <button class="main" disabled={isBusy}>
           Pause
         </button>
         <button type="button" onClick={onLeave}>
-          Leave it
+          Cancel
         </button>
       </div>
       <Problem text={problem} />

@@ -29,7 +29,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
     try {
       if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
       else await admin.limitRules.set({ ...ruleIn(event, rule), pattern, expectedVersion });
-      onDone(`${shownPattern(pattern)} is ${isRemoved ? "removed" : "in force"}.`);
+      onDone(`${isRemoved ? "Removed" : "Saved"} rule ${shownPattern(pattern)}.`);
     } catch (error) {
       const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
       if (!isConflict || first === undefined) throw error;
@@ -41,7 +41,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
   return (
     <form
       class="panel"
-      aria-label={first === undefined ? "Add a rule" : `Change the rule ${shownPattern(first.pattern)}`}
+      aria-label={first === undefined ? "Add a rule" : `Edit rule ${shownPattern(first.pattern)}`}
       onSubmit={submit}
     >
       <Fields rule={first} />
@@ -51,11 +51,11 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
         </button>
         {first !== undefined && (
           <button class="final" name="verb" value="remove" disabled={isBusy}>
-            Remove the rule
+            Remove rule
           </button>
         )}
         <button type="button" onClick={onLeave}>
-          Leave it
+          Cancel
         </button>
       </div>
       <Problem text={problem} />
@@ -65,14 +65,14 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
 
 const NUMBERS = ["concurrency", "burst", "weight", "priority"];
 const FIELDS = [
-  ["concurrency", "How many run at once", "0 is a pause"],
+  ["concurrency", "Concurrency", "0 pauses calls"],
   ["rate", "Rate", "100/1s, 5/m"],
-  ["burst", "Burst", "starts at once"],
-  ["weight", "Weight", "starts in each turn"],
-  ["priority", "Priority of calls", "-10 to 10"],
+  ["burst", "Burst", "simultaneous starts"],
+  ["weight", "Weight", "starts per round"],
+  ["priority", "Call priority", "-10 to 10"],
   ["expireAfter", "Calls expire after", "5m"],
-  ["debounce", "Debounce", "5s, for handlers"],
-  ["debounceMax", "Longest debounce", "1m"],
+  ["debounce", "Debounce", "5s, handlers only"],
+  ["debounceMax", "Maximum debounce", "1m"],
 ] as const;
 
 function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Element {
@@ -84,7 +84,7 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
         <NameFields />
       ) : (
         <h3>
-          <code>{shownPattern(rule.pattern)}</code> {isPaused && "after its pause"}
+          <code>{shownPattern(rule.pattern)}</code> {isPaused && "(applies when resumed)"}
         </h3>
       )}
       <div class="rule-fields">
@@ -95,29 +95,29 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
           </label>
         ))}
         <label>
-          Singleton <span>for handlers</span>
+          Singleton <span>handlers only</span>
           <select name="singleton">
-            <option value="">no</option>
+            <option value="">off</option>
             <option value="drop" selected={limits?.singleton === "drop"}>
-              drop further calls
+              drop new calls
             </option>
             <option value="replace" selected={limits?.singleton === "replace"}>
-              replace the one that runs
+              replace the running call
             </option>
           </select>
         </label>
       </div>
       <label>
-        What it is for <span>may be left out</span>
+        Description <span>optional</span>
         <input name="description" autocomplete="off" defaultValue={isPaused ? "" : rule?.description} />
       </label>
       <label class="check">
-        <input type="checkbox" name="unlimited" value="yes" defaultChecked={limits?.unlimited} /> Take no
-        limit from less specific rules, as when all is left empty
+        <input type="checkbox" name="unlimited" value="yes" defaultChecked={limits?.unlimited} /> Do not
+        inherit limits from less specific rules (implied if all fields are empty)
       </label>
       <label class="check">
-        <input type="checkbox" name="disabled" value="yes" defaultChecked={rule?.disabled} /> Ignore it for
-        now
+        <input type="checkbox" name="disabled" value="yes" defaultChecked={rule?.disabled} /> Disable this
+        rule
       </label>
     </>
   );
@@ -133,7 +133,7 @@ function ruleIn(
     if (text === "") return [];
     if (!NUMBERS.includes(name)) return [[name, text] as const];
     if (!/^-?\d{1,10}$/.test(text))
-      throw new Error(`"${text}" is no whole number. Leave out what has no limit.`);
+      throw new Error(`"${text}" is not an integer. For no limit, leave the field empty.`);
     return [[name, Number(text)] as readonly [string, string | number]];
   });
   const limits: LimitRuleOptions = Object.fromEntries(given);
@@ -146,7 +146,7 @@ function ruleIn(
 }
 
 function conflictWith(present: LimitRuleInfo | undefined): string {
-  if (present === undefined) return "Somebody has removed the rule since you read it. Save creates it again.";
-  const ignored = present.disabled ? ", and it is ignored" : "";
-  return `Somebody has changed the rule since you read it: ${ruleText(present)}${ignored}. Save replaces that with yours.`;
+  if (present === undefined) return "The rule was removed after you opened it. Save again to recreate it.";
+  const ignored = present.disabled ? " (disabled)" : "";
+  return `The rule was changed after you opened it, and is now: ${ruleText(present)}${ignored}. Save again to overwrite it.`;
 }

@@ -7,11 +7,11 @@ export function NameFields(): JSX.Element {
   return (
     <div class="rule-fields rule-names">
       <label>
-        Scope <span>tenant-1, or tenant-1/builds; * stands for each</span>
+        Scope <span>tenant-1 or tenant-1/builds; * matches any</span>
         <input name="pattern" spellcheck={false} autocomplete="off" />
       </label>
       <label>
-        Or a handler, for all callers <span>mail/*, mail/send, cart/ada/*</span>
+        Or handler (all callers) <span>mail/*, mail/send, cart/ada/*</span>
         <input name="handler" spellcheck={false} autocomplete="off" />
       </label>
     </div>
@@ -21,6 +21,6 @@ export function NameFields(): JSX.Element {
 /** Returns the rule's pattern from the submitted form. */
 export function nameIn(event: SubmitEvent): string {
   const [scope, handler] = [fieldOf(event, "pattern"), fieldOf(event, "handler")];
-  if ((scope === "") === (handler === "")) throw new Error("Name either a scope or a handler.");
+  if ((scope === "") === (handler === "")) throw new Error("Enter either a scope or a handler.");
   return scope === "" ? HANDLER_RULE + handler : scope;
 }

@@ -15,8 +15,8 @@ export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy
   return (
     <>
       <h2>
-        Who blocks whom{" "}
-        {isDeadlock && <span>a deadlock: it ends when one of the ring is cancelled or killed</span>}
+        Blocking chain{" "}
+        {isDeadlock && <span>deadlock: cancel or kill one invocation in the cycle to resolve it</span>}
       </h2>
       <ol class="blockers">
         {chain.map(({ invocation }, index) => (
@@ -33,7 +33,7 @@ export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy
 export function SlotHolders({ holders }: { readonly holders: readonly InvocationSummary[] }): JSX.Element {
   return (
     <>
-      <h2>Who holds the slots</h2>
+      <h2>Concurrency slot holders</h2>
       <ul class="blockers">
         {holders.map((invocation) => (
           <li key={invocation.id}>
@@ -53,7 +53,7 @@ function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JS
         <Target of={invocation} />
       </a>
       <span>
-        <bdi>{sentenceOf(invocation) || "Runs"}</bdi>
+        <bdi>{sentenceOf(invocation) || "Running"}</bdi>
       </span>
     </>
   );

@@ -46,7 +46,8 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
       )}
       {theirs !== undefined && <Theirs state={theirs} entry={entry} />}
       <label>
-        {entry === undefined ? "Value" : <Name>{entry}</Name>} <span>as JSON{theirs && ", yours"}</span>
+        {entry === undefined ? "Value" : <Name>{entry}</Name>}{" "}
+        <span>as JSON{theirs && ", your version"}</span>
         <textarea
           name="value"
           rows={5}
@@ -57,15 +58,15 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
       </label>
       <div class="actions">
         <button class="main" disabled={isBusy}>
-          {theirs === undefined ? "Save" : "Save yours"}
+          {theirs === undefined ? "Save" : "Overwrite"}
         </button>
         {entry !== undefined && (
           <button class="final" name="verb" value="remove" disabled={isBusy}>
-            Remove the entry
+            Remove entry
           </button>
         )}
         <button type="button" onClick={onDone}>
-          {theirs === undefined ? "Leave it" : "Keep theirs"}
+          {theirs === undefined ? "Cancel" : "Discard my changes"}
         </button>
       </div>
       <Problem text={problem} />
@@ -75,9 +76,9 @@ export function EntryEditor({ state, entry, save, read, onDone }: EntryEditorPro
 
 function changeIn(event: SubmitEvent, entry: string | undefined, { entries }: StateInfo): Change {
   const name = entry ?? fieldOf(event, "name");
-  if (name === "") throw new Error("The entry needs a name.");
+  if (name === "") throw new Error("Enter a name for the entry.");
   if (entry === undefined && Object.hasOwn(entries, name))
-    throw new Error(`There is an entry ${name}: change that one.`);
+    throw new Error(`Entry ${name} already exists. Edit that entry instead.`);
   if (event.submitter?.getAttribute("value") === "remove") return { remove: [name] };
   return { entries: { [name]: typedJson(fieldOf(event, "value")) } };
 }
@@ -87,9 +88,9 @@ type TheirsProps = { readonly state: StateInfo; readonly entry: string | undefin
 function Theirs({ state: { entries, version }, entry }: TheirsProps): JSX.Element {
   return (
     <>
-      <Problem text="Somebody has changed the state since you read it. Nothing of yours is saved yet." />
+      <Problem text="The state was changed after you opened it. Your changes have not been saved." />
       <StoredValue
-        label={`What version ${version} has`}
+        label={`Current value (version ${version})`}
         value={previewOf(entry === undefined ? "" : textOf(entries[entry]))}
       />
     </>

@@ -23,7 +23,7 @@ export function ObjectPage(address: ObjectAddress): JSX.Element {
   const { value, at = 0 } = answer;
   const title = `${service}/${name}`;
   if (value === undefined)
-    return unanswered(answer, { title, heading: "Object", failed: "This key cannot be shown" });
+    return unanswered(answer, { title, heading: "Object", failed: "Could not load the key" });
   const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return (
     <Page
@@ -45,10 +45,10 @@ export function ObjectPage(address: ObjectAddress): JSX.Element {
         </span>
         {scope !== undefined && (
           <span>
-            in the scope <Name>{scope}</Name>
+            in scope <Name>{scope}</Name>
           </span>
         )}
-        <a href={linkTo(["invocations"], { service, key: name, scope })}>All invocations of this key</a>
+        <a href={linkTo(["invocations"], { service, key: name, scope })}>View invocations</a>
       </p>
       {value.blockedBy !== undefined && (
         <>
@@ -71,11 +71,11 @@ function sqlText(text: string): string {
 
 function headingOf({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
   const holder = blockedBy?.chain[0]?.invocation;
-  if (holder === undefined) return <>Nobody holds this key</>;
-  const waits = queued === 0 ? "" : `, and ${counted(queued, "waits", "wait")} for it`;
+  if (holder === undefined) return <>This key is not locked</>;
+  const waits = queued === 0 ? "" : `, with ${counted(queued, "invocation")} waiting`;
   return (
     <>
-      Held by <Name>{holder.handler}</Name> for{" "}
+      Locked by <Name>{holder.handler}</Name> for{" "}
       {shownDuration(now - Date.parse(holder.startedAt ?? holder.modifiedAt))}
       {waits}
     </>
@@ -87,7 +87,7 @@ function Queue({ value: { queue, queued }, now }: { readonly value: KeyQueue; re
   return (
     <>
       <h2>
-        Queue <span>{shownCount(queued)}, the next one first</span>
+        Queue <span>{shownCount(queued)}, in execution order</span>
       </h2>
       <ol class="lines">
         {queue.map((waiting) => (
@@ -110,9 +110,9 @@ function Queue({ value: { queue, queued }, now }: { readonly value: KeyQueue; re
 
 /** Shows the caller of an invocation. */
 function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.Element {
-  if (invokedBy?.kind === "schedule") return <>called by the schedule {invokedBy.name}</>;
-  if (invokedBy?.kind === "outbox") return <>called by a row of the outbox</>;
-  if (invokedBy?.kind !== "invocation") return <>called from outside</>;
+  if (invokedBy?.kind === "schedule") return <>called by schedule {invokedBy.name}</>;
+  if (invokedBy?.kind === "outbox") return <>called from the outbox</>;
+  if (invokedBy?.kind !== "invocation") return <>called by an external client</>;
   return (
     <>
       called by{" "}

@@ -55,7 +55,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
       </h2>
       {newest > version && (
         <p class="lead" role="status">
-          It has changed since you read it. <button onClick={askAgain}>Read it again</button>
+          The state has changed since it was loaded. <button onClick={askAgain}>Refresh</button>
         </p>
       )}
       {names.length === 0 && <p class="lead">This key has no state.</p>}
@@ -106,10 +106,10 @@ function Entry({ name, value, onEdit }: EntryProps): JSX.Element {
     <>
       <StoredValue label={name} value={previewOf(text)} />
       {text.length > LENGTH_MAX ? (
-        <p class="more">It is too long to be changed here: use the command line.</p>
+        <p class="more">This value is too large to edit in the console. Use the CLI instead.</p>
       ) : (
-        <button onClick={onEdit} aria-label={`Change ${name}`}>
-          Change…
+        <button onClick={onEdit} aria-label={`Edit ${name}`}>
+          Edit…
         </button>
       )}
     </>

@@ -63,13 +63,13 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
       {value?.items.length === 0 && (
         <p class="empty">
           {prefix === undefined
-            ? "No key has state, and no invocation holds one."
-            : "No key that begins so has state, or is held."}
+            ? "No keys have state or are locked."
+            : "No keys with this prefix have state or are locked."}
         </p>
       )}
       <p class="pages">
-        {value?.hasMore === true && "There are more keys: type the beginning of the one that you look for."}
-        <span role="status">{isSlow && value === undefined && "Reading…"}</span>
+        {value?.hasMore === true && "Not all keys are shown. Enter a key prefix to narrow the list."}
+        <span role="status">{isSlow && value === undefined && "Loading…"}</span>
       </p>
     </Page>
   );
@@ -79,11 +79,11 @@ function headingOf(items: readonly ObjectInfo[] | undefined): string {
   if (items === undefined) return "Objects";
   const waited = items.filter(({ queued }) => queued > 0);
   const [longest] = waited;
-  if (longest === undefined) return "No invocation waits for a key";
-  const count = counted(longest.queued, "invocation waits", "invocations wait");
+  if (longest === undefined) return "No invocations are waiting for a key";
+  const count = counted(longest.queued, "invocation is", "invocations are");
   return waited.length === 1
-    ? `${count} for a key`
-    : `${shownCount(waited.length)} keys have a queue, and in the longest ${count.replace(/ invocations?/, "")}`;
+    ? `${count} waiting for a key`
+    : `${shownCount(waited.length)} keys have a queue; ${count} waiting in the longest`;
 }
 
 type FinderProps = { readonly query: Place["query"]; readonly services: readonly string[] };
@@ -105,11 +105,10 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
   return (
     <form class="finder" role="search" onSubmit={(event) => event.preventDefault()}>
       <label>
-        Find a key
+        Key prefix
         <input
           type="search"
           value={typed}
-          placeholder="how it begins"
           autocomplete="off"
           spellcheck={false}
           onInput={({ currentTarget }) => setTyped(currentTarget.value)}
@@ -135,12 +134,12 @@ function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly 
       <thead role="rowgroup">
         <tr role="row">
           <th role="columnheader">Key</th>
-          <th role="columnheader">Held by</th>
+          <th role="columnheader">Locked by</th>
           <th role="columnheader" class="number">
-            Wait for it
+            Waiting
           </th>
           <th role="columnheader" class="number">
-            Entries of state
+            State entries
           </th>
         </tr>
       </thead>
@@ -174,7 +173,7 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
       </td>
       <td role="cell" class="why">
         {heldBy === undefined || lockedBy === undefined ? (
-          "Nobody"
+          "Not locked"
         ) : (
           <>
             <StateMark {...waitState("key")} />{" "}

@@ -83,14 +83,14 @@ describe("objects in the console", IN_BROWSER, () => {
 
   test("a new user can get from the overview to the invocation that holds a key", async () => {
     const page = await harness.open("/");
-    await page.getByRole("link", { name: "Who holds it" }).click();
-    await heading(page, /keys have a queue, and in the longest 2 wait/);
-    await page.getByLabel("Find a key").fill("ad");
-    await heading(page, "2 invocations wait for a key");
+    await page.getByRole("link", { name: "View lock holders" }).click();
+    await heading(page, /keys have a queue; 2 invocations are waiting in the longest/);
+    await page.getByLabel("Key prefix").fill("ad");
+    await heading(page, "2 invocations are waiting for a key");
     await page.getByRole("link", { name: "cart/ada" }).click();
-    await heading(page, /^Held by pay for .*, and 2 wait for it$/);
+    await heading(page, /^Locked by pay for .*, with 2 invocations waiting$/);
     await page
-      .getByText(/`cart\/ada` is held by cart\/ada\/pay, which waits for bank\/charge, whose step/)
+      .getByText(/`cart\/ada` is held by cart\/ada\/pay, which is waiting for bank\/charge: step/)
       .waitFor();
     const { blockedBy } = await harness.holdfast.admin.state.queue("cart", "ada");
     assert.equal(
@@ -106,40 +106,42 @@ describe("objects in the console", IN_BROWSER, () => {
       key: "ada",
     });
     const page = await harness.open(`/invocations/${items[0]?.id}`);
-    await page.getByRole("heading", { name: "Who blocks whom" }).waitFor();
+    await page.getByRole("heading", { name: "Blocking chain" }).waitFor();
     assert.deepEqual(await page.locator(".blockers a").allInnerTexts(), ["cart/ada/pay", "bank/charge"]);
     await page.getByRole("link", { name: "ada", exact: true }).click();
-    await heading(page, /^Held by pay/);
+    await heading(page, /^Locked by pay/);
   });
 
   test("a deadlock is shown as a cycle, and killing one invocation resolves it", async () => {
     const page = await harness.open("/objects/ring/a");
-    await page.getByText(/: a deadlock, until one of them is cancelled or killed$/).waitFor();
+    await page
+      .getByText(/This deadlock lasts until one of the invocations is cancelled or killed$/)
+      .waitFor();
     assert.equal(await page.locator(".blockers .ring").count(), await page.locator(".blockers li").count());
     const { blockedBy } = await harness.holdfast.admin.state.queue("ring", "a");
     await harness.holdfast.admin.invocations.kill(blockedBy?.chain.at(-1)?.invocation.id ?? "");
-    await heading(page, "Nobody holds this key");
+    await heading(page, "This key is not locked");
   });
 
   test("an entry is saved with the version that was read, and a conflict shows both values", async () => {
     const { state } = harness.holdfast.admin;
     const page = await harness.open("/objects/cart/bob");
-    await press(page, "Change count");
+    await press(page, "Edit count");
     const value = page.getByLabel("count as JSON");
     assert.equal(await value.inputValue(), "7");
     await value.fill("seven");
     await press(page, "Save");
-    await page.getByText("This is no JSON").waitFor();
+    await page.getByText("Invalid JSON").waitFor();
     await state.patch("cart", "bob", { entries: { count: 8 } });
     await value.fill("70");
     await press(page, "Save");
-    await page.getByText("Somebody has changed the state since you read it").waitFor();
-    assert.equal(await page.getByLabel(/^What version/).innerText(), "8");
+    await page.getByText("The state was changed after you opened it").waitFor();
+    assert.equal(await page.getByLabel(/^Current value/).innerText(), "8");
     assert.equal((await state.get("cart", "bob")).entries["count"], 8);
-    await press(page, "Save yours");
+    await press(page, "Overwrite");
     await until(async () => (await state.get("cart", "bob")).entries["count"] === 70, "the change");
-    await press(page, "Change count");
-    await press(page, "Remove the entry");
+    await press(page, "Edit count");
+    await press(page, "Remove entry");
     await until(async () => !("count" in (await state.get("cart", "bob")).entries), "the removal");
     await press(page, "Add an entry…");
     await page.getByLabel("Name").fill("vip");
@@ -150,8 +152,8 @@ describe("objects in the console", IN_BROWSER, () => {
 
   test("a value of ten million characters does not freeze the page", async () => {
     const page = await harness.open("/objects/cart/large");
-    await page.getByText("the beginning of 10,000,002 bytes").waitFor();
-    await page.getByText("It is too long to be changed here").waitFor();
+    await page.getByText("10,000,002 bytes, truncated").waitFor();
+    await page.getByText("This value is too large to edit").waitFor();
     assert.ok((await page.content()).length < 1_000_000);
   });
 });

@@ -8,7 +8,7 @@ import { useBulk } from "../parts/bulk.tsx";
 import { IncidentFacts, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
-const STATES = { page: "Urgent", ticket: "Can wait", note: "Low priority" };
+const STATES = { page: "Urgent", ticket: "Non-urgent", note: "Low priority" };
 
 function stateOf(incident: Incident): string {
   if (incident.healedAt === undefined) return `${STATES[incident.severity]},`;
@@ -19,7 +19,7 @@ export function IncidentPage({ id }: { readonly id: string }): JSX.Element {
   const answer = useIncidents();
   const bulk = useBulk(answer.askAgain);
   if (answer.value === undefined)
-    return unanswered(answer, { title: "Incident", failed: "The incident could not be read" });
+    return unanswered(answer, { title: "Incident", failed: "Could not load the incident" });
   const incident = [...answer.value.open, ...answer.value.healed].find((one) => one.id === id);
   return (
     <Page

@@ -38,7 +38,7 @@ test(
     ];
     assert.deepEqual(names(sent).toSorted(), needSomeone);
     assert.deepEqual(names(open).toSorted(), ["note poisoned shipping", ...needSomeone]);
-    assert.match(headline, /^billing\/charge has been failing since the release of /);
+    assert.match(headline, /^billing\/charge has been failing since the release at /);
     assert.equal(
       open[0].impact,
       "90 calls from 20 customers are failing; 90 calls to orders are blocked by them",
@@ -50,7 +50,7 @@ test(
     const page = await browser.newPage();
     await page.goto(sent.find(({ service }) => service === "billing").url);
     await page
-      .getByRole("heading", { name: /^billing\/charge has been failing since the release of .*\d\d:\d\d$/ })
+      .getByRole("heading", { name: /^billing\/charge has been failing since the release at .*\d\d:\d\d$/ })
       .waitFor();
     await page.getByRole("link", { name: "ada", exact: true }).click();
     await page.getByRole("heading", { name: "5 invocations" }).waitFor();
@@ -68,7 +68,7 @@ test(
     await header.getByText(/non-urgent incidents|problem/).waitFor();
     await payments.getByRole("button", { name: "Unacknowledge" }).click();
     await header.getByText("1 urgent incident").waitFor();
-    await deadlock.getByRole("button", { name: "Cancel one…" }).click();
+    await deadlock.getByRole("button", { name: "Cancel one of the calls…" }).click();
     await page.getByRole("button", { name: "Cancel 1" }).click();
     await page.getByRole("link", { name: /waiting for each other from .* to / }).waitFor();
   },

@@ -20,17 +20,17 @@ const HEALED_SHOWN = 5;
 
 /** The text for each wait reason, optionally with a link to a page that has more detail. */
 const REASONS: Readonly<Record<WaitReason, readonly [text: string, section?: string, link?: string]>> = {
-  "no-process": ["No process answers for their deployment"],
-  paused: ["Paused, until someone resumes them"],
-  retry: ["Failed, and will be tried again", "failures", "Why"],
-  decision: ["Wait for a decision: promises and awakeables", "decisions", "Decisions to make"],
-  key: ["Wait for a key that another invocation holds", "objects", "Who holds it"],
-  limit: ["Wait for their turn under a limit, a rate or a pause", "limits", "See the limits"],
-  call: ["Wait for the result of another invocation"],
-  timer: ["Sleep"],
-  signal: ["Wait for a signal"],
-  scheduled: ["Start later"],
-  running: ["Have a process that works on them"],
+  "no-process": ["waiting for an unavailable deployment"],
+  paused: ["paused until an operator resumes them"],
+  retry: ["backing off after a failed attempt", "failures", "View failures"],
+  decision: ["waiting for a decision (promise or awakeable)", "decisions", "View decisions"],
+  key: ["waiting for a key that another invocation has locked", "objects", "View lock holders"],
+  limit: ["waiting for a concurrency limit, rate limit or pause", "limits", "View limits"],
+  call: ["waiting for the result of another invocation"],
+  timer: ["sleeping"],
+  signal: ["waiting for a signal"],
+  scheduled: ["scheduled to start later"],
+  running: ["running"],
 };
 
 export function Overview(): JSX.Element {
@@ -40,17 +40,16 @@ export function Overview(): JSX.Element {
   if (value === undefined)
     return unanswered(answer, {
       title: "Overview",
-      failed: "The incidents could not be read",
-      slow: "Looking…",
+      failed: "Could not load incidents",
     });
   const { headline, open, healed } = value;
   return (
     <Page
       title="Overview"
-      heading={error === undefined ? <Said>{headline}</Said> : "The incidents could not be read"}
+      heading={error === undefined ? <Said>{headline}</Said> : "Could not load incidents"}
       same={{ cli: ["incidents"], path: "/incidents" }}
     >
-      {error !== undefined && <p class="lead">{errorText(error)} Below is the last answer.</p>}
+      {error !== undefined && <p class="lead">{errorText(error)} The data below may be out of date.</p>}
       {bulk.shown}
       {open.map(
         (incident) =>
@@ -106,13 +105,13 @@ function OpenCounts({ incidents }: { readonly incidents: string }): JSX.Element 
   if (value.total === 0)
     return (
       <p class="empty">
-        Nothing is open. <a href={linkTo(["invocations"])}>See those that have ended</a>
+        No invocations are in flight. <a href={linkTo(["invocations"])}>View completed invocations</a>
       </p>
     );
   return (
     <>
       <h2>
-        Open <span>{shownCount(value.total)}</span>
+        In flight <span>{shownCount(value.total)}</span>
       </h2>
       <ul class="small-lines">
         {value.items.map(({ reason = "running", count }) => {

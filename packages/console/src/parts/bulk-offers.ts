@@ -17,11 +17,11 @@ export type BulkOffer = {
 };
 
 export const TRY_NOW: BulkOffer = {
-  name: "Try now",
+  name: "Retry now",
   request: { action: "resume" },
   statuses: ["backing-off"],
-  toDo: (what) => `Try ${what} now`,
-  done: "tried now",
+  toDo: (what) => `Retry ${what} now`,
+  done: "retried",
 };
 export const START_NOW: BulkOffer = {
   name: "Start now",
@@ -31,13 +31,13 @@ export const START_NOW: BulkOffer = {
   done: "started",
 };
 export const MOVE_START: BulkOffer = {
-  name: "Move the start",
+  name: "Reschedule",
   // This is only the initial delay. The operator can change it.
   request: { action: "reschedule", delay: "1d" },
   statuses: actionInfo("reschedule").appliesTo,
-  toDo: (what) => `Move the start of ${what}`,
-  done: "moved",
-  warning: "All of them start at the same time.",
+  toDo: (what) => `Reschedule ${what}`,
+  done: "rescheduled",
+  warning: "All of these invocations will start at the same time.",
 };
 export const PAUSE: BulkOffer = {
   name: "Pause",
@@ -60,7 +60,7 @@ export const CANCEL: BulkOffer = {
   toDo: (what) => `Cancel ${what}`,
   done: "cancelled",
   warning:
-    "The next wait of each handler throws, so that it can undo what it has done. What it calls is cancelled as well.",
+    "Each handler's next wait throws an error, so that it can undo its work. Calls that it is waiting for are cancelled too.",
 };
 export const KILL: BulkOffer = {
   name: "Kill",
@@ -68,35 +68,36 @@ export const KILL: BulkOffer = {
   statuses: actionInfo("kill").appliesTo,
   toDo: (what) => `Kill ${what}`,
   done: "killed",
-  warning: "They end at once, with all that they wait for, and no undo step runs. Cancel lets them clean up.",
+  warning:
+    "The invocations and the calls that they are waiting for stop immediately. Undo steps do not run. To allow cleanup, cancel them instead.",
 };
 export const RUN_AGAIN: BulkOffer = {
-  name: "Run again",
+  name: "Restart",
   request: { action: "restart" },
   statuses: actionInfo("restart").appliesTo,
-  toDo: (what) => `Run ${what} again`,
-  done: "run again",
+  toDo: (what) => `Restart ${what}`,
+  done: "restarted",
   warning:
-    "New invocations do all steps once more, also those that had succeeded, on the newest deployment. The old ones stay as they are.",
+    "New invocations on the latest deployment repeat all steps, including those that succeeded. The original invocations are not changed.",
 };
 
 const FROM_FAILED: BulkOffer = {
-  name: "Run again from the failed step",
+  name: "Restart from failed step",
   request: { action: "restart", fromCommand: "failed" },
   statuses: actionInfo("restart").appliesTo,
-  toDo: (what) => `Run ${what} again`,
-  done: "run again",
+  toDo: (what) => `Restart ${what}`,
+  done: "restarted",
   warning:
-    "New invocations keep what has succeeded, and do what is missing, on the newest deployment. The old ones stay as they are.",
+    "New invocations on the latest deployment keep the steps that succeeded and run the remaining steps. The original invocations are not changed.",
 };
 export const TO_NEWEST: BulkOffer = {
-  name: "Move to the newest code",
+  name: "Move to latest deployment",
   request: { action: "move" },
   statuses: actionInfo("move").appliesTo,
   toDo: (what) => `Move ${what}`,
   done: "moved",
   warning:
-    "The newest code has replayed their journals, without executing anything. What would stop there stays where it is.",
+    "Each journal is replayed against the latest code, without executing any step. Incompatible invocations stay on their current deployment.",
 };
 
 /**

@@ -152,7 +152,7 @@ function Question({
       {count !== 0 && offer.warning !== undefined && <p>{warningOf(offer, request)}</p>}
       {count !== 0 && delay !== undefined && (
         <label>
-          Start them in{" "}
+          Start in{" "}
           <input
             value={delay}
             aria-invalid={isNoTime}
@@ -190,7 +190,7 @@ function Question({
             </button>
           )}
           <button type="button" onClick={onNo}>
-            {count === 0 ? "Close" : "Leave them"}
+            {count === 0 ? "Close" : offer.request.action === "cancel" ? "Keep invocations" : "Cancel"}
           </button>
         </div>
       </form>
@@ -212,12 +212,12 @@ function MoveRemarks({ plan }: { readonly plan: BulkProgress | undefined }): JSX
 
 function warningOf({ warning }: BulkOffer, { result }: BulkRequest): string | undefined {
   if (result === undefined) return warning;
-  return "New invocations keep all up to this step, and do what follows it once more, also what had succeeded. The old ones stay as they are.";
+  return "New invocations keep all steps up to this one and repeat the later steps, including those that succeeded. The original invocations are not changed.";
 }
 
 function titleOf({ toDo }: BulkOffer, count: number | undefined): string {
-  if (count === 0) return "There is none that this can be done with";
-  if (count === undefined) return `${toDo("these")}?`;
+  if (count === 0) return "This action does not apply to any of these invocations";
+  if (count === undefined) return `${toDo("these invocations")}?`;
   return `${toDo(counted(count, "invocation"))}?`;
 }
 
@@ -244,7 +244,7 @@ function Progress({ offer, progress, onStop }: ProgressProps): JSX.Element {
       <p role="status">
         {finished && `${shownCount(done)} ${offer.done}. `}
         {stopped !== undefined && `Ended early: ${stopped}. `}
-        <a href={linkTo(["jobs", progress.id])}>See the job</a>
+        <a href={linkTo(["jobs", progress.id])}>View job</a>
       </p>
       {finished && <Rest progress={progress} />}
     </div>
@@ -262,7 +262,7 @@ function Rest({ progress }: { readonly progress: BulkProgress }): JSX.Element | 
   return (
     <details>
       <summary>
-        {shownCount(failedCount + leftOutCount)} {dryRun ? "would stay" : "stayed"} as they are
+        {shownCount(failedCount + leftOutCount)} {dryRun ? "would not be changed" : "not changed"}
       </summary>
       <ul class="lines">
         {each.slice(0, REFUSALS_SHOWN).map(({ id, why }) => (

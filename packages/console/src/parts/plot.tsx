@@ -92,7 +92,7 @@ export function Plot(props: PlotProps): JSX.Element {
         </svg>
       </div>
       <p aria-hidden="true">
-        {(pointed === undefined ? [shownMoment(from, to), `at most ${shown(top)}`, "now"] : [said]).map(
+        {(pointed === undefined ? [shownMoment(from, to), `max ${shown(top)}`, "now"] : [said]).map(
           (text) => (
             <span key={text}>{text}</span>
           ),

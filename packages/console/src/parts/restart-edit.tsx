@@ -24,7 +24,7 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
       fieldOf(event, name),
     );
     if ((step === "") !== (result === ""))
-      return setProblem("Another result needs both the name of the step and a value.");
+      return setProblem("To replace a step result, enter both the step name and the new result.");
     try {
       onEdit({
         ...(patch === "" ? {} : { patch: typedJson(patch) as Record<string, unknown> }),
@@ -37,21 +37,22 @@ export function EditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
   };
   return (
     <details class="run-again">
-      <summary>Edit the input, or the result of a step</summary>
+      <summary>Edit the input or a step result</summary>
       <form onSubmit={submit} onInput={onTyped}>
         <label>
-          Fields of the input to change <span>as JSON; null removes one</span>
+          Input fields to change <span>as JSON; null removes a field</span>
           <textarea name="patch" rows={3} spellcheck={false} placeholder='{"address": {"zip": "10115"}}' />
         </label>
         <label>
-          Go on behind the step <input name="step" type="text" autocomplete="off" spellcheck={false} />
+          Step name <span>the restart continues after this step</span>
+          <input name="step" type="text" autocomplete="off" spellcheck={false} />
         </label>
         <label>
-          as if it had returned <span>JSON</span>
+          New step result <span>as JSON</span>
           <textarea name="result" rows={2} spellcheck={false} />
         </label>
         <Problem text={problem} />
-        <button>Show what it would do</button>
+        <button>Preview</button>
       </form>
     </details>
   );
@@ -64,8 +65,8 @@ export function StepCounts({ steps }: { readonly steps: readonly RestartStepCoun
         <tr>
           <th>Step</th>
           <th>Kept</th>
-          <th>Done again</th>
-          <th>With the old key</th>
+          <th>Repeated</th>
+          <th>Same idempotency key</th>
         </tr>
       </thead>
       <tbody>

@@ -13,12 +13,12 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
       <figcaption>
         <bdi>{shownLine(label)}</bdi>
         <span>
-          {truncated === true && "the beginning of "}
           {counted(bytes, "byte")}
-          {base64 !== undefined && ", in base64"}
+          {base64 !== undefined && ", base64"}
+          {truncated === true && ", truncated"}
         </span>
       </figcaption>
-      {hidden === true && <p>You may not see inputs and results.</p>}
+      {hidden === true && <p>Your role cannot view inputs and results.</p>}
       {/* `tabIndex` allows scrolling with the keyboard. */}
       {bytes > 0 && hidden !== true && (
         <pre tabIndex={0} aria-label={shownLine(label)} dir="auto">

@@ -13,7 +13,7 @@ export function NextTimes({
   return (
     <>
       <h2>
-        Next times <span>in the zone of your browser</span>
+        Next occurrences <span>in your browser's time zone</span>
       </h2>
       <ol class="next-times">
         {times.map((at) => (

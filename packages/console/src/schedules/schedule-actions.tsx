@@ -23,7 +23,7 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
   const close = (): void => setOpen(undefined);
   const run = async (): Promise<string> => {
     const time = await admin.schedules.run(name);
-    return time.outcome === "ran" ? "It was started." : `Not started: ${scheduleOutcomeText(time)}.`;
+    return time.outcome === "ran" ? "Run started." : `Not started: ${scheduleOutcomeText(time)}.`;
   };
   const resume = (): Promise<string> => admin.schedules.resume(name).then(() => "");
   const pause = (reason = ""): void =>
@@ -77,15 +77,15 @@ function Confirmation({ verb, ...answers }: ConfirmationProps): JSX.Element {
   return (
     <Question
       title={`${verb} this schedule?`}
-      yes={`${verb} it`}
-      no="Leave it"
+      yes={`${verb} schedule`}
+      no="Cancel"
       isFinal={isFinal}
       takesReason
       {...answers}
     >
       <p>
-        {isFinal ? "Its history goes with it." : "Its times are skipped until it is resumed."} Runs that have
-        begun go on.
+        {isFinal ? "Its history is deleted too." : "Occurrences are skipped until the schedule is resumed."}{" "}
+        Runs that have already started continue.
       </p>
     </Question>
   );
@@ -114,18 +114,18 @@ function BackfillForm({
     });
     const count = counted(times.length, "occurrence");
     setSaid(
-      `${count} ${dryRun ? "would run" : "submitted"}; ${shownCount(leftOut)} left out because they already ran or are waiting.`,
+      `${count} ${dryRun ? "would run" : "submitted"}; ${shownCount(leftOut)} skipped (already run or waiting).`,
     );
   });
   return (
     <form class="panel" aria-label="Backfill" onSubmit={submit}>
       <div class="schedule-fields">
         <label>
-          From <span>included</span>
+          From <span>inclusive</span>
           <input type="datetime-local" name="from" required />
         </label>
         <label>
-          Until <span>included; now if it is empty</span>
+          Until <span>inclusive; defaults to now</span>
           <input type="datetime-local" name="to" />
         </label>
         <label class="check">
@@ -138,10 +138,10 @@ function BackfillForm({
       </div>
       <div class="actions">
         <button value="count" disabled={isBusy}>
-          Count them
+          Preview
         </button>
         <button class="main" disabled={isBusy}>
-          Run them, one after the other
+          Run sequentially
         </button>
         <button type="button" onClick={onLeave}>
           Close

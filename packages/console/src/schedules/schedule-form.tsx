@@ -14,16 +14,16 @@ import { ScheduleWarnings } from "./schedule-warnings.tsx";
 /** The string options, each with its label and a hint. */
 const FIELDS = [
   ["cron", "Cron expression", "0 2 * * MON-FRI"],
-  ["zone", "Time zone", "Europe/Berlin; UTC if it is empty"],
-  ["every", "Or an interval", "15m"],
+  ["zone", "Time zone", "Europe/Berlin; defaults to UTC"],
+  ["every", "Or interval", "15m"],
   ["key", "Key", "for an object"],
   ["scope", "Scope", "such as a customer"],
   ["limitKey", "Limit key", "within the scope"],
   ["start", "Start", "2030-01-31T08:00Z"],
   ["end", "End", "2030-12-31"],
   ["jitter", "Jitter", "5m"],
-  ["catchUp", "Catch up", "6h; the newest time if it is empty"],
-  ["description", "What it is for", "may be left out"],
+  ["catchUp", "Catch-up window", "6h; defaults to the latest occurrence"],
+  ["description", "Description", "optional"],
 ] as const;
 
 export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
@@ -47,13 +47,13 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
       <Fields />
       <div class="actions">
         <button class="main" disabled={isBusy}>
-          Create it
+          Create
         </button>
         <button value="try" disabled={isBusy}>
-          When would it run?
+          Preview
         </button>
         <button type="button" onClick={onLeave}>
-          Leave it
+          Cancel
         </button>
       </div>
       <Problem text={problem} />
@@ -98,7 +98,7 @@ function Fields(): JSX.Element {
         </label>
       ))}
       <label>
-        If an earlier run has not ended
+        Overlap policy
         <select name="overlap">
           {OVERLAPS.map((overlap) => (
             <option key={overlap}>{overlap}</option>
@@ -106,7 +106,7 @@ function Fields(): JSX.Element {
         </select>
       </label>
       <label class="check">
-        <input type="checkbox" name="pauseOnFailure" value="yes" /> Pause it when a run fails
+        <input type="checkbox" name="pauseOnFailure" value="yes" /> Pause the schedule when a run fails
       </label>
     </div>
   );
@@ -128,6 +128,6 @@ function inputOf(text: string): unknown {
   try {
     return decodeValue(new TextEncoder().encode(text));
   } catch (error) {
-    throw new Error('The input is not JSON, such as {"full": true} or "text".', { cause: error });
+    throw new Error('The input must be valid JSON, such as {"full": true} or "text".', { cause: error });
   }
 }

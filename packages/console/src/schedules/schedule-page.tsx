@@ -24,7 +24,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
   const mayAct = useMay("operator");
   const { value: info, at = 0, askAgain } = answer;
   if (info === undefined)
-    return unanswered(answer, { title: "Schedule", failed: "This schedule cannot be shown" });
+    return unanswered(answer, { title: "Schedule", failed: "Could not load the schedule" });
   const { ran, skipped, missed } = info.counts;
   return (
     <Page
@@ -34,7 +34,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
     >
       {info.reason !== undefined && (
         <p class="lead">
-          Why: <Name>{info.reason}</Name>
+          Reason: <Name>{info.reason}</Name>
         </p>
       )}
       <ScheduleWarnings warnings={info.warnings} />
@@ -56,21 +56,21 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
 
 function factsOf(info: ScheduleInfo, seesInput: boolean): readonly Fact[] {
   const overridden =
-    info.overridden.length === 0 ? "" : `; an operator has set ${info.overridden.join(", ")}`;
+    info.overridden.length === 0 ? "" : `; an operator has overridden ${info.overridden.join(", ")}`;
   const input = seesInput && info.input !== undefined ? JSON.stringify(info.input) : undefined;
   const texts = [
-    ["What for", info.description],
-    ["Calls", scheduleTargetText(info)],
-    ["When", scheduleTimingText(info)],
-    ["Meaning", info.meaning],
+    ["Description", info.description],
+    ["Target", scheduleTargetText(info)],
+    ["Timing", scheduleTimingText(info)],
+    ["Runs", info.meaning],
     ["Input", input !== undefined && input.length > INPUT_SHOWN ? `${input.slice(0, INPUT_SHOWN)}…` : input],
     ["Scope", info.scope],
     ["Limit key", info.limitKey],
     ["Start", info.start],
     ["End", info.end],
     ["Jitter", info.jitter],
-    ["Overlap", info.overlap ?? "skip"],
-    ["Catch up", info.catchUp ?? "a minute, and the newest time"],
+    ["Overlap policy", info.overlap ?? "skip"],
+    ["Catch-up window", info.catchUp ?? "one minute, plus the latest occurrence"],
     ["On failure", info.pauseOnFailure === true ? "pause" : undefined],
     ["Declared", info.declared ? `in code${overridden}` : undefined],
     ["Waiting", info.waiting === 0 ? undefined : shownCount(info.waiting)],
@@ -90,7 +90,7 @@ function Time({ time, now }: { readonly time: ScheduleTime; readonly now: number
             <Moment at={lastDue} now={now} />
           </>
         )}
-        {by !== undefined && (by === "run" ? ", by hand" : ", backfill")}
+        {by !== undefined && (by === "run" ? ", manual" : ", backfill")}
       </span>
       <Outcome time={time} />
       {invocationId !== undefined && <a href={linkTo(["invocations", invocationId])}>Invocation</a>}

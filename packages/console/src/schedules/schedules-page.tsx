@@ -27,7 +27,7 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
   const mayAct = useMay("operator");
   const { value: page, at = 0 } = answer;
   if (page === undefined)
-    return unanswered(answer, { title: "Schedules", failed: "The schedules could not be read" });
+    return unanswered(answer, { title: "Schedules", failed: "Could not load schedules" });
   const isPart = [prefix, missed, cursor].some((given) => given !== undefined);
   return (
     <Page
@@ -43,7 +43,9 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
         path: `/schedules${queryText({ prefix, missed, cursor })}`,
       }}
     >
-      <p class="lead">A schedule calls a handler at regular times. Times here are those of your browser.</p>
+      <p class="lead">
+        A schedule calls a handler at regular times. Times are shown in your browser's time zone.
+      </p>
       {isAdding ? (
         <ScheduleForm onLeave={() => setIsAdding(false)} />
       ) : (
@@ -56,7 +58,7 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
       </ul>
       {page.nextCursor !== undefined && (
         <p class="actions">
-          <a href={linkTo(["schedules"], { prefix, missed, cursor: page.nextCursor })}>The next ones</a>
+          <a href={linkTo(["schedules"], { prefix, missed, cursor: page.nextCursor })}>Next page</a>
         </p>
       )}
     </Page>
@@ -64,12 +66,12 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
 }
 
 function headingOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boolean): string {
-  if (items.length === 0) return isPart ? "No schedule matches" : "There are no schedules";
+  if (items.length === 0) return isPart ? "No matching schedules" : "No schedules";
   const missed = items.filter(({ times: [last] }) => last?.outcome === "missed").length;
   const paused = items.filter(({ status }) => status === "paused").length;
   return [
-    `${shownCount(items.length)} ${hasMore ? "of more schedules" : items.length === 1 ? "schedule" : "schedules"}`,
-    ...(missed > 0 ? [`${missed} missed ${missed === 1 ? "its" : "their"} last time`] : []),
+    `${shownCount(items.length)}${hasMore ? "+ schedules" : items.length === 1 ? " schedule" : " schedules"}`,
+    ...(missed > 0 ? [`${missed} missed ${missed === 1 ? "its" : "their"} last occurrence`] : []),
     ...(paused > 0 ? [`${paused} paused`] : []),
   ].join(", ");
 }
@@ -92,16 +94,16 @@ function Search({
     <form class="actions schedule-search" role="search" onSubmit={search}>
       <input
         name="prefix"
-        aria-label="How the name begins"
-        placeholder="How the name begins"
+        aria-label="Name prefix"
+        placeholder="Name prefix"
         autocomplete="off"
         defaultValue={query["prefix"]}
       />
       <label>
         <input type="checkbox" name="missed" value="true" defaultChecked={query["missed"] !== undefined} />{" "}
-        has missed a time
+        Has missed occurrences
       </label>
-      <button>Find</button>
+      <button>Search</button>
       {onAdd !== undefined && (
         <button type="button" onClick={onAdd}>
           Add a schedule…
@@ -129,7 +131,7 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
         </code>
         {status === "active" && next !== undefined ? (
           <span>
-            next <Moment at={next} now={now} />
+            next run <Moment at={next} now={now} />
           </span>
         ) : (
           <span>

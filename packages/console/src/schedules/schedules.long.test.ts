@@ -24,38 +24,38 @@ describe("schedules in the console", IN_BROWSER, () => {
     await press(page, "Add a schedule…");
     await page.getByLabel("Name").fill("yearly");
     await page.getByLabel("Cron expression").fill("0 25 1 7 *");
-    await press(page, "When would it run?");
+    await press(page, "Preview");
     await page.getByText("Invalid value for hour: 25").waitFor();
     await page.getByLabel("Cron expression").fill("0 0 12 ? * 2");
-    await press(page, "When would it run?");
+    await press(page, "Preview");
     await page.getByText("At 12:00 on Tuesday (UTC)").waitFor();
     await page.getByText("In Quartz it would run at 12:00 on Monday").waitFor();
     await page.getByLabel("Cron expression").fill("0 5 1 7 *");
     await page.getByLabel("Input").fill('{"full":true}');
-    await press(page, "When would it run?");
-    await page.getByRole("heading", { name: "Next times" }).waitFor();
+    await press(page, "Preview");
+    await page.getByRole("heading", { name: "Next occurrences" }).waitFor();
     assert.equal((await schedules.list()).items.length, 1);
-    await press(page, "Create it");
+    await press(page, "Create");
     await heading(page, "yearly is active");
     assert.deepEqual((await schedules.get("yearly")).input, { full: true });
 
     await press(page, "Run now");
     await page.getByText("ran, succeeded").waitFor();
     await press(page, "Pause…");
-    await page.getByLabel("Why").fill("moving");
-    await press(page, "Pause it");
-    await page.getByText("Why: moving").waitFor();
+    await page.getByLabel(/^Reason/).fill("moving");
+    await press(page, "Pause schedule");
+    await page.getByText("Reason: moving").waitFor();
 
     await press(page, "Backfill…");
     await page.getByLabel("From", { exact: false }).first().fill("2020-01-01T00:00");
     await page.getByLabel("Until").fill("2023-01-01T00:00");
-    await press(page, "Count them");
+    await press(page, "Preview");
     await page.getByText("3 occurrences would run").waitFor();
-    await press(page, "Run them, one after the other");
+    await press(page, "Run sequentially");
     await until(async () => (await schedules.get("yearly")).counts.ran === 4, "the backfill");
 
     await press(page, "Delete…");
-    await press(page, "Delete it");
+    await press(page, "Delete schedule");
     await heading(page, "1 schedule");
   });
 

@@ -40,7 +40,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
     );
     setProblem(undefined);
     if (delay && parseDuration(delay) === undefined) {
-      setProblem(`"${delay}" is no duration: write 10m, 2h or 3d.`);
+      setProblem(`"${delay}" is not a valid duration. Enter a value such as 10m, 2h or 3d.`);
       return;
     }
     const given = input.read();
@@ -60,7 +60,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
       setIsBusy(false);
     }
   };
-  if (!mayCall) return <p class="lead">Operators can call it from here.</p>;
+  if (!mayCall) return <p class="lead">You need the operator role to call this handler.</p>;
   return (
     <>
       <form
@@ -70,13 +70,13 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
       >
         {isKeyed && <Text name="key" label="Key" isRequired />}
         {input.fields}
-        <Text name="delay" label="Start after" hint="10m, 2h or 3d; now if it is empty" />
+        <Text name="delay" label="Delay" hint="optional, such as 10m, 2h or 3d" />
         {handler.kind !== "run" && (
-          <Text name="idempotencyKey" label="Idempotency key" hint="the same one does not start it twice" />
+          <Text name="idempotencyKey" label="Idempotency key" hint="optional, prevents duplicate calls" />
         )}
         <div class="actions">
           <button class="main" disabled={isBusy}>
-            Call it
+            Call
           </button>
         </div>
         <Problem text={problem} />
@@ -131,15 +131,15 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
     <div role="status" class="outcome">
       <p>
         {value !== undefined && <StateMark {...stateOf(value)} />}{" "}
-        {isKnown && "It was started before: an earlier call has the same key. "}
+        {isKnown && "A call with the same key was already accepted. "}
         {value === undefined
           ? error !== undefined && errorText(error)
           : isDone
             ? value.result === "failure"
-              ? "It failed."
-              : "Done."
-            : sentenceOf(value) || "It runs."}{" "}
-        <a href={linkTo(["invocations", id])}>See the invocation</a>
+              ? "Failed."
+              : "Succeeded."
+            : sentenceOf(value) || "Running."}{" "}
+        <a href={linkTo(["invocations", id])}>View invocation</a>
       </p>
       {value?.failure !== undefined && <FailureText failure={value.failure} />}
       {isDone && output !== undefined && <StoredValue label="Result" value={output} />}

@@ -7,10 +7,10 @@ import { CheckGroups, ScheduleFindings } from "./check-groups.tsx";
 import type { Trial } from "./trial.ts";
 
 const WORDS = {
-  added: "is new",
-  updated: "changes",
+  added: "will be added",
+  updated: "will be updated",
   unchanged: "has the same handlers",
-  removed: "goes",
+  removed: "will be removed",
 } as const;
 
 export function Changes({ trial: { changes, objections, open } }: { readonly trial: Trial }): JSX.Element {
@@ -27,13 +27,13 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
             )}
             {change !== "added" && handlersAdded.length > 0 && (
               <span class="more">
-                more handlers: <Name>{handlersAdded.join(", ")}</Name>
+                added handlers: <Name>{handlersAdded.join(", ")}</Name>
               </span>
             )}
             {handlersRemoved.length > 0 && (
               <span class="more">
                 <b>
-                  no longer has: <Name>{handlersRemoved.join(", ")}</Name>
+                  removed handlers: <Name>{handlersRemoved.join(", ")}</Name>
                 </b>
               </span>
             )}
@@ -44,7 +44,7 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
       {open !== undefined && (
         <>
           <p>
-            The open invocations, replayed against this code: <b>{checkHeadline(open.check)}</b>
+            Compatibility check: <b>{checkHeadline(open.check)}</b>
           </p>
           <CheckGroups groups={open.check.groups} />
           <ScheduleFindings findings={open.check.schedules.findings} />

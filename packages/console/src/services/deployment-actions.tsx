@@ -38,12 +38,12 @@ export function DeploymentActions({
       <div class="actions">
         {replaced[0] !== undefined && url !== undefined && (
           <RollBackButton service={replaced[0]} to={id}>
-            Roll back to this…
+            Roll back to this deployment…
           </RollBackButton>
         )}
         {url !== undefined && (
           <button disabled={isBusy} onClick={() => setQuestion({ kind: "move" })}>
-            Change the address…
+            Change address…
           </button>
         )}
         <button disabled={isBusy} onClick={() => void go(() => remove(admin, id))}>
@@ -67,7 +67,7 @@ export function DeploymentActions({
 async function remove({ deployments }: AdminClient, id: string): Promise<string | Question> {
   try {
     await deployments.remove(id);
-    return `${id} is removed.`;
+    return `Removed ${id}.`;
   } catch (error) {
     if (error instanceof HoldfastClientError && error.code === "deployment-in-use")
       return { kind: "remove", losses: error.message };

@@ -33,16 +33,16 @@ function Removal({
 }: QuestionProps<Extract<Question, { readonly kind: "remove" }>>): JSX.Element {
   const remove: Work = async ({ deployments }) => {
     await deployments.remove(id, { force: true });
-    return `${id} is removed.`;
+    return `Removed ${id}.`;
   };
   return (
     <Panel title={`Remove ${id}?`} work={remove} more={<p>{losses}.</p>} {...rest}>
       {useMay("admin") ? (
         <button class="main final" disabled={rest.isBusy}>
-          Remove it anyway
+          Remove anyway
         </button>
       ) : (
-        <span>Only an admin can remove it now.</span>
+        <span>You need the admin role to remove a deployment that is in use.</span>
       )}
     </Panel>
   );
@@ -51,22 +51,22 @@ function Removal({
 function Move({ deployment: { id, url }, ...rest }: QuestionProps): JSX.Element {
   const move: Work = async ({ deployments }, event) => {
     const moved = await deployments.move(id, fieldOf(event, "url"));
-    return `${id} is reached at ${moved.url}.`;
+    return `Changed the address of ${id} to ${moved.url}.`;
   };
   return (
     <Panel
-      title={`Where is ${id} served now?`}
+      title={`Change the address of ${id}`}
       work={move}
       more={
         <label>
-          New address <span>the same handlers have to be served there</span>
+          New address <span>must serve the same handlers</span>
           <input name="url" required defaultValue={url} spellcheck={false} autocomplete="off" />
         </label>
       }
       {...rest}
     >
       <button class="main" disabled={rest.isBusy}>
-        Change it
+        Save
       </button>
     </Panel>
   );
@@ -97,7 +97,7 @@ function Panel({ title, work, more, children, onLeave, onAnswer }: PanelProps): 
         <div class="actions">
           {children}
           <button type="button" onClick={onLeave}>
-            Leave it
+            Cancel
           </button>
         </div>
       </section>

@@ -21,7 +21,7 @@ export function Unserved({ deployments }: { readonly deployments: string }): JSX
   const { value } = useAnswer(() => admin.deployments.unserved(), [deployments], EVERY_MS);
   if (value === undefined || value.total === 0) return null;
   return (
-    <section aria-label="Nobody serves">
+    <section aria-label="Unavailable code versions">
       <h2>{unservedHeadline(value.total)}</h2>
       <CheckGroups groups={value.groups} />
     </section>
@@ -35,16 +35,16 @@ export function SinceNames(): JSX.Element {
   const { isBusy, problem, submitting } = useWork();
   return (
     <form
-      aria-label="Names of ctx.since"
+      aria-label="ctx.since usage"
       onSubmit={submitting(async () => setNames(await admin.deployments.since()))}
     >
       <h2>
-        Changes inside handlers <span>the names of ctx.since</span>
+        In-place handler changes <span>names passed to ctx.since</span>
       </h2>
       {names !== undefined && (
         <ul class="lines">
           {names.length === 0 && (
-            <li>No open invocation needs one, and no handler has one in its own text.</li>
+            <li>No in-flight invocation needs a name, and none was found in the handlers' source code.</li>
           )}
           {names.map((name) => (
             <Since key={name.name} since={name} />
@@ -52,8 +52,8 @@ export function SinceNames(): JSX.Element {
         </ul>
       )}
       <div class="actions">
-        <button disabled={isBusy}>See which are still needed</button>
-        <span role="status">{isBusy && "Replaying the open invocations…"}</span>
+        <button disabled={isBusy}>Check ctx.since usage</button>
+        <span role="status">{isBusy && "Replaying in-flight invocations…"}</span>
       </div>
       <Problem text={problem} />
     </form>

@@ -46,13 +46,13 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
     }
     const { deployment, created, replaced } = await admin.deployments.register(trial.request);
     onDone(
-      `${created || replaced ? "Registered" : "Registered as before"}: ${deployment?.id ?? trial.request.url}.`,
+      `${created || replaced ? "Registered" : "Already registered"}: ${deployment?.id ?? trial.request.url}.`,
     );
   });
   return (
     <form class="panel" aria-label="Register a deployment" onSubmit={submit}>
       <label>
-        Address of the handlers
+        Deployment URL
         <input
           name="url"
           required
@@ -75,12 +75,12 @@ function Registration({ onDone, onLeave }: RegistrationProps): JSX.Element {
       {trial !== undefined && <Changes trial={trial} />}
       <div class="actions">
         <button class={isRisky ? "main final" : "main"} disabled={isBusy}>
-          {trial === undefined ? "See what would change" : isRisky ? "Register it anyway" : "Register it"}
+          {trial === undefined ? "Preview changes" : isRisky ? "Register anyway" : "Register"}
         </button>
         <button type="button" onClick={onLeave}>
-          Leave it
+          Cancel
         </button>
-        <span role="status">{isBusy && "Asking the address…"}</span>
+        <span role="status">{isBusy && "Contacting the deployment…"}</span>
       </div>
       <Problem text={problem} />
     </form>

@@ -23,11 +23,11 @@ const MARKS: Readonly<Record<ReleaseHealth, Pick<State, "mark" | "tone">>> = {
 
 const CAUSES: Readonly<Record<ReleaseCause, string>> = {
   registration: "Registered",
-  replacement: "Replaced the code at its address",
+  replacement: "Replaced the code at the same address",
   activation: "Activated",
   rollback: "Restored by a rollback",
-  removal: "Restored by the removal of a later release",
-  reconstructed: "Reconstructed from a deployment of",
+  removal: "Restored after a later release was removed",
+  reconstructed: "Reconstructed from a deployment registered",
 };
 
 export function ReleaseList({ service }: { readonly service: string }): JSX.Element | null {

@@ -58,20 +58,21 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
       <h2 id="way-out">Roll back {service}?</h2>
       <div aria-live="polite">
         {plan === undefined ? (
-          error === undefined && <p>Checking the open invocations…</p>
+          error === undefined && <p>Checking in-flight invocations…</p>
         ) : (
           <Told rollBack={plan} />
         )}
         {plan !== undefined && plan.failed.count > 0 && (
           <p>
-            <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi> Afterwards you can run them again.
+            <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi> You can restart failed invocations after the
+            rollback.
           </p>
         )}
       </div>
       {plan !== undefined && (unchecked || uncheckable(plan) > 0) && (
         <label class="choice">
           <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Also move
-          the invocations whose verdict is unknown. They can fail, repeat a step, or continue with other
+          invocations whose compatibility is unknown. They may fail, repeat a step, or continue with different
           values
         </label>
       )}
@@ -85,7 +86,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
           {isBreaking ? "Roll back anyway" : "Roll back"}
         </button>
         <button type="button" onClick={onEnd}>
-          Leave it
+          Cancel
         </button>
       </div>
     </form>
@@ -119,7 +120,7 @@ function Done({ rollBack, because, onAsk, onChange, onEnd }: DoneProps): JSX.Ele
     <>
       {/* Focus the heading, because the button that had the focus is gone. */}
       <h2 id="way-out" tabIndex={-1} ref={focus}>
-        {services.map(({ service }) => service).join(", ")} {services.length === 1 ? "is" : "are"} rolled back
+        Rolled back {services.map(({ service }) => service).join(", ")}
       </h2>
       <Told rollBack={{ ...rollBack, pauses }} />
       {failed.count > 0 && <Failed rollBack={rollBack} because={because} />}
@@ -159,9 +160,9 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
       .because(because)
       .invocations.bulk({ action: "restart", fromCommand: "failed", filter: { ids } });
     for await (const progress of admin.invocations.followBulk(last)) last = progress;
-    const why = last.failed[0]?.message ?? last.leftOut[0]?.reason ?? "roll back once more for those";
+    const why = last.failed[0]?.message ?? last.leftOut[0]?.reason ?? "repeat the rollback to restart them";
     setSaid(
-      `${shownCount(last.done)} of ${shownCount(count)} run again.${last.done < count ? ` The rest: ${why}.` : ""}`,
+      `Restarted ${shownCount(last.done)} of ${shownCount(count)}.${last.done < count ? ` The rest were not restarted: ${why}.` : ""}`,
     );
   };
   return (
@@ -172,7 +173,7 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
       {said === undefined && (
         <div class="actions">
           <button disabled={isBusy} onClick={() => void perform(runAgain)}>
-            Run {shownCount(ids.length)} again from the failed step
+            Restart {shownCount(ids.length)} from failed step
           </button>
         </div>
       )}

@@ -27,14 +27,14 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
   const answer = useAnswer(() => admin.services.get(name), [name], EVERY_MS);
   const { value } = answer;
   if (value === undefined)
-    return unanswered(answer, { title: name, heading: "Service", failed: "This service cannot be shown" });
+    return unanswered(answer, { title: name, heading: "Service", failed: "Could not load the service" });
   const { kind, handlers, documentation, deployment, revision } = value;
   return (
     <Page
       title={name}
       heading={
         <>
-          <Name>{name}</Name> has {counted(handlers.length, "handler")}
+          Service <Name>{name}</Name>
         </>
       }
       same={{
@@ -47,17 +47,19 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         <span>
           {kind}, revision {revision} on <code>{deployment}</code>
         </span>
-        <a href={linkTo(["invocations"], { service: name })}>Its invocations</a>
-        {kind !== "service" && <a href={linkTo(["objects"], { service: name })}>Its keys</a>}
+        <a href={linkTo(["invocations"], { service: name })}>View invocations</a>
+        {kind !== "service" && <a href={linkTo(["objects"], { service: name })}>View keys</a>}
       </p>
       {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
       <div class="actions">
-        <PauseButton handler={name}>Pause its calls…</PauseButton>
+        <PauseButton handler={name}>Pause service…</PauseButton>
         {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
       </div>
       <ServiceHistory service={name} />
       <ReleaseList service={name} />
-      <h2>Handlers</h2>
+      <h2>
+        Handlers <span>{handlers.length}</span>
+      </h2>
       <ul class="lines handlers">
         {handlers.map((handler) => (
           <Handler key={handler.name} service={value} handler={handler} />
@@ -71,9 +73,9 @@ type HandlerProps = { readonly service: ServiceInfo; readonly handler: HandlerIn
 
 const KINDS: Readonly<Record<HandlerInfo["kind"], string>> = {
   plain: "",
-  exclusive: "one at a time per key",
-  shared: "at the same time as others",
-  run: "once per key",
+  exclusive: "exclusive (one at a time per key)",
+  shared: "shared (runs concurrently)",
+  run: "runs once per key",
 };
 
 function Handler({ service, handler }: HandlerProps): JSX.Element {
@@ -94,7 +96,7 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
             <Facts facts={optionsOf(handler)} />
             {service.handlers.length > 1 && (
               <div class="actions">
-                <PauseButton handler={`${service.name}/${name}`}>Pause this handler…</PauseButton>
+                <PauseButton handler={`${service.name}/${name}`}>Pause handler…</PauseButton>
               </div>
             )}
             <CallForm service={service} handler={handler} />
@@ -109,11 +111,13 @@ function optionsOf(handler: HandlerInfo): readonly Fact[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
   const growth = factor === 1 ? "" : `, ×${factor} up to ${formatDuration(maxIntervalMs)}`;
   return [
-    ["Tries again after", `${formatDuration(initialIntervalMs)}${growth}`],
-    ["After the last try", `${onMaxAttempts} after ${maxAttempts ?? "any number of"} tries`],
-    ...[...shownDurations(handler).values()].map(({ words: [before, behind = ""], text }): Fact => [
-      before,
-      text + behind,
-    ]),
+    ["Retry interval", `${formatDuration(initialIntervalMs)}${growth}`],
+    [
+      "Retry limit",
+      Number.isFinite(maxAttempts)
+        ? `${onMaxAttempts} after ${counted(maxAttempts, "attempt")}`
+        : "unlimited",
+    ],
+    ...[...shownDurations(handler).values()].map(({ label, text }): Fact => [label, text]),
   ];
 }

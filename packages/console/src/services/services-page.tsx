@@ -30,7 +30,7 @@ export function ServicesPage(): JSX.Element {
   const { value, at = 0, askAgain } = answer;
   const [said, setSaid] = useState("");
   if (value === undefined)
-    return unanswered(answer, { title: "Services", failed: "The services could not be read" });
+    return unanswered(answer, { title: "Services", failed: "Could not load services" });
   const { services, deployments } = value;
   return (
     <Page
@@ -45,7 +45,7 @@ export function ServicesPage(): JSX.Element {
       <RegisterForm onDone={askAgain} />
       <Unserved deployments={deployments.map(({ id }) => id).join()} />
       {services.length === 0 && deployments.length === 0 ? (
-        <p class="empty">A deployment is the address at which your handlers are served.</p>
+        <p class="empty">To add services, register a deployment: the address that serves your handlers.</p>
       ) : (
         <>
           <h2>Services</h2>
@@ -55,7 +55,7 @@ export function ServicesPage(): JSX.Element {
             ))}
           </ul>
           <h2>
-            Deployments <span>the newest first</span>
+            Deployments <span>newest first</span>
           </h2>
           <p role="status">{said}</p>
           <ul class="lines deployments">
@@ -88,9 +88,9 @@ function headingOf({ services, deployments }: Served): string {
     ({ reachability, activeInvocations }) => reachability.status === "unreachable" && activeInvocations > 0,
   ).length;
   if (away > 0)
-    return `${away === 1 ? "A deployment" : `${away} deployments`} with open work cannot be reached`;
-  if (services.length === 0) return "No service is registered";
-  return `${counted(services.length, "service")} can be called`;
+    return `${counted(away, "deployment")} with in-flight invocations ${away === 1 ? "is" : "are"} unreachable`;
+  if (services.length === 0) return "No services are registered";
+  return counted(services.length, "service");
 }
 
 function Service({
@@ -112,9 +112,9 @@ function Service({
 }
 
 const STATES: Readonly<Record<DeploymentInfo["status"], string>> = {
-  active: "new calls go to it",
-  draining: "only old work",
-  drained: "not needed any more",
+  active: "active (receives new calls)",
+  draining: "draining (finishing in-flight invocations)",
+  drained: "drained (no longer needed)",
 };
 
 type DeploymentProps = {
@@ -132,18 +132,18 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
   return (
     <li>
       <span>
-        <StateMark {...state} /> <code>{id}</code> {url === undefined ? "in the server" : <Name>{url}</Name>}
+        <StateMark {...state} /> <code>{id}</code> {url === undefined ? "in-process" : <Name>{url}</Name>}
       </span>
       <span class="more">
         {STATES[status]}
         {isAway && (
-          <b>, cannot be reached{reachability.lastError !== undefined && `: ${reachability.lastError}`}</b>
+          <b>, unreachable{reachability.lastError !== undefined && `: ${reachability.lastError}`}</b>
         )}
         {activeInvocations > 0 && (
           <>
             {", "}
             <a href={linkTo(["invocations"], { deployment: id, status: OPEN_STATUSES.join(",") })}>
-              {shownCount(activeInvocations)} open
+              {shownCount(activeInvocations)} in flight
             </a>
           </>
         )}
@@ -173,7 +173,7 @@ function Drain({ id, open }: { readonly id: string; readonly open: number }): JS
         <i class="f-code" style={{ flexGrow: open }} />
       </div>
       <p class="more">
-        {shownCount(ended)} of {shownCount(ended + open)} have ended. It is drained when all have.
+        {shownCount(ended)} of {counted(ended + open, "invocation")} completed.
       </p>
     </>
   );

@@ -41,30 +41,30 @@ describe("services in the console", IN_BROWSER, () => {
     const page = await harness.open("/services");
     await press(page, "Register a deployment…");
     const form = page.getByRole("form", { name: "Register a deployment" });
-    await form.getByLabel("Address of the handlers").fill(newer.url);
-    await press(form, "See what would change");
-    await form.getByText("mail changes").waitFor();
-    await form.getByText("more handlers: extra").waitFor();
+    await form.getByLabel("Deployment URL").fill(newer.url);
+    await press(form, "Preview changes");
+    await form.getByText("mail will be updated").waitFor();
+    await form.getByText("added handlers: extra").waitFor();
     assert.equal((await harness.holdfast.admin.deployments.list()).length, 1);
-    await press(form, "Register it");
+    await press(form, "Register");
     await page.getByText(/^Registered: dp_1/).waitFor();
     assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
   test("a rollback routes new calls to the earlier version, after a warning about lost handlers", async () => {
     const page = await harness.open("/services");
-    await press(page, "Roll back to this…");
+    await press(page, "Roll back to this deployment…");
     const question = page.getByRole("dialog");
-    await question.getByText("Handler mail/extra would disappear.").waitFor();
-    await question.getByLabel("Why").fill("mails bounce");
+    await question.getByText("Handler mail/extra would be removed.").waitFor();
+    await question.getByLabel(/^Reason/).fill("mails bounce");
     await press(question, "Roll back anyway");
-    await question.getByRole("heading", { name: "mail is rolled back" }).waitFor();
+    await question.getByRole("heading", { name: "Rolled back mail" }).waitFor();
     const { handlers } = await harness.holdfast.admin.services.get("mail");
     assert.ok(!handlers.some(({ name }) => name === "extra"));
     assert.equal((await harness.holdfast.admin.audit()).items[0]?.reason, "mails bounce");
     // Undoing the rollback removes no handlers.
     await press(question, "Undo…");
-    await question.getByLabel("Why").fill("it was the provider");
+    await question.getByLabel(/^Reason/).fill("it was the provider");
     await press(question, "Roll back");
     await until(
       async () =>
@@ -77,8 +77,8 @@ describe("services in the console", IN_BROWSER, () => {
     const page = await harness.open("/services");
     await page.getByRole("button", { name: "Remove…" }).first().click();
     const question = page.getByRole("region", { name: /^Remove dp_1/ });
-    await question.getByText(/is in use: .*1 live invocation is bound to it/).waitFor();
-    await press(question, "Leave it");
+    await question.getByText(/is in use: .*1 in-flight invocation is pinned to it/).waitFor();
+    await press(question, "Cancel");
     assert.equal((await harness.holdfast.admin.deployments.list()).length, 2);
   });
 
@@ -92,10 +92,10 @@ describe("services in the console", IN_BROWSER, () => {
     await harness.deploy([solo]);
     const page = await harness.open("/services");
     const old = page.getByRole("listitem").filter({ hasText: first });
-    await old.getByText("1 of 2 have ended. It is drained when all have.").waitFor();
+    await old.getByText("1 of 2 invocations completed.").waitFor();
     await admin.invocations.kill(nap);
     await press(old, "Remove");
-    await page.getByText(`${first} is removed.`).waitFor();
+    await page.getByText(`Removed ${first}.`).waitFor();
   });
 
   test("the console shows which invocations are compatible, which lack a deployment, and which names are still needed", async () => {
@@ -117,34 +117,35 @@ describe("services in the console", IN_BROWSER, () => {
     const page = await harness.open("/services");
     await press(page, "Register a deployment…");
     const form = page.getByRole("form", { name: "Register a deployment" });
-    await form.getByLabel("Address of the handlers").fill(second.url);
-    await press(form, "See what would change");
-    await form.getByText("2 open invocations: 1 compatible, 1 incompatible, 0 unknown.").waitFor();
+    await form.getByLabel("Deployment URL").fill(second.url);
+    await press(form, "Preview changes");
+    await form.getByText("2 in-flight invocations: 1 compatible, 1 incompatible, 0 unknown.").waitFor();
     await form.getByText("customer: <img src=x").waitFor();
-    await press(form, "Register it");
+    await press(form, "Register");
     await page.getByText(/^Registered: dp_1/).waitFor();
     await harness.holdfast.admin.deployments.remove(first, { force: true });
     await page
-      .getByRole("heading", { name: "1 invocation waits for a version that nobody serves" })
+      .getByRole("heading", { name: "1 invocation is waiting for an unavailable code version" })
       .waitFor();
-    await page.getByText(/nobody serves \(deployment removed\)/).waitFor();
-    await press(page, "See which are still needed");
+    await page.getByText(/unavailable code version \(deployment removed\)/).waitFor();
+    await press(page, "Check ctx.since usage");
     await page.getByText("rename: needed by 1").waitFor();
   });
 
   test("a handler is called with the fields of its schema, and its result is shown", async () => {
     const page = await harness.open("/services/mail");
-    await heading(page, "mail has 4 handlers");
+    await heading(page, "Service mail");
+    await page.getByRole("heading", { name: "Handlers 4" }).waitFor();
     await page.getByText("order", { exact: true }).click();
-    await page.getByText("1m without work").waitFor();
+    await page.getByText("Inactivity timeout").filter({ visible: true }).first().waitFor();
     const form = page.getByRole("form", { name: "Call order" });
     await form.getByLabel("item").fill(HOSTILE);
     await form.getByLabel("count").fill("10");
-    await press(form, "Call it");
-    await form.getByText("10 is more than 9.").waitFor();
+    await press(form, "Call");
+    await form.getByText("The value must be at most 9.").waitFor();
     await form.getByLabel("count").fill("3");
-    await press(form, "Call it");
-    await page.getByText("Done.").waitFor();
+    await press(form, "Call");
+    await page.locator(".outcome").getByText("Succeeded.").waitFor();
     assert.match(await page.getByLabel("Result").innerText(), /^"new: 3 <img src=x/);
     assert.equal(await page.locator("img").count(), 0);
   });
@@ -153,24 +154,24 @@ describe("services in the console", IN_BROWSER, () => {
     const page = await harness.open("/services/box");
     const form = page.getByRole("form", { name: "Call open" });
     await form.getByLabel("Key", { exact: true }).fill(HOSTILE);
-    await form.getByLabel("Start after").fill("soon");
-    await press(form, "Call it");
-    await form.getByText('"soon" is no duration').waitFor();
-    await form.getByLabel("Start after").fill("3d");
-    await press(form, "Call it");
+    await form.getByLabel("Delay").fill("soon");
+    await press(form, "Call");
+    await form.getByText('"soon" is not a valid duration').waitFor();
+    await form.getByLabel("Delay").fill("3d");
+    await press(form, "Call");
     await page.getByText(/Starts in /).waitFor();
-    await page.getByRole("link", { name: "See the invocation" }).click();
-    await page.getByLabel("Start it in").fill("2030-02-30");
-    await press(page, "Move it");
-    await page.getByText('"2030-02-30" is no time').waitFor();
-    await page.getByLabel("Start it in").fill("7d");
-    await press(page, "Move it");
-    await page.getByText("It starts in 7d.").waitFor();
+    await page.getByRole("link", { name: "View invocation", exact: true }).click();
+    await page.getByLabel("New start time").fill("2030-02-30");
+    await press(page, "Reschedule");
+    await page.getByText('"2030-02-30" is not a valid time').waitFor();
+    await page.getByLabel("New start time").fill("7d");
+    await press(page, "Reschedule");
+    await page.getByText("Rescheduled to start in 7d.").waitFor();
     const { scheduledAt = "", key } = await harness.find("box", "open");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     assert.equal(key, HOSTILE);
     await press(page, "Start now");
-    await heading(page, /^Done after/);
+    await heading(page, /^Succeeded after/);
   });
 
   test("an input of nine million characters reaches the handler", async () => {
@@ -181,8 +182,8 @@ describe("services in the console", IN_BROWSER, () => {
       field.value = JSON.stringify("x".repeat(length));
       field.dispatchEvent(new Event("input", { bubbles: true }));
     }, LARGE);
-    await press(form, "Call it");
-    await page.getByText("Done.").waitFor({ timeout: 120_000 });
+    await press(form, "Call");
+    await page.locator(".outcome").getByText("Succeeded.").waitFor({ timeout: 120_000 });
     assert.equal(await page.getByLabel("Result").innerText(), String(LARGE));
   });
 
@@ -192,8 +193,7 @@ describe("services in the console", IN_BROWSER, () => {
       async (page, path) => {
         if (path === "/services/mail")
           for (const summary of await page.locator(".handlers summary").all()) await summary.click();
-        if (path === "/services")
-          await page.getByRole("button", { name: "Change the address…" }).first().click();
+        if (path === "/services") await page.getByRole("button", { name: "Change address…" }).first().click();
       },
     );
   });
@@ -211,10 +211,10 @@ describe("services in the console", IN_BROWSER, () => {
     await dialog
       .getByText("1 invocation has failed permanently since the release. For example: no such")
       .waitFor();
-    await dialog.getByLabel("Why").fill("no fees");
+    await dialog.getByLabel(/^Reason/).fill("no fees");
     await press(dialog, "Roll back");
-    await press(dialog, "Run 1 again from the failed step");
-    await dialog.getByText("1 of 1 run again.").waitFor();
+    await press(dialog, "Restart 1 from failed step");
+    await dialog.getByText("Restarted 1 of 1.").waitFor();
     await harness.reaches("fees", "take", ({ result }) => result === "success");
   });
 });

@@ -93,7 +93,7 @@ type NamesProps = {
 
 function Names({ words, chosen, onTake }: NamesProps): JSX.Element {
   return (
-    <ul id="names" role="listbox" aria-label="Names" class="names" hidden={words.length === 0}>
+    <ul id="names" role="listbox" aria-label="Suggestions" class="names" hidden={words.length === 0}>
       {words.map((word, index) => (
         <li
           key={word}

@@ -62,10 +62,10 @@ function headingOf(
   asked: string | undefined,
   isSlow: boolean,
 ): string {
-  if (asked === undefined) return "Ask in SQL";
-  if (isSlow) return "Asking…";
-  if (error !== undefined) return "This cannot be answered";
-  if (value === undefined) return "Ask in SQL";
+  if (asked === undefined) return "SQL query";
+  if (isSlow) return "Running query…";
+  if (error !== undefined) return "Query failed";
+  if (value === undefined) return "SQL query";
   return counted(value.rows.length, "row");
 }
 
@@ -129,14 +129,14 @@ function Download({ name, type, of, make }: DownloadProps): JSX.Element {
   useEffect(() => () => URL.revokeObjectURL(url), [url]);
   return (
     <a href={url} download={name}>
-      Save as {name.split(".")[1]?.toUpperCase()}
+      Download {name.split(".")[1]?.toUpperCase()}
     </a>
   );
 }
 
 function SchemaList({ schema }: { readonly schema: Schema }): JSX.Element {
   return (
-    <section class="schema" aria-label="What can be asked for">
+    <section class="schema" aria-label="Available views">
       <h2>Views</h2>
       {schema.map(({ name, columns }) => (
         <details key={name}>

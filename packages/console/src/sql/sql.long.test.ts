@@ -35,7 +35,7 @@ describe("the SQL and health pages", IN_BROWSER, () => {
     const cells = page.getByRole("region", { name: "Result" }).getByRole("cell");
     assert.match((await cells.first().textContent()) ?? "", /^<img src=x/);
     await cells.last().getByRole("link").click();
-    await heading(page, /^Done after/);
+    await heading(page, /^Succeeded after/);
   });
 
   test("a result with thousands of rows renders only some of them, and the download contains all", async () => {
@@ -51,7 +51,7 @@ describe("the SQL and health pages", IN_BROWSER, () => {
     ] as const) {
       const [saved] = await Promise.all([
         page.waitForEvent("download"),
-        page.getByRole("link", { name: `Save as ${kind}` }).click(),
+        page.getByRole("link", { name: `Download ${kind}` }).click(),
       ]);
       assert.equal(read(await readFile(await saved.path(), "utf8")), ROWS, kind);
     }
@@ -61,8 +61,8 @@ describe("the SQL and health pages", IN_BROWSER, () => {
     const page = await harness.open(
       `/sql?${new URLSearchParams({ q: "SELECT stats FROM sys_invocation" }).toString()}`,
     );
-    await heading(page, "This cannot be answered");
-    await page.getByText(/there is no column "stats".*Did you mean "status"/).waitFor();
+    await heading(page, "Query failed");
+    await page.getByText(/column "stats" does not exist.*Did you mean "status"/).waitFor();
     await page.getByText("Examples").click();
     await press(page, "Handlers that are being retried, with their errors");
     await heading(page, "0 rows");
@@ -71,7 +71,7 @@ describe("the SQL and health pages", IN_BROWSER, () => {
   test("the health page shows the server's log, disk, versions and changed settings", async () => {
     const page = await harness.open("/health");
     await heading(page, "The server is healthy");
-    for (const text of ["Checkpoint and the rest", "Log, durable to", /^admin\.token = /])
+    for (const text of ["Checkpoint and other data", "Durable log position", /^admin\.token = /])
       await page.getByText(text).first().waitFor();
   });
 

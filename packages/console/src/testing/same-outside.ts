@@ -20,7 +20,7 @@ export async function failedCommands(
   for (const path of paths) {
     await page.goto(`${harness.server.adminUrl}/#${path}`);
     await heading(page);
-    const line = page.getByRole("region", { name: "The same from the command line" });
+    const line = page.getByRole("region", { name: "Equivalent command" });
     for (const way of ["CLI", "SQL", "curl"]) {
       await line.getByRole("button", { name: way }).click();
       const command = await line.locator("code").innerText();

@@ -23,7 +23,7 @@ export class Visitor {
   async begin(): Promise<void> {
     await this.page.goto("about:blank");
     await this.page.goto(this.#url);
-    await this.page.getByRole("heading", { name: /^Open \d+$/ }).waitFor();
+    await this.page.getByRole("heading", { name: /^In flight \d+$/ }).waitFor();
     this.clicks = 0;
   }
 

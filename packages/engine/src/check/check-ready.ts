@@ -28,7 +28,7 @@ export function checkReady(tables: Tables, row: Readonly<Invocation>): string | 
     const { timer = "", promised = 0 } = tables.buckets.get(bucket) ?? {};
     return !isWithinRate(tables, bucket) && promised === 0 && tables.timers.get(timer) === undefined;
   });
-  return isForgotten ? "waits for a rate without a timer, so it would never start" : undefined;
+  return isForgotten ? "is waiting for a rate limit without a timer, so it would never start" : undefined;
 }
 
 function isNextOfGroup(tables: Tables, row: Readonly<Invocation>): boolean {

@@ -68,7 +68,7 @@ export function checkTables(tables: Tables): TableReport {
       "has not started and keeps promises without a timer, so they would never expire",
     );
   for (const bucket of buckets.wrongIn(tables))
-    report(bucket, "has wrong counts of running or waiting invocations");
+    report(bucket, "has incorrect counts of running or waiting invocations");
   return { invocations, byStatus, objects, timers, journalEntries, problems };
 }
 
@@ -81,7 +81,7 @@ function checkJournal(tables: Tables, row: Readonly<Invocation>): string | undef
   const { length } = tables.journal(row);
   return length === row.journalLength
     ? undefined
-    : `its journal has ${length} entries and should have ${row.journalLength}`;
+    : `has ${length} journal entries, expected ${row.journalLength}`;
 }
 
 /** Checks that something will resume the invocation, given its status. Returns the problem, if there is one. */
@@ -101,7 +101,7 @@ function checkProgress(tables: Tables, row: Readonly<Invocation>): string | unde
       return checkReady(tables, row);
     case "suspended":
       return row.awaiting === undefined
-        ? "is suspended and waits for nothing, so it would never wake"
+        ? "is suspended but is not waiting for anything, so it would never resume"
         : undefined;
     case "completed":
       return row.result === undefined ? "is completed without an outcome" : undefined;
@@ -124,25 +124,25 @@ function checkOperation(
   row: Readonly<Invocation>,
   operation: OpenOperation,
 ): string | undefined {
-  if (row.status === "completed") return `is completed and still waits for a ${operation.kind}`;
+  if (row.status === "completed") return `is completed but still has an open ${operation.kind} operation`;
   switch (operation.kind) {
     case "run":
       return undefined;
     case "sleep":
       return tables.timers.get(operation.timer) === undefined
-        ? "sleeps without a timer, so it would never wake"
+        ? "is sleeping without a timer, so it would never resume"
         : undefined;
     case "promise":
       return checkPromiseWait(tables, row, operation.detail);
     case "call":
     case "attach": {
       const target = tables.invocations.get(operation.detail);
-      if (target === undefined) return `waits for ${operation.detail}, which does not exist`;
+      if (target === undefined) return `is waiting for ${operation.detail}, which does not exist`;
       if (target.status === "completed")
-        return `waits for ${target.id}, which has completed without notifying it`;
+        return `is waiting for ${target.id}, which completed without notifying it`;
       return target.waiters.some((waiter) => waiter.id === row.id)
         ? undefined
-        : `waits for ${target.id}, which does not have it as a waiter`;
+        : `is waiting for ${target.id}, which does not list it as a waiter`;
     }
   }
 }
@@ -150,19 +150,19 @@ function checkOperation(
 function checkPromiseWait(tables: Tables, row: Readonly<Invocation>, name: string): string | undefined {
   const promise = tables.objects.get(objectKeyOf(row.target))?.promises.get(name);
   if (promise?.result !== undefined)
-    return `waits for promise "${name}", which was settled without notifying it`;
+    return `is waiting for promise "${name}", which was settled without notifying it`;
   return promise?.waiters.some((waiter) => waiter.id === row.id) === true
     ? undefined
-    : `waits for promise "${name}", which does not have it as a waiter`;
+    : `is waiting for promise "${name}", which does not list it as a waiter`;
 }
 
 function checkObject(tables: Tables, key: string, object: Readonly<ObjectRow>): string | undefined {
   if (object.holder !== undefined) {
     const holder = tables.invocations.get(object.holder);
-    if (holder === undefined) return `its lock is held by ${object.holder}, which does not exist`;
-    if (holder.status === "completed") return `its lock is held by ${holder.id}, which has completed`;
+    if (holder === undefined) return `is locked by ${object.holder}, which does not exist`;
+    if (holder.status === "completed") return `is locked by ${holder.id}, which has completed`;
   } else if (object.inboxLength > 0) {
-    return `${object.inboxLength} invocations wait for a lock that no invocation holds`;
+    return `has an inbox of length ${object.inboxLength}, but no invocation holds its lock`;
   }
   let waiting = 0;
   for (let seq = object.inboxHead; seq < object.inboxTail; seq++) {
@@ -170,11 +170,11 @@ function checkObject(tables: Tables, key: string, object: Readonly<ObjectRow>): 
     if (entry === undefined) continue;
     waiting += 1;
     if (tables.invocations.get(entry.id)?.status !== "queued")
-      return `its inbox contains ${entry.id}, which is not queued`;
+      return `has ${entry.id} in its inbox, but that invocation is not queued`;
   }
   return waiting === object.inboxLength
     ? undefined
-    : `its inbox contains ${waiting} invocations, but its count is ${object.inboxLength}`;
+    : `has an inbox of length ${waiting}, expected ${object.inboxLength}`;
 }
 
 function checkSchedule(tables: Tables, row: Readonly<ScheduleRow>): string | undefined {
@@ -183,7 +183,7 @@ function checkSchedule(tables: Tables, row: Readonly<ScheduleRow>): string | und
   const gone = row.running.find(
     ({ id }) => (tables.invocations.get(id)?.status ?? "completed") === "completed",
   );
-  return gone === undefined ? undefined : `waits for its run ${gone.id}, which has ended`;
+  return gone === undefined ? undefined : `is waiting for its run ${gone.id}, which has completed`;
 }
 
 function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): string | undefined {
@@ -192,13 +192,15 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
   if (timer.kind === "schedule")
     return tables.schedules.get(timer.id)?.timer === key
       ? undefined
-      : `is not that of the schedule ${timer.id}`;
+      : `is not the current timer of the schedule ${timer.id}`;
   if (timer.kind === "rate")
-    return tables.buckets.get(timer.id)?.timer === key ? undefined : `is not that of the bucket ${timer.id}`;
+    return tables.buckets.get(timer.id)?.timer === key
+      ? undefined
+      : `is not the current timer of the bucket ${timer.id}`;
   const row = tables.invocations.get(timer.id);
   if (row === undefined) return `belongs to ${timer.id}, which does not exist`;
   if (timer.kind === "expiry")
-    return row.extras?.expiry === key ? undefined : `would end ${row.id}, which does not wait any more`;
+    return row.extras?.expiry === key ? undefined : `would expire ${row.id}, which is no longer waiting`;
   if (timer.kind === "sleep") {
     return row.open.get(timer.completionId)?.timer === key
       ? undefined

@@ -110,7 +110,7 @@ export class BinaryWriter {
     }
     // JavaScript callers can pass any value, and the bytes written here must stay readable forever.
     if (typeof value !== "string")
-      throw new TypeError(`A text is expected, not a value of type ${typeof value}`);
+      throw new TypeError(`Expected a string, but got a value of type ${typeof value}`);
     this.bytes(
       units > SHORT_TEXT_BYTES && value.isWellFormed() ? utf8Encoder.encode(value) : encodeText(value),
     );
@@ -294,12 +294,12 @@ export class BinaryReader {
 
   #multiByte(lead: number, end: number): string {
     const extra = lead >= 0xf0 ? 3 : lead >= 0xe0 ? 2 : 1;
-    if (lead < 0xc0 || this.#at + extra > end) throw new DecodeError(`Broken text at offset ${this.#at}`);
+    if (lead < 0xc0 || this.#at + extra > end) throw new DecodeError(`Invalid string at offset ${this.#at}`);
     let code = lead & (extra === 3 ? 0x07 : extra === 2 ? 0x0f : 0x1f);
     for (let i = 0; i < extra; i++) {
       code = (code << 6) | ((this.#bytes[this.#at++] as number) & 0x3f);
     }
-    if (code > 0x10ffff) throw new DecodeError(`Broken text at offset ${this.#at}`);
+    if (code > 0x10ffff) throw new DecodeError(`Invalid string at offset ${this.#at}`);
     return String.fromCodePoint(code);
   }
 
@@ -313,7 +313,7 @@ export class BinaryReader {
     try {
       return JSON.parse(text);
     } catch {
-      throw new DecodeError(`Broken JSON before offset ${this.#at}`);
+      throw new DecodeError(`Invalid JSON before offset ${this.#at}`);
     }
   }
 }

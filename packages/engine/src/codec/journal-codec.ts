@@ -130,7 +130,7 @@ export function* entriesFromEnd(
 
 function withResult(stored: Uint8Array, offset: number, result: Result | undefined): Uint8Array {
   if (result?.kind !== "value" || offset > stored.length)
-    throw new DecodeError("A journal chunk lacks a result that its invocation does not have");
+    throw new DecodeError("A journal chunk refers to a result that its invocation does not have");
   const body = new Uint8Array(stored.length + result.value.length);
   body.set(stored.subarray(0, offset));
   body.set(result.value, offset);
@@ -147,7 +147,7 @@ function originReader(reader: BinaryReader): () => Origin {
     const place = origin & ((1 << DEPLOYMENT_BITS) - 1);
     const code = origin >> DEPLOYMENT_BITS;
     if (place > NEW_DEPLOYMENT || code > CAUSES.length)
-      throw new DecodeError(`Not the origin of a journal entry: ${origin}`);
+      throw new DecodeError(`Invalid journal entry origin: ${origin}`);
     if (place === NEW_DEPLOYMENT) named = reader.string();
     const cause = code === CAUSE_FOLLOWS ? reader.string() : (CAUSES[code - 1] ?? "");
     return { deployment: place === NO_DEPLOYMENT ? "" : named, cause };

@@ -95,7 +95,7 @@ export function knownSettings(settings: FoldSettings): FoldSettings {
   const known = defaultFoldSettings.edition;
   if (settings.edition > known) {
     throw new RecordVersionError(
-      `The data follows the rules of edition ${settings.edition}; this program knows edition ${known}. Start a newer Holdfast on this directory.`,
+      `The data uses state machine edition ${settings.edition}, but this version supports up to edition ${known}. Upgrade Holdfast to open this directory.`,
     );
   }
   return settings;
@@ -372,7 +372,7 @@ function readMessages(reader: BinaryReader): SessionMessage[] {
   const messages: SessionMessage[] = [];
   for (let i = 0; i < count; i++) {
     const type = reader.uint();
-    if (type > 0xffff) throw new DecodeError(`Not a message type: ${type}`);
+    if (type > 0xffff) throw new DecodeError(`Invalid message type: ${type}`);
     messages.push({ type, body: reader.bytes(), message: undefined });
   }
   return messages;
@@ -396,14 +396,14 @@ function decodeRecord(reader: BinaryReader): LogRecord {
 function decodePlain(reader: BinaryReader, version: number): LogRecord {
   if (version < FIRST_FORMAT || version > RECORD_FORMAT_VERSION || version === WITH_DOCUMENTS) {
     throw new RecordVersionError(
-      `The log holds a record of format ${version}; this program reads format ${RECORD_FORMAT_VERSION}. Start a newer Holdfast on this directory.`,
+      `The log contains a record in format ${version}, but this version supports up to format ${RECORD_FORMAT_VERSION}. Upgrade Holdfast to open this directory.`,
     );
   }
   const code = reader.byte();
   const kind = RECORD_KINDS[code];
   if (kind === undefined) {
     throw new RecordVersionError(
-      `The log holds a record of unknown kind ${code}. Start a newer Holdfast on this directory.`,
+      `The log contains a record of unknown kind ${code}. Upgrade Holdfast to open this directory.`,
     );
   }
   const at = reader.uint();

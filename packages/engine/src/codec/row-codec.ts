@@ -95,7 +95,7 @@ export function decodeObject(value: Uint8Array): ObjectRow {
     state.set(key, bytes);
     stateBytes += key.length + bytes.length;
   }
-  if (state.size !== entries) throw new DecodeError("An object has a state key twice");
+  if (state.size !== entries) throw new DecodeError("An object has a duplicate state key");
   const stateVersion = reader.uint();
   const runId = reader.optionalString();
   const promises = new Map<string, PromiseRow>();
@@ -226,7 +226,7 @@ export function decodeBucket(value: Uint8Array): BucketRow {
   for (let i = reader.uint(); i > 0; i--) turns.add(reader.string());
   const rest = version === VERSION ? NO_REST : { ...NO_REST, ...(reader.json() as BucketRest) };
   if (!Array.isArray(rest.lines) || rest.lines.some((line) => !Array.isArray(line)))
-    throw new DecodeError("A bucket has no lines");
+    throw new DecodeError("A bucket has invalid queue data");
   return { ...rest, running, waiting, begun, fresh, turns, lines: new Map(rest.lines) };
 }
 
@@ -276,7 +276,7 @@ export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
 
 export function decodeLimitRules(value: Uint8Array): LimitRulesRow {
   const reader = new BinaryReader(value);
-  const format = checkVersion(reader, LIMITS_VERSION, "The limits");
+  const format = checkVersion(reader, LIMITS_VERSION, "The limit rules row");
   const version = reader.uint();
   const rules = new Map<string, LimitRule>();
   for (let i = reader.uint(); i > 0; i--) {
@@ -314,7 +314,7 @@ export function encodeTagPaths(row: TagPathsRow): Uint8Array {
 }
 
 export function decodeTagPaths(value: Uint8Array): TagPathsRow {
-  return { paths: open(value, "The paths of tags").json() as TagPathsRow["paths"] };
+  return { paths: open(value, "The tag paths row").json() as TagPathsRow["paths"] };
 }
 
 /** Encodes a schedule or release history row. */

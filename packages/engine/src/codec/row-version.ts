@@ -6,6 +6,6 @@ export function checkVersion(reader: BinaryReader, newest: number, what: string)
   const version = reader.byte();
   if (version >= 1 && version <= newest) return version;
   throw new DecodeError(
-    `${what} has format ${version}; this program reads format ${newest}. Start a newer Holdfast.`,
+    `${what} has format ${version}, but this version supports up to format ${newest}. Upgrade Holdfast.`,
   );
 }

@@ -153,16 +153,16 @@ function refuseNumber(): Outcome {
   return {
     ok: false,
     code: "limit-rule-invalid",
-    message: `There cannot be more than ${LIMIT_RULES_MAX} rules`,
+    message: `The number of rules cannot exceed ${LIMIT_RULES_MAX}`,
   };
 }
 
 function refuseVersion({ pattern, expectedVersion }: LimitRuleChange, version: number): Outcome {
-  const found = version === 0 ? "there is none" : `it has version ${version}`;
-  const expected = expectedVersion === 0 ? "there to be none" : `version ${expectedVersion}`;
+  const found = version === 0 ? "the rule does not exist" : `the current version is ${version}`;
+  const expected = expectedVersion === 0 ? "no existing rule" : `version ${expectedVersion}`;
   return {
     ok: false,
     code: "limit-rule-conflict",
-    message: `The change of the rule "${pattern}" expects ${expected}, and ${found}`,
+    message: `Cannot change the rule "${pattern}": expected ${expected}, but ${found}`,
   };
 }

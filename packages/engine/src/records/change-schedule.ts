@@ -29,7 +29,7 @@ export function changeSchedule(fold: Fold, { name, change }: ChangeScheduleRecor
   const known = schedules.get(name);
   if (change.op === "create") return create(fold, name, change);
   if (known === undefined)
-    return { ok: false, code: "schedule-not-found", message: `There is no schedule "${name}"` };
+    return { ok: false, code: "schedule-not-found", message: `Schedule "${name}" does not exist` };
   const row = schedules.edit(name);
   switch (change.op) {
     case "update":
@@ -71,7 +71,7 @@ function create(
     return {
       ok: false,
       code: "schedule-exists",
-      message: `There is a schedule "${name}" with other settings`,
+      message: `Schedule "${name}" already exists with different settings`,
     };
   const row = schedules.edit(name);
   if (replace) delete row.formerZone;

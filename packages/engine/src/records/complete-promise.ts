@@ -38,7 +38,7 @@ function refuseBeforeRun(tables: Tables, promise: PromiseName): Refusal | undefi
   if (runOf(tables, promise) !== undefined) return undefined;
   return {
     code: "promise-not-found",
-    message: `There is no workflow ${service}/${key}, so it has no promise "${name}"`,
+    message: `The workflow ${service}/${key} does not exist, so it has no promise "${name}"`,
   };
 }
 
@@ -59,7 +59,7 @@ function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefine
   const names = declared.size === 0 ? "none" : [...declared.keys()].join(", ");
   return {
     code: "promise-not-found",
-    message: `Workflow "${service}" declares no promise "${name}" (it declares: ${names})`,
+    message: `Workflow "${service}" does not declare the promise "${name}" (declared promises: ${names})`,
   };
 }
 

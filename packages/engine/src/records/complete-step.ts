@@ -42,6 +42,6 @@ export function previewCompleteStep(
   return {
     ok: false,
     code: "step-not-open",
-    message: `No step of ${id} waits for the completion ${completionId}`,
+    message: `The invocation ${id} has no open step with completion ID ${completionId}`,
   };
 }

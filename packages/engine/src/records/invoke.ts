@@ -40,6 +40,6 @@ function refuseChangedKind({ service, handler, kind }: Target): Outcome {
   return {
     ok: false,
     code: "handler-not-found",
-    message: `"${service}/${handler}" became a ${kind} handler while the call was on its way`,
+    message: `The kind of handler "${service}/${handler}" changed to ${kind} while the call was being accepted`,
   };
 }

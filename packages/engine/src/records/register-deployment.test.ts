@@ -89,14 +89,14 @@ test("removing a handler or changing its kind is rejected, unless breaking chang
   const w = new World();
   register(w, "dp1", [MAIL, object("cart", ["add", "shared show"])]);
   const fewer = register(w, "dp2", [service("mail", ["send"])]);
-  assert.match(fewer.ok ? "" : fewer.message, /handler mail\/list would disappear/);
+  assert.match(fewer.ok ? "" : fewer.message, /handler mail\/list would be removed/);
   assert.equal(code(fewer), "breaking-change");
   const other = register(w, "dp2", [object("mail", ["send", "list"])]);
-  assert.match(other.ok ? "" : other.message, /"mail" is a service and would become a object/);
+  assert.match(other.ok ? "" : other.message, /"mail" would change from service to object/);
   const kind = register(w, "dp2", [object("cart", ["add", "show"])]);
-  assert.match(kind.ok ? "" : kind.message, /cart\/show is shared and would become exclusive/);
+  assert.match(kind.ok ? "" : kind.message, /cart\/show would change from shared to exclusive/);
   const allowed = register(w, "dp2", [service("mail", ["send"])], { breaking: true });
-  assert.deepEqual(allowed.ok ? allowed.detail?.notes : [], ["handler mail/list would disappear"]);
+  assert.deepEqual(allowed.ok ? allowed.detail?.notes : [], ["handler mail/list would be removed"]);
   assert.equal(w.tryInvoke("mail/list").ok, false);
 });
 
@@ -105,7 +105,7 @@ test("replacing a deployment must not lose a service that only it serves", () =>
   register(w, "dp1", [MAIL, service("report", ["make"])], { url: "http://a" });
   const lost = register(w, "dp2", [MAIL], { url: "http://a", force: true });
   assert.equal(code(lost), "breaking-change");
-  assert.match(lost.ok ? "" : lost.message, /service "report" would disappear/);
+  assert.match(lost.ok ? "" : lost.message, /service "report" would be removed/);
   assert.ok(register(w, "dp2", [MAIL], { url: "http://a", force: true, breaking: true }).ok);
   assert.equal(w.tables.service("report"), undefined);
 });
@@ -116,7 +116,7 @@ test("a dry run reports what would happen and changes nothing", () => {
   const dry = register(w, "dp2", [service("mail", ["send"])], { dryRun: true, breaking: true });
   assert.deepEqual(dry, {
     ok: true,
-    detail: { id: "dp2", existed: false, notes: ["handler mail/list would disappear"] },
+    detail: { id: "dp2", existed: false, notes: ["handler mail/list would be removed"] },
   });
   assert.equal(w.tables.deployments.get("dp2"), undefined);
   assert.ok(w.tryInvoke("mail/list").ok);
@@ -154,17 +154,17 @@ test("a deployment can be removed without force once drained; until then the err
   };
   assert.match(
     why("dp1"),
-    /^dp1 is in use: new calls of "mail", "old" go to it\. Without it calls of "mail", "old" would be refused/,
+    /^dp1 is in use: new calls to "mail", "old" are routed to it\. If it were removed, calls to "mail", "old" would be rejected/,
   );
   register(w, "dp2", [MAIL]);
   const id = w.invoke("old/go");
   const both = why("dp1");
-  assert.match(both, /new calls of "old" go to it, and 1 live invocation is bound to it\. /);
+  assert.match(both, /new calls to "old" are routed to it, and 1 in-flight invocation is pinned to it\. /);
   assert.match(
     both,
-    /would pause\. First register .*, then wait until it is drained.*; or remove it with force$/,
+    /would be paused\. First register .*, then wait for it to drain.*\. To remove it anyway, use force$/,
   );
-  assert.match(why("dp2"), /Without it calls of "mail" would go to an older deployment\. /);
+  assert.match(why("dp2"), /If it were removed, calls to "mail" would be routed to an older deployment\. /);
   w.attempt(id).return("done");
   register(w, "dp3", [service("old", ["go"])]);
   assert.equal(why("dp1"), "");

@@ -140,14 +140,16 @@ function breakingChanges(tables: Tables, service: ServiceManifest): string[] {
   const known = tables.service(service.name);
   if (known === undefined) return [];
   if (known.manifest.kind !== service.kind) {
-    return [`"${service.name}" is a ${known.manifest.kind} and would become a ${service.kind}`];
+    return [`"${service.name}" would change from ${known.manifest.kind} to ${service.kind}`];
   }
   const changes: string[] = [];
   for (const handler of known.manifest.handlers) {
     const now = service.handlers.find((candidate) => candidate.name === handler.name);
-    if (now === undefined) changes.push(`handler ${service.name}/${handler.name} would disappear`);
+    if (now === undefined) changes.push(`handler ${service.name}/${handler.name} would be removed`);
     else if (now.kind !== handler.kind) {
-      changes.push(`handler ${service.name}/${handler.name} is ${handler.kind} and would become ${now.kind}`);
+      changes.push(
+        `handler ${service.name}/${handler.name} would change from ${handler.kind} to ${now.kind}`,
+      );
     }
   }
   return changes;
@@ -162,7 +164,7 @@ function lostServices(tables: Tables, deployment: string, manifest: EndpointMani
   for (const [name, service] of tables.services) {
     if (service.deployment !== deployment) continue;
     if (manifest.services.some((candidate) => candidate.name === name)) continue;
-    lost.push(`service "${name}" would disappear from ${deployment}`);
+    lost.push(`service "${name}" would be removed from ${deployment}`);
   }
   return lost;
 }

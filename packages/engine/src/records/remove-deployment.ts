@@ -38,21 +38,21 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
     const isElsewhere = (name: string): boolean => isServedByAnother(tables, id, name);
     const lost = served.filter((name) => !isElsewhere(name));
     const older = served.filter(isElsewhere);
-    uses.push(`new calls of ${listed(served)} go to it`);
+    uses.push(`new calls to ${listed(served)} are routed to it`);
     if (lost.length > 0)
       losses.push(
-        `calls of ${listed(lost)} would be refused, and their invocations that have not started could not start`,
+        `calls to ${listed(lost)} would be rejected, and their pending invocations could not start`,
       );
-    if (older.length > 0) losses.push(`calls of ${listed(older)} would go to an older deployment`);
-    waysOut.push("register another deployment for them");
+    if (older.length > 0) losses.push(`calls to ${listed(older)} would be routed to an older deployment`);
+    waysOut.push("register another deployment for these services");
   }
   if (live > 0) {
-    uses.push(`${live} live ${live === 1 ? "invocation is" : "invocations are"} bound to it`);
-    losses.push(live === 1 ? "that invocation would pause" : "those invocations would pause");
-    waysOut.push("wait until it is drained, or move its invocations with resume");
+    uses.push(`${live} in-flight ${live === 1 ? "invocation is" : "invocations are"} pinned to it`);
+    losses.push(live === 1 ? "that invocation would be paused" : "those invocations would be paused");
+    waysOut.push("wait for it to drain or resume its invocations on another deployment");
   }
   if (uses.length === 0) return undefined;
-  return `${id} is in use: ${uses.join(", and ")}. Without it ${losses.join(", and ")}. First ${waysOut.join(", then ")}; or remove it with force`;
+  return `${id} is in use: ${uses.join(", and ")}. If it were removed, ${losses.join(", and ")}. First ${waysOut.join(", then ")}. To remove it anyway, use force`;
 }
 
 function isServedByAnother(tables: Tables, id: string, service: string): boolean {

@@ -118,7 +118,7 @@ function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRec
     return {
       ok: false,
       code: "restart-point-invalid",
-      message: `Command ${command.index} has no result in the journal: keep fewer commands`,
+      message: `Command ${command.index} has no result in the journal: restart from an earlier command`,
     };
   }
   return kept;
@@ -136,7 +136,7 @@ function refuseRestart(
         known.status === "scheduled" || known.status === "queued"
           ? "invocation-not-started"
           : "invocation-not-completed",
-      message: `The invocation ${known.id} is ${known.status}: only a completed one can be restarted`,
+      message: `The invocation ${known.id} is ${known.status}: only completed invocations can be restarted`,
     };
   }
   const replaced = known.target.kind === "run" ? refuseReplacedRun(tables, known) : undefined;
@@ -145,7 +145,7 @@ function refuseRestart(
     return {
       ok: false,
       code: "journal-gone",
-      message: `The journal of ${known.id} is no longer kept, so its input is lost`,
+      message: `The journal of ${known.id} has been removed, so its input is no longer available`,
     };
   }
   if (record.result !== undefined && record.fromCommand === 0)
@@ -158,7 +158,7 @@ function refuseRestart(
     return {
       ok: false,
       code: "restart-point-invalid",
-      message: `The journal of ${known.id} has the commands 0 to ${known.commandCount - 1}; there is no ${record.fromCommand}`,
+      message: `Command ${record.fromCommand} does not exist: the journal of ${known.id} has commands 0 to ${known.commandCount - 1}`,
     };
   }
   const restateVersion = record.fromCommand === 0 ? 0 : known.restateVersion;
@@ -181,7 +181,7 @@ function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome
   return {
     ok: false,
     code: "restart-unsupported",
-    message: `${known.id} was restarted already: ${newest.id} is the run of ${service}/${key} now`,
+    message: `${known.id} was already restarted: the current run of ${service}/${key} is ${newest.id}`,
   };
 }
 

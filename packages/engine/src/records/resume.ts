@@ -45,6 +45,6 @@ function keepDeployment(
   return {
     ok: false,
     code: "invocation-runs-elsewhere",
-    message: `The invocation ${id} runs on ${current} at this moment: pause it first, then resume it on ${wanted}`,
+    message: `The invocation ${id} is currently running on ${current}: pause it first, then resume it on ${wanted}`,
   };
 }

@@ -20,7 +20,7 @@ export function setTagPaths({ tables }: Fold, { service, handler, paths }: SetTa
   const all = [...tables.tagPaths.filter((each) => !isChanged(each)), ...added];
   const names = new Set(all.filter((each) => each.service === service).map(({ name }) => name));
   if (names.size > TAGS_MAX) {
-    const message = `"${service}" would have ${names.size} tags of operators, and the limit is ${TAGS_MAX}: delete one first`;
+    const message = `"${service}" would have ${names.size} operator-defined tags, but the limit is ${TAGS_MAX}: delete one first`;
     return { ok: false, code: "request-invalid", message };
   }
   tables.setTagPaths(all);

@@ -20,7 +20,11 @@ export type SignalAddress = {
 export function sendSignal(fold: Fold, to: SignalAddress, result: Result, cause: string): Outcome {
   // Records cannot represent index 0, so it is always rejected.
   if (to.index === 0 || (to.index === undefined && to.name === undefined))
-    return { ok: false, code: "awakeable-id-invalid", message: "A signal has a name, or an index from 1" };
+    return {
+      ok: false,
+      code: "awakeable-id-invalid",
+      message: "A signal requires a name or an index of at least 1",
+    };
   const known = fold.tables.invocations.get(to.id);
   if (known === undefined) return notFound(to.id);
   if (to.index === CANCEL_SIGNAL) return cancelInvocation(fold, to.id, cause);
@@ -59,7 +63,7 @@ function refuseFullJournal(fold: Fold, row: Readonly<Invocation>): Outcome | und
   return {
     ok: false,
     code: "limit-exceeded",
-    message: `The journal of ${row.id} has ${row.journalLength} entries of ${row.journalBytes} bytes; the limit journalEntriesMax is ${journalEntriesMax}, journalBytesMax is ${journalBytesMax}`,
+    message: `The journal of ${row.id} is full (${row.journalLength} entries, ${row.journalBytes} bytes); the limit journalEntriesMax is ${journalEntriesMax}, journalBytesMax is ${journalBytesMax}`,
   };
 }
 

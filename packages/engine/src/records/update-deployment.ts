@@ -20,7 +20,7 @@ export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Ou
     return {
       ok: false,
       code: "deployment-changed",
-      message: `${url} is registered as ${other.id}, and an address stands for one deployment`,
+      message: `${url} is already registered as ${other.id}, and two deployments cannot share an address`,
     };
   }
   const manifest = asStored(record.manifest);

@@ -132,7 +132,7 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     const row = tables.buckets.edit(bucket);
     row.running -= 1;
-    assert(row.running >= 0, `more attempts ended than began in the bucket ${bucket}`);
+    assert(row.running >= 0, `more attempts ended than started in the bucket ${bucket}`);
     dropEmptyBucket(tables, bucket);
   }
 }

@@ -70,7 +70,7 @@ export function releaseLock(fold: Fold, row: Invocation): void {
   const object = fold.tables.objects.edit(key);
   object.holder = undefined;
   while (object.inboxLength > 0) {
-    assert(object.inboxHead < object.inboxTail, `inbox of ${key} counts more than it holds`);
+    assert(object.inboxHead < object.inboxTail, `the inbox of ${key} has fewer entries than its count`);
     const entryKey = inboxKey(key, object.inboxHead);
     object.inboxHead += 1;
     const entry = fold.tables.inbox.get(entryKey);
@@ -78,7 +78,7 @@ export function releaseLock(fold: Fold, row: Invocation): void {
     fold.tables.inbox.delete(entryKey);
     object.inboxLength -= 1;
     const next = fold.tables.invocations.edit(entry.id);
-    assert(next.status === "queued", `${next.id} is in an inbox and ${next.status}`);
+    assert(next.status === "queued", `${next.id} is in an inbox, but is ${next.status}`);
     next.inboxSeq = 0;
     object.holder = next.id;
     startAttempt(fold, next);

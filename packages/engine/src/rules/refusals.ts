@@ -15,5 +15,5 @@ export function notStarted({ id, status }: Readonly<Invocation>, why: string): O
 }
 
 export function attemptIsOver(id: string, attempt: number): Outcome {
-  return { ok: false, code: "stale-attempt", message: `Attempt ${attempt} of ${id} is over` };
+  return { ok: false, code: "stale-attempt", message: `Attempt ${attempt} of ${id} is no longer running` };
 }

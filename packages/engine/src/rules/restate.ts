@@ -52,7 +52,7 @@ export function refuseVersion(
   return {
     ok: false,
     code: "protocol-version-mismatch",
-    message: `Deployment ${deployment} speaks the versions ${min} to ${max} of Restate's protocol, and what is recorded needs ${restateVersion}`,
+    message: `Deployment ${deployment} supports Restate protocol versions ${min} to ${max}, but the journal requires version ${restateVersion}`,
   };
 }
 
@@ -65,7 +65,7 @@ export function refuseUnseeded(id: string, restateVersion: number): Outcome | un
   return {
     ok: false,
     code: "restart-unsupported",
-    message: `The invocation ${id} speaks version ${restateVersion} of Restate's protocol, in which random numbers follow from the id: it can only be repeated from the beginning`,
+    message: `The invocation ${id} uses Restate protocol version ${restateVersion}, which derives random numbers from the invocation ID: it can only be restarted from the beginning`,
   };
 }
 

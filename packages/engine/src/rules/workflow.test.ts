@@ -113,7 +113,7 @@ test("a restart becomes the workflow's run and keeps its state and promises; the
   }).outcome;
   assert.match(
     twice.ok ? "" : `${twice.code} ${twice.message}`,
-    /^restart-unsupported .*: again is the run of deploy\/app now/,
+    /^restart-unsupported .*: the current run of deploy\/app is again/,
   );
   w.attempt("again").return("live");
   const after = w.tryInvoke("deploy/app/run");

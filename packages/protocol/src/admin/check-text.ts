@@ -33,8 +33,8 @@ export function checkHeadline({
   const others = sumOf(otherServices);
   const invocations =
     total + others === 0
-      ? "No invocation is open."
-      : countsText("open invocation", [goOn, stop, cannotTell, others]);
+      ? "No invocations are in flight."
+      : countsText("in-flight invocation", [goOn, stop, cannotTell, others]);
   if (schedules === undefined || schedules.total + sumOf(schedules.otherServices) === 0) return invocations;
   const { compatible, incompatible, unknown } = schedules;
   return `${invocations} ${countsText("schedule", [compatible, incompatible, unknown, sumOf(schedules.otherServices)])}`;
@@ -67,11 +67,11 @@ export function checkNotes({
   const notes = [];
   if (upToWait > 0)
     notes.push(
-      `${counted(upToWait, "compatible invocation was", "compatible invocations were")} judged only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
+      `${counted(upToWait, "compatible invocation was", "compatible invocations were")} checked only up to a wait for a signal, promise, awakeable or call, or partway through a long loop.`,
     );
   if (valuesNotCompared > 0)
     notes.push(
-      `For ${counted(valuesNotCompared, "compatible invocation")}, the values that completed steps have used were not all compared with the current code. A reordered loop or a changed id could go unnoticed.`,
+      `For ${counted(valuesNotCompared, "compatible invocation")}, some values used by completed steps were not compared with the current code. A reordered loop or a changed id could go unnoticed.`,
     );
   if (alreadyFailing !== undefined && alreadyFailing.count > 0)
     notes.push(

@@ -62,7 +62,7 @@ export type LimitRuleRequest = LimitRuleOptions &
 
 /** "billing/* is paused: gateway is down" */
 export function pauseLine(rule: LimitRuleInfo): string {
-  const what = rule.handler ?? `The scope ${rule.pattern}`;
-  const answer = rule.refuse === true ? ", and callers get 503" : "";
+  const what = rule.handler ?? `Scope ${rule.pattern}`;
+  const answer = rule.refuse === true ? " and rejects calls with 503" : "";
   return `${what} is paused${answer}${rule.description === undefined ? "" : `: ${rule.description}`}`;
 }

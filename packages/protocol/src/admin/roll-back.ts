@@ -114,16 +114,16 @@ function targetSentences({ to, services, releases }: RollBack, now: number): Rea
   const target = `${releases?.to.name ?? "deployment"} (${to.id} at ${to.url}, registered ${registered})`;
   return [
     named?.wasBack === true
-      ? `New calls of ${named.service} already go to ${target}.`
-      : `New calls of ${named?.service} go to ${target} instead of ${releases?.from.name ?? named?.from}.`,
+      ? `New calls to ${named.service} already go to ${target}.`
+      : `New calls to ${named?.service} go to ${target} instead of ${releases?.from.name ?? named?.from}.`,
     releases?.why ?? false,
     ...(releases?.skipped ?? []).map(
       ({ name, health, healthReason }) => `Skipped ${name} (${health}): ${healthReason}.`,
     ),
     releases?.isVerified === false &&
-      "The handlers there match the registration. They report no release name, so the server cannot verify their code.",
+      "The handlers at that address match the registration, but report no release name, so the server cannot verify their code.",
     others.length > 0 &&
-      `That deployment also serves ${others.map(({ service }) => service).join(", ")}, which ${others.length === 1 ? "goes" : "go"} back too.`,
+      `That deployment also serves ${others.map(({ service }) => service).join(", ")}, which ${others.length === 1 ? "is" : "are"} rolled back too.`,
   ];
 }
 
@@ -139,20 +139,22 @@ function invocationSentences({
   const retried = count - waiting - running - held;
   const sources = releases?.sources.map(({ name }) => name) ?? [];
   return [
-    count > 0 && `${counted(count, "open invocation goes", "open invocations go")} back${whoseText(tags)}.`,
-    count + stay > 0 && sources.length > 1 && `Open invocations are taken from ${sources.join(", ")}.`,
-    count + stay === 0 && "There are no open invocations to move.",
+    count > 0 &&
+      `${counted(count, "in-flight invocation moves", "in-flight invocations move")} to that deployment${whoseText(tags)}.`,
+    count + stay > 0 && sources.length > 1 && `In-flight invocations are moved from ${sources.join(", ")}.`,
+    count + stay === 0 && "There are no in-flight invocations to move.",
     retried > 0 &&
-      `${counted(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating a step that has succeeded.`,
-    waiting > 0 && `${counted(waiting, "is waiting, and continues", "are waiting, and continue")} to wait.`,
+      `${counted(retried, "is", "are")} retried${pauses.length === 0 ? " immediately" : ""}, without repeating successful steps.`,
+    waiting > 0 && `${counted(waiting, "is waiting and continues", "are waiting and continue")} to wait.`,
     running > 0 &&
-      `${counted(running, "has an attempt in flight, and moves", "have an attempt in flight, and move")} when the current step or attempt ends.`,
+      `${counted(running, "is running and moves", "are running and move")} when the current step or attempt ends.`,
     held > 0 &&
-      `${counted(held, "was paused by an operator, and stays", "were paused by an operator, and stay")} paused.`,
+      `${counted(held, "was paused by an operator and stays", "were paused by an operator and stay")} paused.`,
     unchecked > 0 &&
-      `${counted(unchecked, "is", "are")} not fully checked: an incompatible invocation can stop with a journal mismatch, fail, repeat a step, or continue with other values.`,
-    notBegun > 0 && `${counted(notBegun, "queued call begins", "queued calls begin")} there.`,
-    stay > 0 && `${counted(stay, "stays where it is", "stay where they are")}: keep that deployment running.`,
+      `${counted(unchecked, "is", "are")} not fully checked. An incompatible invocation can stop with a journal mismatch, fail, repeat a step, or continue with different values.`,
+    notBegun > 0 && `${counted(notBegun, "queued call starts", "queued calls start")} on that deployment.`,
+    stay > 0 &&
+      `${counted(stay, "invocation stays on its", "invocations stay on their")} current deployment, which must keep running.`,
   ];
 }
 
@@ -174,13 +176,13 @@ export function rollBackCautions(rollBack: RollBack): readonly string[] {
     ...warnings,
     ...(delayed > 0
       ? [
-          `${counted(delayed, "delayed call was", "delayed calls were")} sent since ${target} was replaced, and will start on it. ${target} must accept the input.`,
+          `${counted(delayed, "delayed call was", "delayed calls were")} sent after ${target} was replaced and will start on it. Make sure that ${target} accepts the input.`,
         ]
       : []),
     ...pauses.map((rule) => `${pauseLine(rule)}. Moved invocations wait until the pause ends.`),
     ...(dryRun && services.some(({ wasBack }) => !wasBack)
       ? [
-          `Only the code changes. The server cannot check that ${target} works with today's data, credentials and other services.`,
+          `A rollback changes only the code. The server cannot check that ${target} works with the current data, credentials and other services.`,
         ]
       : []),
   ];
@@ -198,7 +200,7 @@ export function rollBackFailures({ failed }: RollBack): string | undefined {
   const single = example === undefined ? "" : ` For example: ${example}`;
   const why =
     errors.length > 1
-      ? ` Errors: ${parts.join(", ")}. A restart runs all of them, including ordinary business failures.`
+      ? ` Errors: ${parts.join(", ")}. A restart reruns all of them, including ordinary business failures.`
       : single;
   return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
 }

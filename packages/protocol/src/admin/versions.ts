@@ -29,10 +29,10 @@ export function sinceVerdict({ neededBy, cannotTell }: SinceName): string {
 export const UNSERVED_CAUSES = ["removed", "unreachable", "handler-gone", "mismatch"] as const;
 export type UnservedCause = (typeof UNSERVED_CAUSES)[number];
 
-/** E.g. "12 invocations wait for a version that nobody serves". */
+/** E.g. "12 invocations are waiting for an unavailable code version". */
 export function unservedHeadline(count: number): string {
-  const who = count === 0 ? "No invocation waits" : counted(count, "invocation waits", "invocations wait");
-  return `${who} for a version that nobody serves`;
+  const who = count === 0 ? "No invocations are" : counted(count, "invocation is", "invocations are");
+  return `${who} waiting for an unavailable code version`;
 }
 
 /** Returns true if, according to its dry run, a registration may change the code that in-flight invocations run on. */
@@ -53,20 +53,22 @@ export function takeOverSentences(
   const sentences = [];
   if (own > 0)
     sentences.push(
-      `${counted(own, "is", "are")} bound to this address, where there is no other code.` +
+      `${counted(own, "invocation is", "invocations are")} pinned to this address, where the previous code is no longer available.` +
         (stop > 0
-          ? " An invocation whose journal does not match waits until compatible code is registered with force. One for which the code throws a TerminalError fails."
+          ? " If a journal does not match, the invocation waits until you force-register compatible code. If the code throws a TerminalError, the invocation fails."
           : ""),
     );
   if (taking.length > 0)
     sentences.push(
-      `Compatible invocations of ${taking.join(", ")} move to this code automatically. The rest stay on their deployment: keep it until it has drained.`,
+      `Compatible invocations of ${taking.join(", ")} move to this code automatically. The rest stay on their current deployment. Keep it running until it has drained.`,
     );
   else if (own === 0)
-    sentences.push("They are pinned, so all stay on their deployment: keep it until it has drained.");
+    sentences.push(
+      "These invocations are pinned to their current deployment. Keep it running until it has drained.",
+    );
   if (stop + cannotTell > 0)
     sentences.push(
-      "Delayed and queued calls that have not started do not stay: they start on this code, whatever their verdict.",
+      "Delayed and queued calls that have not started will run on this code, regardless of their verdict.",
     );
   return sentences;
 }

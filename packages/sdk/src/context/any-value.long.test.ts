@@ -202,7 +202,7 @@ test("no value crashes the process, hangs, or differs on replay", async () => {
     assert.ok(isOver, `${key}: ${row?.status} after ${row?.attempt} attempts: ${why}`);
     assert.doesNotMatch(
       why,
-      /no longer matches|protocol violation|cannot hold|is not a function|of undefined/,
+      /no longer matches|protocol violation|out of range for field|is not a function|of undefined/,
       key,
     );
   }

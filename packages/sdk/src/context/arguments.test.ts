@@ -155,40 +155,40 @@ const SLIPS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknow
   [
     "a step without a name",
     (ctx) => ctx.run((() => 1) as never, undefined as never),
-    /name of ctx\.run takes a text, and was given a function/,
+    /name of ctx\.run requires a string, but got a function/,
   ],
   [
     "a step that was called",
     (ctx) => ctx.run("pay", Promise.resolve(1) as never),
-    /ctx\.run\("pay"\) takes a function, and was given a promise\. Wrap the work in one: `\(\) => …`/,
+    /ctx\.run\("pay"\) requires a function, but got a promise\. Wrap the code in a function: `\(\) => …`/,
   ],
   [
     "a handler that does not exist",
     (ctx) => ctx.call(undefined as unknown as typeof echo.back, 1),
-    /takes a handler of a definition, for example .*, and was given undefined/,
+    /requires a handler of a service definition, for example .*, but got undefined/,
   ],
   [
     "a definition in place of a handler",
     (ctx) => ctx.send(echo as unknown as typeof echo.back, 1),
-    /takes a handler of a definition/,
+    /requires a handler of a service definition/,
   ],
   ["no duration", (ctx) => ctx.sleep(undefined as never), /ctx\.sleep: undefined is not a duration/],
   [
-    "a send that nobody awaited",
+    "a send that was not awaited",
     (ctx) => ctx.attach(ctx.call(echo.back, 1) as never),
-    /ctx\.attach takes a text, and was given a promise/,
+    /ctx\.attach requires a string, but got a promise/,
   ],
   [
     "an awakeable without its id",
     (ctx) => ctx.resolveAwakeable(undefined as never),
-    /ctx\.resolveAwakeable takes a text/,
+    /ctx\.resolveAwakeable requires a string/,
   ],
   [
     "a method that was taken out of ctx",
     ({ run }) => run("a", () => 1),
-    /^UsageError: ctx\.run works only as a method of ctx itself: not after `const \{ … \} = ctx`/,
+    /^UsageError: ctx\.run must be called as a method of the original ctx\. It does not work after `const \{ … \} = ctx`/,
   ],
-  ["a wrapped ctx", (ctx) => new Proxy(ctx, {}).sleep("1s"), /ctx\.sleep works only .*Proxy/],
+  ["a wrapped ctx", (ctx) => new Proxy(ctx, {}).sleep("1s"), /ctx\.sleep must be called as a method .*Proxy/],
 ];
 
 for (const [what, run, message] of SLIPS) {

@@ -16,7 +16,7 @@ import { shown, TerminalError, UsageError } from "../errors.ts";
 export function textFrom(value: unknown, what: string): string {
   if (typeof value === "string") return value.toWellFormed();
   if (typeof value === "number" || typeof value === "bigint" || typeof value === "boolean") return `${value}`;
-  throw new UsageError(`${what} takes a text, and was given ${shown(value)}.`);
+  throw new UsageError(`${what} requires a string, but got ${shown(value)}.`);
 }
 
 export function optionalText(value: unknown, what: string): string | undefined {
@@ -26,7 +26,7 @@ export function optionalText(value: unknown, what: string): string | undefined {
 export function idempotencyKeyFrom(value: unknown, option: "id" | "idempotencyKey"): string | undefined {
   const key = optionalText(value, option);
   if (key === "")
-    throw new UsageError(`${option} is empty: leave it out, or pass a text that identifies this call.`);
+    throw new UsageError(`${option} is empty. Omit it, or pass a string that identifies this call.`);
   return key;
 }
 
@@ -47,7 +47,7 @@ export function awakeableIdFrom(value: unknown, what: string): string {
 export function headersFrom(headers: unknown): readonly Header[] {
   if (headers === undefined || headers === null) return NO_HEADERS;
   if (typeof headers !== "object")
-    throw new UsageError(`headers takes an object, and was given ${shown(headers)}.`);
+    throw new UsageError(`headers must be an object, but got ${shown(headers)}.`);
   const pairs = Symbol.iterator in headers ? [...(headers as Iterable<Header>)] : Object.entries(headers);
   return pairs
     .filter(([, value]) => value !== undefined && value !== null)
@@ -58,7 +58,7 @@ const NO_HEADERS: readonly Header[] = [];
 
 export function refuseStep(name: string, step: unknown): never {
   throw new UsageError(
-    `ctx.run(${JSON.stringify(name)}) takes a function, and was given ${shown(step)}. Wrap the work in one: \`() => …\`.`,
+    `ctx.run(${JSON.stringify(name)}) requires a function, but got ${shown(step)}. Wrap the code in a function: \`() => …\`.`,
   );
 }
 
@@ -69,7 +69,7 @@ export function stepOptionsFrom(options: RunOptions<unknown>): RunOptions<unknow
   const undo = withoutNull(given.undo, "The options of undo");
   const { run, retry, timeout, stopTimeout } = undo;
   if (typeof run !== "function") {
-    throw new UsageError("undo takes a function, or an object with the function as `run` and its options.");
+    throw new UsageError("undo must be a function, or an object with a `run` function and options.");
   }
   if (retry !== undefined) stepRetryPolicy(retry);
   if (timeout !== undefined) waitMs(timeout, "timeout of undo", 0);
@@ -81,7 +81,7 @@ export function stepOptionsFrom(options: RunOptions<unknown>): RunOptions<unknow
 function withoutNull<Options extends object>(options: Options, what: string): Options {
   if (options === null) return {} as Options;
   if (typeof options !== "object")
-    throw new UsageError(`${what} must be an object, and are ${shown(options)}.`);
+    throw new UsageError(`${what} must be an object, but got ${shown(options)}.`);
   const entries = Object.entries(options);
   if (entries.every(([, value]) => value !== null)) return options;
   return Object.fromEntries(entries.filter(([, value]) => value !== null)) as Options;
@@ -92,6 +92,6 @@ export function requireReference(ref: AnyHandlerRef, what: string): void {
   const { service, handler } = (ref ?? {}) as Partial<Record<keyof AnyHandlerRef, unknown>>;
   if (typeof service === "string" && typeof handler === "string") return;
   throw new UsageError(
-    `${what} takes a handler of a definition, for example greeter.greet, and was given ${shown(ref)}.`,
+    `${what} requires a handler of a service definition, for example greeter.greet, but got ${shown(ref)}.`,
   );
 }

@@ -44,7 +44,7 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
   const [key, input, options] = args as readonly [unknown, unknown, Options?];
   if (typeof key !== "string" || key === "") {
     throw new UsageError(
-      `a call of ${service}/${name} needs a key: pass a non-empty string after the handler.`,
+      `a call to ${service}/${name} requires a key. Pass a non-empty string after the handler.`,
     );
   }
   return {

@@ -86,13 +86,13 @@ describe("input and output", () => {
   test("an invalid input fails the invocation with code 400 and the validation issues", async () => {
     const failure = failureIn(await engineFor("place", { id: 1, count: "x" }).run());
     assert.equal(failure.code, 400);
-    assert.match(failure.message, /^the input does not fit orders\/place: id: .*; count: /);
+    assert.match(failure.message, /^invalid input for orders\/place: id: .*; count: /);
     assert.match(new Map(failure.metadata).get("holdfast.data") ?? "", /"path":\["id"\]/);
   });
 
   test("an invalid output pauses the invocation", async () => {
     const error = errorIn(await engineFor("wrong", undefined).run());
-    assert.match(error.message, /PauseError: the result does not fit the handler's output schema: total: /);
+    assert.match(error.message, /PauseError: the result does not match the handler's output schema: total: /);
     assert.equal(error.behavior, 1);
   });
 });
@@ -126,7 +126,10 @@ describe("workflow promises", () => {
 
   test("an undeclared name causes an error that lists the declared names", async () => {
     const error = errorIn(await engineFor("other").run());
-    assert.match(error.message, /workflow "release" declares no promise "aproval"\. It declares: approval\./);
+    assert.match(
+      error.message,
+      /workflow "release" does not declare a promise "aproval"\. Declared promises: approval\./,
+    );
   });
 });
 

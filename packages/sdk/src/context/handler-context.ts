@@ -72,7 +72,7 @@ export function sessionOf(ctx: unknown, what: string): Session {
   const context = ctx as Partial<HandlerContext> | null | undefined;
   const session = context?.[ENTER]?.(what);
   if (session !== undefined) return session;
-  throw new UsageError(`${what} takes the ctx of a handler as its first argument.`);
+  throw new UsageError(`${what} requires a handler's ctx as its first argument.`);
 }
 
 export class HandlerContext implements Context {
@@ -101,7 +101,7 @@ export class HandlerContext implements Context {
     requireItself = (context, what) => {
       if (context !== undefined && #session in context) return context.#session;
       throw new UsageError(
-        `${what} works only as a method of ctx itself: not after \`const { … } = ctx\`, and not on a copy of ctx or a Proxy.`,
+        `${what} must be called as a method of the original ctx. It does not work after \`const { … } = ctx\`, or on a copy or Proxy of ctx.`,
       );
     };
   }
@@ -414,12 +414,12 @@ export class HandlerContext implements Context {
     const schema = promises !== undefined && Object.hasOwn(promises, name) ? promises[name] : undefined;
     if (promises === undefined)
       throw new UsageError(
-        `ctx.promise works only in workflows, and "${service}" is not one. Use ctx.awakeable.`,
+        `ctx.promise is available only in workflows, and "${service}" is not a workflow. Use ctx.awakeable instead.`,
       );
     if (schema === undefined) {
       const known = Object.keys(promises).join(", ");
       throw new UsageError(
-        `workflow "${service}" declares no promise "${name}". It declares: ${known === "" ? "none" : known}.`,
+        `workflow "${service}" does not declare a promise "${name}". Declared promises: ${known === "" ? "none" : known}.`,
       );
     }
     const checked = this.#checks().promise(

@@ -56,7 +56,7 @@ export function complete(
       return isField ? now : old;
     }
     const [was, is] = [typeName(old), typeName(now)];
-    if (was !== is) misfits.push({ path, message: `was recorded as ${was}, and is ${is} now` });
+    if (was !== is) misfits.push({ path, message: `was recorded as ${was}, but is now ${is}` });
     if (was !== is || (is !== "Object" && is !== "Array")) return old;
     const fields = old as Fields;
     const keys = Array.isArray(old) ? [...old.keys()] : Object.keys(now).filter((key) => key !== "__proto__");

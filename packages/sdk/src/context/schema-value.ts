@@ -70,14 +70,14 @@ export function waitForPerson(
 
 export function misfitOf({ invocationId }: Session, what: string, issues: readonly StandardIssue[]): Misfit {
   const detail = describeIssues(issues);
-  const message = `${what} was accepted earlier, and does not fit the schema of the present code: ${detail}. ${waysOut(invocationId)}`;
+  const message = `${what} was accepted earlier, and the current schema rejects it: ${detail}. ${waysOut(invocationId)}`;
   return { what, detail, message };
 }
 
 function waysOut(id: string): string {
   return (
-    `Let the schema take the old form too, then: holdfast invocations resume ${id} (with --on, on another deployment). ` +
-    `Or give it up: holdfast invocations cancel ${id}.`
+    `Change the schema to also accept the old format, then run: holdfast invocations resume ${id} (add --on to use another deployment). ` +
+    `Or cancel the invocation: holdfast invocations cancel ${id}.`
   );
 }
 
@@ -197,7 +197,7 @@ class Reading {
 
   #failed(error: unknown): never {
     const [{ what }, detail] = [this.#stored, messageOf(error)];
-    const message = `${what} was accepted earlier, and the schema of the present code throws: ${detail}`;
+    const message = `${what} was accepted earlier, and the current schema throws an error: ${detail}`;
     this.#session.notes.misfit ??= { what, detail, message };
     this.#session.failWith(markIncompatible(new Error(message, { cause: error })));
     throw new AttemptOver();
@@ -217,7 +217,7 @@ class Reading {
     } catch (error) {
       if (!warnedOf.has(schema))
         this.#session.warn(
-          `the schema runs again in every attempt, because its output is not recorded: ${messageOf(error)}`,
+          `the schema runs again in every attempt, because its output cannot be recorded: ${messageOf(error)}`,
         );
       warnedOf.add(schema);
       this.#note(AS_IT_WAS, true, { isUnstorable: true });
@@ -256,7 +256,7 @@ class Reading {
 
   #keep(recorded: unknown, objection: string): unknown {
     this.#session.warn(
-      `${this.#stored.what} stays as it was accepted, although its schema now says: ${objection}`,
+      `${this.#stored.what} keeps its recorded value, although its schema now reports: ${objection}`,
     );
     return this.#accept(recorded);
   }
@@ -289,11 +289,11 @@ class Reading {
     if (misfits.length > 0) return waitForPerson(session, what, misfits);
     if (leftOut.length > 0)
       session.warn(
-        `${what} stays as it was accepted, without what its schema adds and does not declare: ${describeIssues(leftOut)}`,
+        `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${describeIssues(leftOut)}`,
       );
     if (added.length > 0) {
       const detail = describeIssues(added);
-      const message = `The schema of the present code adds to ${what}, and what was recorded lacks that: ${detail}. ${waysOut(session.invocationId)}`;
+      const message = `${what} was accepted earlier, and the current schema adds fields that the recorded value lacks: ${detail}. ${waysOut(session.invocationId)}`;
       session.notes.suspicion ??= { what, detail, message };
     }
     return this.#accept(value);

@@ -44,10 +44,10 @@ export class SinceAnswers {
     const session = this.#session;
     if (name === "" || name.length > NAME_LENGTH_MAX)
       throw new UsageError(
-        `ctx.since takes the name of a change, of 1 to ${NAME_LENGTH_MAX} characters, e.g. "charge-tax".`,
+        `ctx.since requires a change name of 1 to ${NAME_LENGTH_MAX} characters, e.g. "charge-tax".`,
       );
     if (session.start.takesSchemaNotes !== true)
-      throw new UsageError("ctx.since needs a newer server, because this one cannot record its answer.");
+      throw new UsageError("ctx.since requires a newer server. This server cannot record its result.");
     const wasPast =
       session.peekRecorded() !== undefined ||
       session.isWithin(session.start.passedEntries) ||

@@ -50,27 +50,35 @@ describe("rejected at definition time", () => {
     [
       "a handler that is not there",
       () => service("a", { greet: undefined }),
-      /^"a\/greet" is undefined, which is not a handler: pass a function/,
+      /^"a\/greet" is undefined, which is not a handler\. Pass a function/,
     ],
     [
       "a handler without its function",
       () => service("a", { greet: handler({}) }),
-      /^"a\/greet" is an object, which is not a handler: pass a function/,
+      /^"a\/greet" is an object, which is not a handler\. Pass a function/,
     ],
     ["what the handler returned", () => service("a", { greet: greet({}, "x") }), /^"a\/greet" is a promise/],
     [
       "options behind the handlers",
       () => service("a", { greet }, { retry: { attempts: 3 } }),
-      /"a\/retry" is an object.* come before its handlers/,
+      /"a\/retry" is an object.* options before the handlers/,
     ],
-    ["no handlers", () => service("a"), /^"a" takes an object of its handlers by name.* undefined\.$/],
-    ["a function in place of handlers", () => object("a", greet), /^"a" takes an object of its handlers/],
-    ["no name", () => service({ greet }), /^A service needs a name first, and was given an object\.$/],
+    ["no handlers", () => service("a"), /^"a" expects an object that maps names to handlers.* undefined\.$/],
+    [
+      "a function in place of handlers",
+      () => object("a", greet),
+      /^"a" expects an object that maps names to handlers/,
+    ],
+    [
+      "no name",
+      () => service({ greet }),
+      /^A service requires a name as its first argument, but received an object\.$/,
+    ],
     ["a workflow without its function", () => workflow("a", {}), /^"a\/run" is an object/],
     [
       "an input that is not a schema",
       () => service("a", { greet: handler({ input: { name: "text" } }, greet) }),
-      /^The input of "a\/greet" is an object, which is not a schema: .* Standard Schema/,
+      /^The input of "a\/greet" is an object, which is not a schema\. .* Standard Schema/,
     ],
     [
       "an output that is not a schema",
@@ -85,7 +93,7 @@ describe("rejected at definition time", () => {
     [
       "one definition in place of a list",
       () => definitionsIn(service("a", { greet })),
-      /^services takes a list of definitions, e\.g\. \[mail\], and was given an object\.$/,
+      /^services must be an array of definitions, e\.g\. \[mail\], but is an object\.$/,
     ],
     [
       "a definition that is not there",

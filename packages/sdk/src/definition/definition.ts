@@ -66,7 +66,7 @@ export function handlersIn(service: string, handlers: unknown): Readonly<Record<
   if (typeof handlers === "object" && handlers !== null && !Array.isArray(handlers))
     return handlers as Readonly<Record<string, WrittenHandler>>;
   throw new TypeError(
-    `"${service}" takes an object of its handlers by name, e.g. { greet: async (ctx, name) => … }, and was given ${shown(handlers)}.`,
+    `"${service}" expects an object that maps names to handlers, e.g. { greet: async (ctx, name) => … }, but received ${shown(handlers)}.`,
   );
 }
 
@@ -87,14 +87,14 @@ export function defineHandler(
   const called = run ?? runShared;
   if (typeof called !== "function") {
     throw new TypeError(
-      `${what} is ${shown(written)}, which is not a handler: pass a function, or the result of handler() or shared(). ` +
-        "Options of the whole service come before its handlers.",
+      `${what} is ${shown(written)}, which is not a handler. Pass a function, or the result of handler() or shared(). ` +
+        "Pass service options before the handlers.",
     );
   }
   const tags = spec.tags ?? undefined;
   if (tags !== undefined && typeof tags !== "function") {
     throw new TypeError(
-      `The tags of ${what} are ${shown(tags)}, which is not a function: write tags: (input) => ({ customer: input.customer }).`,
+      `The tags option of ${what} must be a function, but is ${shown(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
     );
   }
   return {
@@ -128,24 +128,24 @@ export function requireSchema(schema: StandardSchema | undefined, what: string):
   if (schema === undefined || schema === null) return undefined;
   if (typeof schema["~standard"]?.validate === "function") return schema;
   throw new TypeError(
-    `The ${what} is ${shown(schema)}, which is not a schema: pass one of a library that implements Standard Schema, ` +
-      "such as zod from 3.24 on, valibot or arktype.",
+    `The ${what} is ${shown(schema)}, which is not a schema. Pass a schema from a library that implements Standard Schema, ` +
+      "such as zod 3.24 or later, valibot or arktype.",
   );
 }
 
 /** Throws a TypeError if `name` cannot be part of an address. */
 export function checkName(what: "service" | "handler", name: string): void {
   if (typeof name !== "string")
-    throw new TypeError(`A ${what} needs a name first, and was given ${shown(name)}.`);
+    throw new TypeError(`A ${what} requires a name as its first argument, but received ${shown(name)}.`);
   const [pattern, rest] = what === "service" ? [SERVICE_NAME, '"_", "-" or "."'] : [HANDLER_NAME, 'or "_"'];
   if (!pattern.test(name)) {
     throw new TypeError(
-      `"${name}" cannot be the name of a ${what}: use a letter, then letters, digits, ${rest}, up to 200 characters in all.`,
+      `Invalid ${what} name "${name}": use a letter followed by letters, digits, ${rest}, up to 200 characters in total.`,
     );
   }
   if (what === "service" && isReservedName(name)) {
     throw new TypeError(
-      `"${name}" cannot be the name of a service: the server uses this address itself. Choose another name.`,
+      `Invalid service name "${name}": the server reserves this name. Choose a different name.`,
     );
   }
 }
@@ -171,9 +171,7 @@ export function referenceTo(handler: DefinedHandler, keyOf?: (input: never) => s
  */
 export function definitionsIn(servables: readonly Servable[]): readonly Definition[] {
   if (!Array.isArray(servables))
-    throw new TypeError(
-      `services takes a list of definitions, e.g. [mail], and was given ${shown(servables)}.`,
-    );
+    throw new TypeError(`services must be an array of definitions, e.g. [mail], but is ${shown(servables)}.`);
   const byName = new Map<string, Definition>();
   for (const [index, servable] of servables.entries()) {
     const definition = (servable as Partial<Record<typeof definitionOf, Definition>> | undefined)?.[
@@ -181,12 +179,12 @@ export function definitionsIn(servables: readonly Servable[]): readonly Definiti
     ];
     if (definition === undefined) {
       throw new TypeError(
-        `services[${index}] is not a definition: pass what service(), object() or workflow() returned.`,
+        `services[${index}] is not a definition. Pass the result of service(), object() or workflow().`,
       );
     }
     if (byName.has(definition.name)) {
       throw new TypeError(
-        `Two definitions have the name "${definition.name}", and an endpoint can serve only one of them. Rename the other.`,
+        `Two definitions are named "${definition.name}". Names must be unique within an endpoint, so rename one of them.`,
       );
     }
     byName.set(definition.name, definition);
@@ -198,7 +196,7 @@ export function serviceManifest(definition: Definition): ServiceManifest {
   const { documentation, metadata } = definition.options;
   if ("schedule" in definition.options)
     throw new TypeError(
-      `"${definition.name}" has a schedule, which is an option of a handler: handler({ schedule }, …).`,
+      `"${definition.name}" has a schedule option, which is valid only on a handler: handler({ schedule }, …).`,
     );
   return {
     ...manifestOptions(definition.options),
@@ -237,9 +235,7 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
 /** The server validates the schedule at registration, because the calendar logic lives in the server. */
 function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   if (typeof schedule !== "object")
-    throw new TypeError(
-      `schedule takes an object, e.g. { cron: "0 2 * * *" }, and was given ${shown(schedule)}.`,
-    );
+    throw new TypeError(`schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${shown(schedule)}.`);
   return JSON.parse(JSON.stringify(scheduleJson(schedule))) as DeclaredSchedule;
 }
 

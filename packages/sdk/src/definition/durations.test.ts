@@ -40,7 +40,7 @@ test("an invalid wait is rejected with the option name and a valid example", () 
     assert.throws(
       () => waitMs(wait as Duration, "delay", NOW),
       (error) =>
-        error instanceof UsageError && /^delay: .* is not a duration\. Write .*"30s"/.test(error.message),
+        error instanceof UsageError && /^delay: .* is not a duration\. Use .*"30s"/.test(error.message),
     );
   }
 });
@@ -71,7 +71,7 @@ test("an instant is a Date, an ISO string that is independent of the local time 
   for (const moment of [...none, new Date(Number.NaN), "2027-01-15T25:00Z"])
     assert.throws(
       () => instantMs(moment, "ctx.sleepUntil"),
-      /^UsageError: ctx\.sleepUntil: .* is not a moment\. Pass a Date/,
+      /^UsageError: ctx\.sleepUntil: .* is not a valid time\. Pass a Date/,
     );
 });
 

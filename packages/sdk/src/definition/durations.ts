@@ -61,8 +61,8 @@ export function instantMs(moment: unknown, what: string): number {
       : moment;
   if (typeof ms === "number" && !Number.isNaN(ms)) return ms;
   throw new UsageError(
-    `${what}: ${shown(moment)} is not a moment. ` +
-      'Pass a Date, an ISO text with its time zone, e.g. "2027-01-31T08:00:00Z", or milliseconds since 1970.',
+    `${what}: ${shown(moment)} is not a valid time. ` +
+      'Pass a Date, an ISO 8601 string with a time zone, e.g. "2027-01-31T08:00:00Z", or milliseconds since the Unix epoch.',
   );
 }
 
@@ -98,6 +98,6 @@ function computedMs(text: string): number | undefined {
 }
 
 function refuse(duration: unknown, what: string): never {
-  const advice = durationAmbiguity(duration) ?? 'Write a number with its unit, e.g. "500ms", "30s", "3d"';
+  const advice = durationAmbiguity(duration) ?? 'Use a number with a unit, e.g. "500ms", "30s" or "3d"';
   throw new UsageError(`${what}: ${shown(duration)} is not a duration. ${advice}.`);
 }

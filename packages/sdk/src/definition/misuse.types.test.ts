@@ -37,9 +37,9 @@ const counter = object(
       return count;
     },
     read: shared({}, async (ctx) => {
-      // @ts-expect-error: a shared handler does not write
+      // @ts-expect-error: a shared handler cannot write state
       ctx.state.set("count", 1);
-      // @ts-expect-error: nor does it clear
+      // @ts-expect-error: a shared handler cannot clear state
       ctx.state.clearAll();
       return ctx.state.get("count");
     }),
@@ -63,16 +63,16 @@ const release = workflow(
   async (ctx, input) => {
     const approval = await ctx.promise("approval");
     ctx.state.set("phase", input.app);
-    // @ts-expect-error: not declared
+    // @ts-expect-error: the promise is not declared
     await ctx.promise("aproval");
     return approval.ok;
   },
   {
     approve: async (ctx, by: string) => {
       await ctx.promise("approval").resolve({ ok: by !== "" });
-      // @ts-expect-error: the payload is an object
+      // @ts-expect-error: the payload must be an object
       await ctx.promise("approval").resolve(true);
-      // @ts-expect-error: shared handlers do not write
+      // @ts-expect-error: a shared handler cannot write state
       ctx.state.set("phase", "approved");
       return ctx.state.get("phase");
     },
@@ -96,7 +96,7 @@ async function calls(ctx: Context): Promise<void> {
   const keys: readonly string[] = await ctx.call(plain.handlers.look, "k");
   const worked: number = await ctx.call(plainest, "k");
   assert.ok([greeted, keys, worked]);
-  // @ts-expect-error: the greeting is a text
+  // @ts-expect-error: the greeting must be a string
   await ctx.call(plain, "k", 1);
   const length: number = await ctx.call(mail.send, { to: "kim", text: "hi" });
   const pong: string = await ctx.call(mail.ping);
@@ -112,29 +112,29 @@ async function calls(ctx: Context): Promise<void> {
   const scoped: string = await ctx.call(mail.ping, undefined, { scope: "acme", limitKey: "mail/eu" });
   const released: boolean = await ctx.attach({ workflow: release, key: "r1", scope: "acme" });
   assert.ok([scoped, released, ctx.scope?.length, ctx.limitKey?.length]);
-  // @ts-expect-error: a scope is a text
+  // @ts-expect-error: the scope must be a string
   await ctx.call(mail.ping, undefined, { scope: 1 });
-  // @ts-expect-error: limits are for calls; the key of a workflow is the scope's alone
+  // @ts-expect-error: `limitKey` applies only to calls and does not identify a workflow run
   await ctx.attach({ workflow: release, key: "r1", scope: "acme", limitKey: "a" });
 
   // @ts-expect-error: `text` is missing
   await ctx.send(mail.send, { to: "kim" }, { delay: "3d" });
-  // @ts-expect-error: a field too many is most likely misspelled
+  // @ts-expect-error: an unknown field is probably a typo
   await ctx.call(mail.send, { to: "kim", text: "hi", subjct: "x" });
   await ctx.send(mail.ping, undefined, { delay: "3d" });
-  // @ts-expect-error: what stands in the input's place is the input, so this delay would be lost
+  // @ts-expect-error: the options are in the input position, so the delay would be ignored
   await ctx.send(mail.ping, { delay: "3d" });
-  // @ts-expect-error: no duration
+  // @ts-expect-error: "3 days" is not a valid duration
   await ctx.send(mail.send, { to: "kim", text: "hi" }, { delay: "3 days" });
-  // @ts-expect-error: no duration
+  // @ts-expect-error: "3 days" is not a valid duration
   await ctx.sleep("3 days");
-  // @ts-expect-error: a number has no unit
+  // @ts-expect-error: a duration requires a unit
   await ctx.sleep(3000);
   // @ts-expect-error: the key is missing
   await ctx.call(counter.add, 1);
   // @ts-expect-error: the input is missing
   await ctx.call(counter.add, "visits");
-  // @ts-expect-error: the key follows from the input
+  // @ts-expect-error: the key is derived from the input
   await ctx.call(keyed, "k", { id: "k" });
   // @ts-expect-error: no such handler
   await ctx.call(counter.subtract, "visits", 1);
@@ -158,13 +158,13 @@ async function steps(ctx: Context): Promise<void> {
   assert.ok([json, tree, pair]);
   // @ts-expect-error: a function cannot be stored
   await ctx.run("function", () => () => 1);
-  // @ts-expect-error: nor one far inside of a type that contains itself
+  // @ts-expect-error: a function nested in a recursive type cannot be stored
   await ctx.run("plugins", async (): Promise<Plugin[]> => []);
-  // @ts-expect-error: nor one inside of a result
+  // @ts-expect-error: a function inside a result cannot be stored
   await ctx.run("method", async () => ({ close: () => {} }));
-  // @ts-expect-error: nor a promise inside of one
+  // @ts-expect-error: a promise inside a result cannot be stored
   await ctx.run("promise", () => ({ later: Promise.resolve(1) }));
-  // @ts-expect-error: the undo function gets the result of the step
+  // @ts-expect-error: the undo function receives the step's result, which is a number
   await ctx.run("undo", () => 1, { undo: (result: string | undefined) => result });
   await ctx.run("undo", () => 1, { undo: (result) => result?.toFixed() });
 }
@@ -208,22 +208,22 @@ async function useAround(ctx: Context): Promise<void> {
   );
   const sum: number = first + rest.join("").length;
   assert.ok(sum + (await checkedAround(ctx, async () => 1)));
-  // @ts-expect-error: a function around ctx.run can refuse what cannot be stored, as ctx.run does
+  // @ts-expect-error: a wrapper around ctx.run can also reject values that cannot be stored
   await checkedAround(ctx, async () => () => 1);
 }
 
 async function fromOutside(): Promise<void> {
   const client = connect({ url: "http://localhost:1" });
   await client.promise(release, "r1", "approval").resolve({ ok: true });
-  // @ts-expect-error: not declared
+  // @ts-expect-error: the promise is not declared
   await client.promise(release, "r1", "aproval").resolve({ ok: true });
-  // @ts-expect-error: the payload says `ok`
+  // @ts-expect-error: the payload field is named `ok`
   await client.promise(release, "r1", "approval").resolve({ okay: true });
-  // @ts-expect-error: a workflow's main handler has promises, others have not
+  // @ts-expect-error: only a workflow's main handler has promises
   await client.promise(counter.add, "visits", "approval").peek();
   const run = client.workflow(release, "r1");
   await run.submit({ app: "shop" });
-  // @ts-expect-error: `app` is a text
+  // @ts-expect-error: `app` must be a string
   await run.submit({ app: 1 });
   const outcome: boolean = await run.attach();
   await client.promise(release, "r1", "approval", { scope: "acme" }).resolve({ ok: true });
@@ -231,7 +231,7 @@ async function fromOutside(): Promise<void> {
   // @ts-expect-error: no such option
   client.workflow(release, "r1", { tenant: "acme" });
   const sum: number = await client.call(counter.add, "visits", 1, { idempotencyKey: "1" });
-  // @ts-expect-error: a delay is for sends
+  // @ts-expect-error: `delay` applies only to sends
   await client.call(counter.add, "visits", 1, { delay: "3d" });
   const handle = await client.send(counter.add, "visits", 1, { delay: "3d" });
   const late: number = await handle.attach();

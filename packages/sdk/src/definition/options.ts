@@ -78,7 +78,7 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
 
 function versioningOf(given: Versioning | undefined): Versioning | undefined {
   if (given === undefined || given === "pinned" || given === "newest") return given;
-  throw new UsageError(`versioning takes "pinned" or "newest", and was given ${shown(given)}.`);
+  throw new UsageError(`versioning must be "pinned" or "newest", but is ${shown(given)}.`);
 }
 
 function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {

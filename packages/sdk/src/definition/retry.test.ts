@@ -56,7 +56,7 @@ test("an invalid retryAfter is ignored with a warning", () => {
     );
     assert.match(
       said.join("\n"),
-      /^retryAfter .* was ignored\. It takes milliseconds, a duration such as "30s"/,
+      /^Ignoring the invalid retryAfter .*\. Use milliseconds, a duration such as "30s"/,
     );
   }
 });
@@ -92,7 +92,7 @@ test("every policy either produces delays in whole milliseconds or is rejected",
       try {
         known = stepRetryPolicy(retry);
       } catch (error) {
-        assert.ok(error instanceof UsageError && /^retry\.\w+: .* Write /.test(error.message));
+        assert.ok(error instanceof UsageError && /^retry\.\w+: .* (Use|Specify) /.test(error.message));
         assert.throws(() => manifestOptions({ retry }), UsageError);
         return;
       }

@@ -29,7 +29,7 @@ export function stepRetryPolicy(retry: RetryOptions): StepRetryPolicy {
 
 export function requireRetryOptions(retry: RetryOptions): void {
   if (typeof retry === "object") return;
-  throw new UsageError(`retry is ${shown(retry)}. Write its options, e.g. { attempts: 5 }.`);
+  throw new UsageError(`retry must be an options object, e.g. { attempts: 5 }, but got ${shown(retry)}.`);
 }
 
 /** Returns the delay after the given number of failed executions, in whole milliseconds. */
@@ -45,11 +45,9 @@ export function attemptsOf({ attempts }: RetryOptions): number | undefined {
 }
 
 export function factorOf({ factor }: RetryOptions): number | undefined {
-  const times = numberOf(factor, "retry.factor", "the factor by which the wait grows each time, e.g. 2");
+  const times = numberOf(factor, "retry.factor", "the backoff multiplier, e.g. 2");
   if (times === undefined || times >= 0) return times;
-  throw new UsageError(
-    `retry.factor: ${times} would make waits negative. Write a number of at least 0, e.g. 2.`,
-  );
+  throw new UsageError(`retry.factor: ${times} is negative. Use a number of at least 0, e.g. 2.`);
 }
 
 /** Also accepts strings, because values may come from environment variables. */
@@ -57,7 +55,7 @@ function numberOf(value: unknown, option: string, meaning: string): number | und
   if (value === undefined || value === null) return undefined;
   const number = typeof value === "string" && value.trim() !== "" ? Number(value) : value;
   if (typeof number === "number" && !Number.isNaN(number)) return number;
-  throw new UsageError(`${option}: ${shown(value)} is not a number. Write ${meaning}.`);
+  throw new UsageError(`${option}: ${shown(value)} is not a number. Specify ${meaning}.`);
 }
 
 /**
@@ -79,8 +77,8 @@ export function retryAfterMs(
     typeof given === "number" ? given : (secondsIn(given) ?? signedMs(given) ?? momentOf(given) - now);
   if (!Number.isNaN(ms) && ms <= DURATION_MS_MAX) return wholeMs(ms);
   warn(
-    `retryAfter of a RetryableError is ${shown(given)} and was ignored. ` +
-      'It takes milliseconds, a duration such as "30s", or the text of a Retry-After header.',
+    `Ignoring the invalid retryAfter of a RetryableError: ${shown(given)}. ` +
+      'Use milliseconds, a duration such as "30s", or the value of a Retry-After header.',
   );
   return undefined;
 }

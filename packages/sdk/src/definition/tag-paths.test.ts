@@ -28,7 +28,7 @@ test("finds the paths that a function selects, and never guesses", () => {
 });
 
 test("rejects invalid tag names at definition time", () => {
-  assert.throws(() => tagPathsOf((id) => ({ "a b": id }), "it"), /"a b" cannot be the name of a tag of it/);
+  assert.throws(() => tagPathsOf((id) => ({ "a b": id }), "it"), /Invalid tag name "a b" in it/);
   const many = (id) => Object.fromEntries(Array.from({ length: 17 }, (_, index) => [`t${index}`, id]));
-  assert.throws(() => tagPathsOf(many, "it"), /17 tags, and the limit is 16/);
+  assert.throws(() => tagPathsOf(many, "it"), /17 tags, but the limit is 16/);
 });

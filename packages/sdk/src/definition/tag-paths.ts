@@ -24,9 +24,9 @@ export function tagPathsOf(tags: TagsFunction, what: string): Record<string, str
   }
   const invalid = entries.find(([name]) => !TAG_NAME.test(name));
   if (invalid !== undefined)
-    throw new TypeError(`"${invalid[0]}" cannot be the name of a tag of ${what}: use ${TAG_NAME_RULE}.`);
+    throw new TypeError(`Invalid tag name "${invalid[0]}" in ${what}: use ${TAG_NAME_RULE}.`);
   if (entries.length > TAGS_MAX)
-    throw new TypeError(`${what} has ${entries.length} tags, and the limit is ${TAGS_MAX}.`);
+    throw new TypeError(`${what} has ${entries.length} tags, but the limit is ${TAGS_MAX}.`);
   const paths = entries.map(([name, value]) => [name, probe.pathOf(value)] as const);
   return Object.fromEntries(paths.map(([name, path]) => [name, probe.hasDecided ? null : path]));
 }
@@ -37,7 +37,9 @@ export function entriesOf(returned: unknown): Array<[string, unknown]> {
   if (returned instanceof Promise) returned.catch(() => {});
   else if (typeof returned === "object" && !Array.isArray(returned)) return Object.entries(returned ?? {});
   else if (returned === undefined) return [];
-  throw new TypeError("it has to return an object at once, such as { customer: input.customer }");
+  throw new TypeError(
+    "the function must synchronously return an object, such as { customer: input.customer }",
+  );
 }
 
 /** A placeholder for a field that the function converted to a string. Real strings do not contain these characters. */

@@ -21,7 +21,7 @@ const MESSAGE_LENGTH_MAX = 1_000;
 /** The names of errors that indicate a programming mistake, which a retry cannot fix. */
 const MISTAKES: ReadonlySet<string> = new Set(["TypeError", "ReferenceError", "RangeError", "SyntaxError"]);
 const SCHEMA_EDIT =
-  "Let the schema accept the old form too: make a new field optional, and keep a field's old type in a union";
+  "Change the schema to also accept the old format: make new fields optional, and keep a field's old type in a union";
 
 /** Describes an error that the handler threw. */
 export function failureOfError(thrown: unknown): Failed {
@@ -37,7 +37,7 @@ export function failureOfError(thrown: unknown): Failed {
   const reason = `the new code throws ${name}`;
   const edit =
     terminal === undefined
-      ? "Let the code accept inputs, results and state in the form in which they were stored"
+      ? "Change the code to accept inputs, results and state in the format in which they were stored"
       : GUARD_ERROR;
   const certain: Objection = { kind: "stops", cause: "throws", ...place, reason, edit, detail: message };
   if (MISTAKES.has(name) || isPauseError(error)) return { ...described, certain, alone: certain };
@@ -69,7 +69,7 @@ export function failureOfMessage(
 }
 
 function withSchema(failed: Failed, { what, detail }: Omit<Misfit, "message">): Failed {
-  const reason = `${what} does not fit the new schema`;
+  const reason = `${what} does not match the new schema`;
   const certain: Objection = { kind: "stops", cause: "schema", reason, edit: SCHEMA_EDIT, detail };
   return { ...failed, certain, alone: certain };
 }
@@ -79,7 +79,7 @@ export function rejectedCall(
   { service, handler }: { service: string; handler: string },
   detail: string,
 ): Failed {
-  const reason = `the new code calls ${service}/${handler} with an input that does not fit its schema`;
+  const reason = `the new code calls ${service}/${handler} with an input that does not match that handler's schema`;
   const edit = `Update the call. ${SCHEMA_EDIT}`;
   const certain: Objection = { kind: "stops", cause: "schema", reason, edit, detail };
   const thrown = { name: "InputRejected", message: reason, isTerminal: false };
@@ -87,7 +87,7 @@ export function rejectedCall(
 }
 
 export function missingCallee({ service, handler }: { service: string; handler: string }): Failed {
-  const reason = `the new code calls ${service}/${handler}, which it does not have`;
+  const reason = `the new code calls ${service}/${handler}, but does not define that handler`;
   const edit = "Keep the handler under this name, or update the call";
   const certain: Objection = { kind: "stops", cause: "handler-gone", reason, edit };
   const thrown = { name: "HandlerNotFound", message: reason, isTerminal: false };

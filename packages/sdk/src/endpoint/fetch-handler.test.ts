@@ -115,9 +115,12 @@ test("discovery and health are served under the mount path or the configured bas
 
 test("a request that is not a valid attempt is rejected with the reason", async () => {
   const handle = fetchHandler([quick], { bodyBytesMax: 1_000 });
-  assert.match(await refusal(handle, post(new Uint8Array(0))), /^400: The body does not begin with a Start/);
-  assert.match(await refusal(handle, post(new Uint8Array(40))), /^400: .*no frame header/);
-  assert.match(await refusal(handle, post(new Uint8Array(1_001))), /^413: .*bodyBytesMax allows \(1000\)/);
+  assert.match(
+    await refusal(handle, post(new Uint8Array(0))),
+    /^400: The request body does not begin with a Start/,
+  );
+  assert.match(await refusal(handle, post(new Uint8Array(40))), /^400: .*Expected a frame header/);
+  assert.match(await refusal(handle, post(new Uint8Array(1_001))), /^413: .*exceeds bodyBytesMax \(1000\)/);
   // A cross-origin page can send this content type without a preflight request.
   assert.match(await refusal(handle, post(new Uint8Array(0), "text/plain")), /^415: /);
 });

@@ -135,21 +135,21 @@ class FetchEndpoint {
     // Browsers send this content type cross-origin only after a preflight request, which fails. A web page therefore cannot
     // run handlers.
     if (request.headers.get("content-type") !== FRAMES_MEDIA_TYPE)
-      return json(415, { message: `an attempt is sent as ${FRAMES_MEDIA_TYPE}` });
+      return json(415, { message: `the content type must be ${FRAMES_MEDIA_TYPE}` });
     this.#warnIfOpen(new URL(request.url).hostname);
     const verdict = await this.#identity?.verify(request);
     if (verdict?.ok === false) return json(401, untrusted(verdict.reason));
     const body = await readBody(request, this.#bodyBytesMax);
     if (body === undefined)
-      return json(413, { message: `the body is larger than bodyBytesMax allows (${this.#bodyBytesMax})` });
+      return json(413, { message: `the request body exceeds bodyBytesMax (${this.#bodyBytesMax})` });
     if (verdict !== undefined && !(await isBodyOf(verdict.claims, body)))
-      return json(401, untrusted("its body is not the one that was signed"));
+      return json(401, untrusted("the request body does not match the signature"));
     try {
       const [start, ...journal] = readMessages(body, this.#bodyBytesMax);
       if (start?.type !== MessageType.Start)
-        throw new ProtocolError("value-invalid", "The body does not begin with a Start");
+        throw new ProtocolError("value-invalid", "The request body does not begin with a Start message");
       if (verdict !== undefined && verdict.claims.deployment !== start.deployment)
-        return json(401, untrusted(`it was signed for another deployment than ${start.deployment}`));
+        return json(401, untrusted(`the request was not signed for deployment ${start.deployment}`));
       return this.#run(start, journal);
     } catch (error) {
       if (error instanceof ProtocolError) return json(400, { message: error.message });
@@ -161,14 +161,14 @@ class FetchEndpoint {
     if (this.#identity !== undefined || this.#hasWarned || LOOPBACK.test(hostname)) return;
     this.#hasWarned = true;
     console.warn(
-      "holdfast: everyone who can reach this route can run its handlers. Set `identityKeys` of fetchHandler to the key that " +
+      "holdfast: anyone who can reach this route can run its handlers. Set the `identityKeys` option of fetchHandler to the key that " +
         "`holdfast version --server` prints.",
     );
   }
 
   #run(start: StartMessage, journal: readonly EngineMessage[]): Response {
     if (start.isTrial !== true && this.#environment.left.isOpen(start))
-      return json(409, { message: "this attempt, or a newer one, is under way here already" });
+      return json(409, { message: "this attempt or a newer one is already running on this endpoint" });
     // Cloudflare's runtime drops the callbacks of a finished request. A `turns` queue shared between requests would wait for
     // them forever.
     const environment = { ...this.#environment, turns: createTurns(systemDefer()) };
@@ -213,7 +213,8 @@ async function readBody(request: Request, bytesMax: number): Promise<Uint8Array<
 function readMessages(body: Uint8Array, bytesMax: number): EngineMessage[] {
   const decoder = new FrameDecoder({ maxBodyBytes: bytesMax });
   const frames = decoder.push(body);
-  if (!decoder.isBetweenFrames) throw new ProtocolError("truncated", "The body ends within a frame");
+  if (!decoder.isBetweenFrames)
+    throw new ProtocolError("truncated", "The request body ends in the middle of a frame");
   return frames.map((frame) => decodeMessage(frame.type, frame.body) as EngineMessage);
 }
 

@@ -147,7 +147,7 @@ export class NativeConnection {
     } catch (error) {
       // The decoder can no longer find the next frame, so every session on this connection is lost.
       const problem = error instanceof Error ? error.message : String(error);
-      this.#giveUp(problem, "the connection carried data that is not in the native wire's format");
+      this.#giveUp(problem, "the connection received data that is not valid in the native protocol");
       return;
     }
     for (const frame of frames) {
@@ -241,14 +241,14 @@ export class NativeConnection {
     if (this.#sessions.has(number)) return;
     if (this.#isHeldBack) this.#openedUnread += 1;
     if (this.#openedUnread > OPENED_UNREAD_MAX) {
-      const problem = `The engine opened more than ${OPENED_UNREAD_MAX} sessions in a row without reading what it is sent`;
-      this.#giveUp(problem, "the engine does not read");
+      const problem = `The engine opened more than ${OPENED_UNREAD_MAX} sessions in a row without reading the responses`;
+      this.#giveUp(problem, "the engine is not reading from the connection");
       return;
     }
     const refusal = this.#isDraining
       ? "this process is shutting down"
       : this.#sessions.size >= this.#options.sessionsMax
-        ? `this process runs ${this.#sessions.size} attempts, and sessionsMax allows no more`
+        ? `this process is running ${this.#sessions.size} attempts and has reached sessionsMax`
         : undefined;
     if (refusal !== undefined) {
       this.#writer.appendCloseSession(number, refusal);

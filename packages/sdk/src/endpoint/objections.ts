@@ -23,8 +23,8 @@ const NAME_LENGTH_MAX = 60;
 export const HANGS: Objection = {
   kind: "cannot-tell",
   cause: "hangs",
-  reason: "the handler waits for something that does not come from ctx",
-  edit: "Move that wait into a ctx.run",
+  reason: "the handler awaits a promise that does not come from ctx",
+  edit: "Move that await into a ctx.run step",
 };
 
 export const LOOPS: Objection = {
@@ -49,7 +49,7 @@ export function selfDeadlock({
   return {
     kind: "cannot-tell",
     cause: "throws",
-    reason: `the new code calls ${service}/${handler} for the key that it holds, which fails as a deadlock`,
+    reason: `the new code calls ${service}/${handler} on the key that it has locked, which fails with a deadlock error`,
     edit: "Use ctx.send, or call a function that both handlers share",
   };
 }
@@ -62,7 +62,7 @@ export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
       at: `\`${doubt.step}\``,
       reason:
         "the new code removes the undo of this step, so a failure or a cancellation would leave its effect in place",
-      edit: `Keep the undo until these invocations have ended. If it is no longer needed: ${MOVE}`,
+      edit: `Keep the undo until these invocations have completed. If it is no longer needed, run: ${MOVE}`,
     };
   const unknown = { kind: "cannot-tell", cause: "other-values" } as const;
   if (doubt.kind === "older-sdk")
@@ -70,7 +70,7 @@ export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
       ...unknown,
       reason:
         "the handler uses ctx.uuid, ctx.random or ctx.awakeable, and the older SDK that recorded the journal did not count these calls",
-      edit: `If you have not added, removed or reordered such calls, the values are the same: ${MOVE}`,
+      edit: `If you have not added, removed or reordered these calls, the values are the same and you can run: ${MOVE}`,
     };
   const why =
     doubt.kind === "renamed"
@@ -78,27 +78,27 @@ export function doubtObjection(doubt: Doubt): NonNullable<Outlook["doubt"]> {
       : "their source code is minified or cannot be read";
   return {
     ...unknown,
-    reason: `two calls of ctx.${doubt.method} may have changed places: ${why}`,
-    edit: `If their order is unchanged, the values are the same: ${MOVE}`,
+    reason: `two calls to ctx.${doubt.method} may have been swapped: ${why}`,
+    edit: `If their order is unchanged, the values are the same and you can run: ${MOVE}`,
   };
 }
 
 export const LACKS_DATA: Objection = {
   kind: "cannot-tell",
   cause: "stored-data",
-  reason: "the new code reads state or a promise that the check did not get",
-  edit: "A check gets up to 1 MiB of each key's state and promises, and none from an older server or export",
+  reason: "the new code reads state or a promise that was not available to the check",
+  edit: "A check receives at most 1 MiB of each key's state and promises. Older servers and exports provide none",
 };
 
 export const DISPLACED_SLEEP: Objection = {
   kind: "cannot-tell",
   cause: "other-wait",
-  reason: "a new sleep or timeout may take over the timer of the pending sleep, which would then start again",
-  edit: `If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed: ${MOVE}`,
+  reason: "a new sleep or timeout may reuse the timer of the pending sleep, which would then start over",
+  edit: `If the wait is new, guard it: if (ctx.since("…")) { the wait }. If only its duration has changed, run: ${MOVE}`,
 };
 
 export const NO_BASELINE_EDIT =
-  "Check again while the current code is running at its own address, with a current version of the SDK";
+  "Repeat the check while the current code is running at its own address, with an up-to-date SDK";
 
 /** Information about the new code, in addition to its commands. */
 export interface NewCode {
@@ -124,11 +124,11 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   const since = (name: string): string => sinceCall(name, code);
   const newOrOld = (name: string): string => `if (${since(name)}) { new } else { old }`;
   const kept = `if (!${since(`no-${nameOf(recorded)}`)}) { … }`;
-  const keep = `Keep it for the runs that have it: ${kept}`;
+  const keep = `Keep ${was} for invocations that have recorded it: ${kept}`;
   if (!("command" in now)) {
-    const edit = `${keep}. If it is still there, after a new wait: if (ctx.since("…")) { the wait }`;
+    const edit = `${keep}. If you only added a wait before it, guard the wait: if (ctx.since("…")) { the wait }`;
     return {
-      ...stop("removed", "the new code waits before it gets there", edit),
+      ...stop("removed", `the new code waits before it reaches ${was}`, edit),
       detail: `it waits for ${now.waitsFor}`,
     };
   }
@@ -136,25 +136,30 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   if (shift !== undefined) {
     const edit = shift.isReordered
       ? "Restore the order of these calls"
-      : `Keep the old calls for invocations that are past them: ${newOrOld(`before-${nameOf(recorded)}`)}`;
-    return { ...stop("other-values", `the new code ${shift.change} before it`, edit), detail: shift.detail };
+      : `Keep the old calls for invocations that have already made them: ${newOrOld(`before-${nameOf(recorded)}`)}`;
+    return {
+      ...stop("other-values", `the new code ${shift.change} before ${was}`, edit),
+      detail: shift.detail,
+    };
   }
   const is = shown(command);
   if (is === was) {
-    const edit = `Compute them as before for the runs that are past it: ${newOrOld(`new-${nameOf(recorded)}`)}`;
-    const detail = `${difference?.field}: ${difference?.recorded} was recorded, and is ${difference?.now} now`;
-    return { ...stop("other-arguments", "the new code gives it other arguments", edit), detail };
+    const edit = `Keep the old arguments for invocations that have recorded them: ${newOrOld(`new-${nameOf(recorded)}`)}`;
+    const detail = `${difference?.field}: recorded ${difference?.recorded}, now ${difference?.now}`;
+    return { ...stop("other-arguments", `the new code passes different arguments to ${was}`, edit), detail };
   }
-  if (command.type === MessageType.Output) return stop("removed", "the new code ends before it", keep);
+  if (command.type === MessageType.Output)
+    return stop("removed", `the new code finishes before it reaches ${was}`, keep);
   // The journal does not show what the code would do after the mismatch. The source may show that the recorded step still
   // exists. Otherwise the step may be in a function that the handler calls. Only the author can know, so suggest a fix for
   // each case.
   const isKept = hasStep(code.source, recorded);
+  const callsFirst = `the new code calls ${is} before ${was}`;
   if (later.some((other) => isSameStep(other, command))) {
     const order = newOrOld(`${nameOf(command)}-first`);
     return isKept
-      ? stop("moved", `the new code calls ${is} first`, `Keep the order for the runs that have it: ${order}`)
-      : stop("removed", `the new code continues with ${is}`, `${keep}. If it has only moved: ${order}`);
+      ? stop("moved", callsFirst, `Keep the old order for invocations that have recorded it: ${order}`)
+      : stop("removed", `the new code skips ${was} and calls ${is}`, `${keep}. If it only moved: ${order}`);
   }
   const asked = since(nameOf(command));
   const guard = `if (${asked}) { … }`;
@@ -162,13 +167,14 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   if (isKept || (recorded.type !== MessageType.Run && recorded.type !== command.type))
     return stop(
       "inserted",
-      `the new code calls ${is} first`,
+      callsFirst,
       `If ${is} is new, skip it for invocations that are past this point: ${guard}. If the code now skips ${was}, keep it for them: ${kept}`,
     );
   const instead = areSteps
     ? `If ${is} is the new name of ${was}: ctx.run(${asked} ? ${JSON.stringify(command.name)} : ${JSON.stringify(recorded.name)}, …)`
     : `If ${is} replaces ${was}: ${newOrOld(nameOf(command))}`;
-  return stop("replaced", `the new code calls ${is} there`, `${instead}. If it is added: ${guard}`);
+  const fix = `${instead}. If ${is} was added: ${guard}`;
+  return stop("replaced", `the new code calls ${is} instead of ${was}`, fix);
 }
 
 /** Returns true if the source calls `run` with the name of this step. */
@@ -199,8 +205,8 @@ export function unconfirmedWait(
     kind: "cannot-tell",
     cause: "no-baseline",
     reason: isUnseen
-      ? "the invocation is not suspended, and its current code cannot confirm what it waits for"
-      : "the new code does not take a signal that has arrived, and the current code is not available for comparison",
+      ? "the invocation is not suspended, and its current code cannot confirm what it is waiting for"
+      : "the new code does not consume a signal that has arrived, and the current code is not available for comparison",
     edit: NO_BASELINE_EDIT,
   };
 }
@@ -242,7 +248,7 @@ export function unreadable({ kind }: Verdict, error: unknown): Objection {
     kind: kind === "stops" ? kind : "cannot-tell",
     cause: "unreadable",
     reason: "the new code cannot decode a stored value",
-    edit: "Give it the codec and the keys with which the value was written",
+    edit: "Configure the codec and the keys with which the value was written",
     detail: messageOf(error),
   };
 }

@@ -63,15 +63,15 @@ function absent({ service, handler }: StartMessage): Program {
     output: undefined,
     isExclusive: false,
     invoke(): never {
-      const message = `this endpoint serves no handler "${service}/${handler}" any more. Add it again under this name until its invocations have ended.`;
+      const message = `this endpoint serves no handler "${service}/${handler}". Restore the handler under this name until its invocations have completed.`;
       throw markIncompatible(new Error(message));
     },
   };
 }
 
 const CANNOT_TELL =
-  " It may also never have fitted: the handlers were started again or registered anew while the call waited, and a schema without " +
-  "`~standard.jsonSchema` does not show whether it changed. In that case cancel the call, which also frees its key.";
+  " The input may also have been invalid from the start. The handlers were restarted or re-registered while the call was waiting, and " +
+  "changes to a schema without `~standard.jsonSchema` cannot be detected. If so, cancel the invocation, which also unlocks its key.";
 
 function programOf(handler: DefinedHandler): Trial["program"] {
   return {
@@ -160,7 +160,7 @@ function decodeInput(
 
 function misfit(handler: DefinedHandler, issues: readonly StandardIssue[]): TerminalError {
   return inputError(
-    `the input does not fit ${handler.service}/${handler.name}: ${describeIssues(issues)}`,
+    `invalid input for ${handler.service}/${handler.name}: ${describeIssues(issues)}`,
     undefined,
     {
       issues: issues.map(({ message, path }) => ({

@@ -21,17 +21,17 @@ export function reportTags(session: Session, tagsOf: TagsFunction, input: unknow
       const text = textOf(value);
       if (text !== undefined && isTagValue(text) && TAG_NAME.test(name) && found.length < TAGS_MAX)
         found.push([name, text]);
-      else warn(`the tag "${name.slice(0, 64)}" is left out: ${LIMITS}`);
+      else warn(`ignoring the tag "${name.slice(0, 64)}": ${LIMITS}`);
     }
   } catch (error) {
-    warn(`the function \`tags\` failed, and the call goes on without it: ${messageOf(error)}`);
+    warn(`the \`tags\` function failed, so the invocation continues without its result: ${messageOf(error)}`);
     return;
   }
   const tags = Object.fromEntries(found);
   if (found.length !== Object.keys(known).length || !hasTags(known, tags)) session.setTags(tags);
 }
 
-const LIMITS = `there may be ${TAGS_MAX}, each a text of up to ${TAG_LENGTH_MAX} characters, a number, a flag or a date`;
+const LIMITS = `at most ${TAGS_MAX} tags are allowed, and each must be a string of up to ${TAG_LENGTH_MAX} characters, a number, a boolean or a date`;
 
 function textOf(value: unknown): string | undefined {
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? undefined : value.toISOString();

@@ -80,7 +80,7 @@ test("an attempt signed with a trusted key runs exactly once", async () => {
   const again = request.clone();
   assert.match(await answerTo(request), /^200 /);
   assert.equal(runs, 1);
-  assert.match(await answerTo(again), /^401 .*it repeats an earlier request/);
+  assert.match(await answerTo(again), /^401 .*replay of an earlier request/);
   assert.equal(runs, 1);
 });
 
@@ -90,13 +90,13 @@ test("an untrusted or tampered request runs nothing", async () => {
   const other = attempt();
   other[other.length - 1] = 0x32;
   const refused: ReadonlyArray<readonly [Change, RegExp]> = [
-    [{ signature: "" }, /not in the format/],
-    [{ claims: { key: formatPublicKey(randomBytes(32)) } }, /none of identityKeys/],
-    [{ body: other }, /its body is not the one that was signed/],
-    [{ claims: { deployment: "dp_2" } }, /signed for another deployment/],
-    [{ claims: { issuedAt: old, expiresAt: old + 60_000 } }, /too old/],
+    [{ signature: "" }, /not in the version 1 format/],
+    [{ claims: { key: formatPublicKey(randomBytes(32)) } }, /not in identityKeys/],
+    [{ body: other }, /body does not match the signature/],
+    [{ claims: { deployment: "dp_2" } }, /not signed for deployment/],
+    [{ claims: { issuedAt: old, expiresAt: old + 60_000 } }, /signature expired/],
     [{ url: URL_SIGNED.replace("zone=a", "zone=b") }, /signature is invalid/],
-    [{ url: URL_SIGNED.replace("app.example", "elsewhere.example") }, /none of identityAuthorities/],
+    [{ url: URL_SIGNED.replace("app.example", "elsewhere.example") }, /not in identityAuthorities/],
   ];
   for (const [change, reason] of refused) {
     const answer = await answerTo(signed(change));
@@ -109,5 +109,8 @@ test("an untrusted or tampered request runs nothing", async () => {
 });
 
 test("a malformed key is rejected when the handler is created", () => {
-  assert.throws(() => fetchHandler([tested], { identityKeys: ["secret"] }), /"secret".*not the public key/);
+  assert.throws(
+    () => fetchHandler([tested], { identityKeys: ["secret"] }),
+    /"secret".*not an engine's public key/,
+  );
 });

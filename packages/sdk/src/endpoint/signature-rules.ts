@@ -33,7 +33,7 @@ export interface SignedClaims {
 }
 
 export const FORGED: Refusal = refuse(
-  "its signature is invalid: it belongs to another request, or was changed on the way",
+  "the signature is invalid: it belongs to another request, or the request was modified in transit",
 );
 
 export class SignatureRules {
@@ -63,14 +63,15 @@ export class SignatureRules {
   read(request: SignedRequest, header: string | undefined, hasBody: boolean): SignedClaims | Refusal {
     if (header === undefined) return refuse("the request is not signed");
     const parsed = parseSignature(header);
-    if (parsed === undefined) return refuse("its signature is not in the format of version 1");
+    if (parsed === undefined) return refuse("the signature is not in the version 1 format");
     const { claims, signature } = parsed;
     if (!this.#keys.has(claims.key))
-      return refuse(`it is signed with ${claims.key}, which is none of identityKeys`);
-    if (!hasBody && claims.bodyHash !== EMPTY_BODY_HASH) return refuse("it is signed for a body");
+      return refuse(`the request is signed with ${claims.key}, which is not in identityKeys`);
+    if (!hasBody && claims.bodyHash !== EMPTY_BODY_HASH)
+      return refuse("the signature covers a body, but the request has none");
     if (this.#authorities?.has(request.authority.toLowerCase()) === false)
       return refuse(
-        `it is meant for ${JSON.stringify(request.authority)}, which is none of identityAuthorities`,
+        `the request is addressed to ${JSON.stringify(request.authority)}, which is not in identityAuthorities`,
       );
     return { ok: true, claims, text: signedText(request, claims), signature };
   }
@@ -79,16 +80,15 @@ export class SignatureRules {
   accept(claims: SignatureClaims): Refusal | undefined {
     const late = this.#timeProblem(claims);
     if (late !== undefined) return refuse(late);
-    return this.#isRepeated(claims) ? refuse("it repeats an earlier request") : undefined;
+    return this.#isRepeated(claims) ? refuse("the request is a replay of an earlier request") : undefined;
   }
 
   #timeProblem({ issuedAt, expiresAt }: SignatureClaims): string | undefined {
     const now = this.#now();
-    if (expiresAt - issuedAt > SIGNATURE_LIFETIME_MS)
-      return "it claims to be valid for longer than signatures may be";
-    if (now >= expiresAt + CLOCK_SKEW_MS_MAX) return `it is too old: it expired ${now - expiresAt} ms ago`;
+    if (expiresAt - issuedAt > SIGNATURE_LIFETIME_MS) return "the signature's lifetime exceeds the maximum";
+    if (now >= expiresAt + CLOCK_SKEW_MS_MAX) return `the signature expired ${now - expiresAt} ms ago`;
     if (now < issuedAt - CLOCK_SKEW_MS_MAX)
-      return `by the clock of this machine it will be signed only in ${issuedAt - now} ms: set the clocks of both machines`;
+      return `the signature is dated ${issuedAt - now} ms in the future: synchronize the clocks of both machines`;
     return undefined;
   }
 
@@ -111,15 +111,15 @@ export function keyBytes(text: string): Uint8Array<ArrayBuffer> {
   const bytes = parsePublicKey(text);
   if (bytes !== undefined) return new Uint8Array(bytes);
   throw new Error(
-    `identityKeys holds ${JSON.stringify(text.slice(0, 80))}, which is not the public key of an engine. ` +
-      "A key begins with publickeyv1_; `holdfast version --server` prints it.",
+    `identityKeys contains ${JSON.stringify(text.slice(0, 80))}, which is not an engine's public key. ` +
+      "A key starts with publickeyv1_. To print it, run `holdfast version --server`.",
   );
 }
 
 /** Returns the body of a 401 response. */
 export function untrusted(reason: string): { readonly message: string } {
   return {
-    message: `this endpoint runs handlers only for engines whose key is among its identityKeys: ${reason}`,
+    message: `this endpoint accepts requests only from engines whose key is in identityKeys: ${reason}`,
   };
 }
 

@@ -131,7 +131,7 @@ it("the suggested fix for a new error after a sleep protects a sleeping invocati
       verdict(guardedBy(isNew), journal, ahead),
     ),
   );
-  assert.match(conclude(changed, old.outlook, false).edit, /begin the handler with const isNew = ctx\.since/);
+  assert.match(conclude(changed, old.outlook, false).edit, /start the handler with const isNew = ctx\.since/);
   assert.equal(conclude(saved, old.outlook, false).kind, "goes-on");
 });
 
@@ -147,7 +147,7 @@ it("suggests fixes for both a renamed step and a new step, unless the handler's 
   for (const go of [ofHelper, withOldWord])
     assert.equal(
       (await verdict(go)).edit,
-      'If `x` is the new name of `b`: ctx.run(ctx.since("x") ? "x" : "b", …). If it is added: if (ctx.since("x")) { … }',
+      'If `x` is the new name of `b`: ctx.run(ctx.since("x") ? "x" : "b", …). If `x` was added: if (ctx.since("x")) { … }',
     );
 });
 
@@ -160,9 +160,9 @@ it("detects a new wait before a recorded command, and changed arguments", async 
   const waits = await verdict((ctx) => ctx.signal("approved"));
   assert.deepEqual(
     [waits.kind, waits.at, waits.reason],
-    ["stops", "`a`", "the new code waits before it gets there"],
+    ["stops", "`a`", "the new code waits before it reaches `a`"],
   );
-  assert.match(waits.edit, /after a new wait: if \(ctx\.since/);
+  assert.match(waits.edit, /guard the wait: if \(ctx\.since/);
   const guarded = async (ctx) => {
     if (ctx.since("approval")) await ctx.signal("approved");
     for (const name of ["a", "b"]) await ctx.run(name, never);
@@ -170,10 +170,7 @@ it("detects a new wait before a recorded command, and changed arguments", async 
   assert.equal((await verdict(guarded)).kind, "goes-on");
   const set = [{ type: MessageType.SetState, key: "plan", value: encodeValue("free") }];
   const other = await verdict(async (ctx) => ctx.state.set("plan", "paid"), set);
-  assert.deepEqual(
-    [other.cause, other.detail],
-    ["other-arguments", 'value: "free" was recorded, and is "paid" now'],
-  );
+  assert.deepEqual([other.cause, other.detail], ["other-arguments", 'value: recorded "free", now "paid"']);
   const [, name] = other.edit.match(/ctx\.since\("(.*)"\)/);
   const saved = async (ctx) => ctx.state.set("plan", ctx.since(name) ? "paid" : "free");
   assert.equal((await verdict(saved, set)).kind, "goes-on");

@@ -195,7 +195,8 @@ class Replay implements EngineEnd {
         try {
           const value = codec.decode(bytes, place);
           // Without its codec, an encrypted value decodes as an array.
-          if (Array.isArray(value) && value[0] === "$encrypted") this.decodeError ??= "it is encrypted";
+          if (Array.isArray(value) && value[0] === "$encrypted")
+            this.decodeError ??= "the value is encrypted";
           return value;
         } catch (error) {
           this.decodeError ??= error;
@@ -216,7 +217,7 @@ class Replay implements EngineEnd {
     if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
       this.#cutOff(LOOPS);
       // Only an exception can break out of a loop that has no `await`.
-      throw new Error("the trial is over");
+      throw new Error("the replay check has ended");
     }
     if (command.type === MessageType.Output && command.result.kind === "failure")
       this.#fail(failureOfError(errorOf(command.result.failure)));
@@ -325,7 +326,7 @@ class Replay implements EngineEnd {
 
   #cutOff(verdict: Verdict): void {
     this.#end(verdict);
-    queueMicrotask(() => this.#session.abort("the trial is over"));
+    queueMicrotask(() => this.#session.abort("the replay check has ended"));
   }
 
   #end(verdict: Verdict): void {

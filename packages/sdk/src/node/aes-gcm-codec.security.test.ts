@@ -63,7 +63,7 @@ test("a value that is moved to another location cannot be decrypted", () => {
       if (to === from) continue;
       assert.throws(
         () => codec.decode(bytes, to),
-        /moved here from another place/,
+        /copied from another location/,
         `${JSON.stringify(from)} -> ${JSON.stringify(to)}`,
       );
     }
@@ -130,7 +130,7 @@ test("a call accepts its own callee's output, but not that of another invocation
     return end;
   };
   assert.equal((await outcomeWith("inv_of_2")).kind, "completed");
-  assert.match(errorIn(await outcomeWith("inv_of_3")).message, /moved here from another place/);
+  assert.match(errorIn(await outcomeWith("inv_of_3")).message, /copied from another location/);
 });
 
 test("flipping any bit of the stored form never yields a different value", () => {
@@ -174,7 +174,7 @@ test("a different key with the same id is detected, and the error does not leak 
     () => impostor.decode(codec.encode(secret, "it", step), step),
     (error) => {
       assert.ok(error instanceof PauseError);
-      assert.match(error.message, /the id belongs to another key now/);
+      assert.match(error.message, /id now refers to a different key/);
       assert.doesNotMatch(error.message, /4111/);
       return true;
     },
@@ -212,7 +212,7 @@ test("only inputs are encrypted deterministically, as idempotency keys require",
 
 test("invalid keys are rejected when the codec is created", () => {
   assert.throws(() => aesGcmCodec({ keys: { a: randomBytes(16) }, current: "a" }), /must be 32 random bytes/);
-  assert.throws(() => aesGcmCodec({ keys: { 'a"': KEY }, current: 'a"' }), /cannot be a key's id/);
+  assert.throws(() => aesGcmCodec({ keys: { 'a"': KEY }, current: 'a"' }), /invalid key id/);
   for (const current of ["b", "__proto__", "constructor"])
-    assert.throws(() => aesGcmCodec({ keys: { a: KEY }, current }), /none of keys/, current);
+    assert.throws(() => aesGcmCodec({ keys: { a: KEY }, current }), /not in keys/, current);
 });

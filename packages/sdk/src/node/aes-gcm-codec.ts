@@ -50,7 +50,7 @@ class AesGcmCodec implements ValueCodec {
     this.#keys = new Map(Object.entries(keys).map(([id, key]) => [id, checkedKey(id, key)]));
     const currentKey = this.#keys.get(current);
     if (currentKey === undefined)
-      throw new TypeError(`aesGcmCodec: current is ${JSON.stringify(current)}, which is none of keys`);
+      throw new TypeError(`aesGcmCodec: the current key ${JSON.stringify(current)} is not in keys`);
     this.#currentId = current;
     this.#current = currentKey;
     this.#plain = new Set(acceptPlain);
@@ -84,8 +84,8 @@ class AesGcmCodec implements ValueCodec {
     if (envelope === undefined) {
       if (this.#plain.has(place.kind)) return decodeValue(bytes);
       throw new UnencryptedValueError(
-        `${nameOf(place)} is not encrypted, and this handler accepts only encrypted values. ` +
-          `If callers without a key may send it, set the option of aesGcmCodec acceptPlain: ["${place.kind}"].`,
+        `${nameOf(place)} is not encrypted, but this handler accepts only encrypted values. ` +
+          `To accept it from callers without a key, pass acceptPlain: ["${place.kind}"] to aesGcmCodec.`,
       );
     }
     const key = this.#keys.get(envelope.keyId);
@@ -101,8 +101,8 @@ class AesGcmCodec implements ValueCodec {
     const plain = fits(where, place) ? open(key, envelope, where) : undefined;
     if (plain !== undefined) return decodeValue(plain);
     throw new PauseError(
-      `${nameOf(place)} cannot be decrypted with the key "${envelope.keyId}": it was changed, or moved here from another place, ` +
-        "or the id belongs to another key now.",
+      `${nameOf(place)} cannot be decrypted with the key "${envelope.keyId}". The value was modified or copied from another location, ` +
+        "or the key id now refers to a different key.",
     );
   }
 }
@@ -184,11 +184,11 @@ function nameOf(place: ValuePlace): string {
 function checkedKey(id: string, key: Uint8Array): Uint8Array {
   if (!KEY_ID.test(id))
     throw new TypeError(
-      `aesGcmCodec: ${JSON.stringify(id)} cannot be a key's id; letters, digits, ".", "_" and "-" can, up to 64`,
+      `aesGcmCodec: invalid key id ${JSON.stringify(id)}; use up to 64 letters, digits, ".", "_" and "-"`,
     );
   if (!(key instanceof Uint8Array) || key.length !== KEY_BYTES)
     throw new TypeError(
-      `aesGcmCodec: the key "${id}" must be ${KEY_BYTES} random bytes; make one with crypto.randomBytes(${KEY_BYTES})`,
+      `aesGcmCodec: the key "${id}" must be ${KEY_BYTES} random bytes; generate one with crypto.randomBytes(${KEY_BYTES})`,
     );
   return key;
 }

@@ -79,6 +79,6 @@ test("an invalid record length is rejected before any data is buffered", () => {
   for (const length of [0, 256 * 1024 + 1, 0xffff_ffff]) {
     const header = Buffer.alloc(20);
     header.writeUInt32BE(length);
-    assert.throws(() => new ChannelOpener(KEY).push(header), /impossible length/, String(length));
+    assert.throws(() => new ChannelOpener(KEY).push(header), /invalid length/, String(length));
   }
 });

@@ -50,8 +50,7 @@ export class ChannelOpener {
 
   #begin(): void {
     const length = new DataView(this.#header.buffer).getUint32(0);
-    if (length === 0 || length > RECORD_PAYLOAD_BYTES_MAX)
-      throw new Error("a record has an impossible length");
+    if (length === 0 || length > RECORD_PAYLOAD_BYTES_MAX) throw new Error("a record has an invalid length");
     this.#payloadBytes = length;
     this.#payload = undefined;
     this.#payloadFilled = 0;

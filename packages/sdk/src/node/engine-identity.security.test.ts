@@ -118,7 +118,7 @@ test("every claim is covered by the signature", () => {
 test("a request that is unsigned or signed with an unknown key is rejected", () => {
   assert.match(reasonFor(identity(), request, undefined), /not signed/);
   const stranger = formatPublicKey(new Uint8Array(32).fill(1));
-  assert.match(reasonFor(identity({ keys: [stranger] }), request, header), /none of identityKeys/);
+  assert.match(reasonFor(identity({ keys: [stranger] }), request, header), /not in identityKeys/);
 });
 
 test("a request cannot downgrade the version or select another algorithm", () => {
@@ -152,22 +152,22 @@ test("clocks may differ by at most one minute", () => {
   assert.equal(at(claims.issuedAt - 60_001), false);
   assert.equal(at(claims.expiresAt + 59_999), true);
   assert.equal(at(claims.expiresAt + 60_000), false);
-  assert.match(reasonFor(identity({ now: claims.expiresAt + HOUR_MS }), request, header), /too old/);
   assert.match(
-    reasonFor(identity({ now: claims.issuedAt - HOUR_MS }), request, header),
-    /will be signed only in/,
+    reasonFor(identity({ now: claims.expiresAt + HOUR_MS }), request, header),
+    /signature expired/,
   );
+  assert.match(reasonFor(identity({ now: claims.issuedAt - HOUR_MS }), request, header), /ms in the future/);
 });
 
 test("a signature that is valid for hours is rejected, even if it is authentic", () => {
   const long = signed({ expiresAt: claims.issuedAt + HOUR_MS });
-  assert.match(reasonFor(identity(), request, long), /for longer than/);
+  assert.match(reasonFor(identity(), request, long), /lifetime exceeds the maximum/);
 });
 
 test("a request is accepted only once", () => {
   const verifier = identity();
   assert.equal(verifier.verify(request, header).ok, true);
-  assert.match(reasonFor(verifier, request, header), /repeats an earlier request/);
+  assert.match(reasonFor(verifier, request, header), /replay of an earlier request/);
   const other = encodeBase64Url(new Uint8Array(16).fill(3));
   assert.equal(verifier.verify(request, signed({ nonce: other })).ok, true);
 });
@@ -194,7 +194,7 @@ test("with identityAuthorities, a request for another endpoint is rejected regar
   assert.equal(identity().verify(elsewhere, forElsewhere).ok, true);
   assert.match(
     reasonFor(identity({ authorities: named }), elsewhere, forElsewhere),
-    /none of identityAuthorities/,
+    /not in identityAuthorities/,
   );
 });
 
@@ -220,5 +220,5 @@ test("an invalid public key is rejected when the endpoint starts", () => {
     `${claims.key}A`,
     claims.key.slice("publickeyv1_".length),
   ])
-    assert.throws(() => identity({ keys: [wrong] }), /is not the public key of an engine/, wrong);
+    assert.throws(() => identity({ keys: [wrong] }), /is not an engine's public key/, wrong);
 });

@@ -87,7 +87,7 @@ test("rejects an invalid limit at startup", async () => {
     for (const wrong of [Number.NaN, -1, 0, "many"]) {
       await assert.rejects(start({ [name]: wrong }), {
         name: "TypeError",
-        message: new RegExp(`${name} is ${wrong}`),
+        message: new RegExp(`${name} must be at least 1.* is ${wrong}`),
       });
     }
   }
@@ -271,14 +271,11 @@ test("rejects an old Node version with upgrade instructions", () => {
   requireNode("24.1.0");
   assert.throws(
     () => requireNode("18.20.8"),
-    /needs Node 20 or newer to serve handlers, and this is Node 18\.20\.8\. Install/,
+    /requires Node 20 or later to serve handlers, but this is Node 18\.20\.8\. Install/,
   );
 });
 
 test("rejects an invalid or duplicate definition at startup", async () => {
   await assert.rejects(serve({ services: [{} as never], port: 0 }), /services\[0\] is not a definition/);
-  await assert.rejects(
-    serve({ services: [tested, tested], port: 0 }),
-    /Two definitions have the name "tested"/,
-  );
+  await assert.rejects(serve({ services: [tested, tested], port: 0 }), /Two definitions are named "tested"/);
 });

@@ -67,8 +67,8 @@ export async function serve(options: ServeOptions): Promise<ServedEndpoint> {
 export function requireNode(version: string): void {
   if (Number.parseInt(version, 10) >= NODE_MAJOR_MIN) return;
   throw new Error(
-    `holdfast needs Node ${NODE_MAJOR_MIN} or newer to serve handlers, and this is Node ${version}. ` +
-      "Install a current Node (https://nodejs.org) and start again.",
+    `holdfast requires Node ${NODE_MAJOR_MIN} or later to serve handlers, but this is Node ${version}. ` +
+      "Install a current version of Node (https://nodejs.org).",
   );
 }
 
@@ -151,7 +151,7 @@ class NodeEndpoint implements ServedEndpoint {
     const path = pathOf(request, this.#options.basePath ?? "");
     if (request.method !== "GET" && request.method !== "HEAD") {
       sendJson(response, 405, "application/json", {
-        message: "this endpoint takes only GET requests, and upgrades to the native wire",
+        message: "this endpoint accepts only GET requests and upgrades to the native protocol",
       });
     } else if (path === "/discover") {
       const verdict = this.#identity?.verify(requestOf(request), signatureOf(request));
@@ -163,7 +163,7 @@ class NodeEndpoint implements ServedEndpoint {
         status: this.#isClosing ? "closing" : "ok",
       });
     } else {
-      const message = `not found. This is a Holdfast endpoint: it serves /discover, /health, and the native wire at ${NATIVE_WIRE_PATH}`;
+      const message = `not found. This is a Holdfast endpoint: it serves /discover, /health, and the native protocol at ${NATIVE_WIRE_PATH}`;
       sendJson(response, 404, "application/json", { message });
     }
   }
@@ -172,12 +172,13 @@ class NodeEndpoint implements ServedEndpoint {
     socket.on("error", () => {}); // A "close" event follows.
     const path = pathOf(request, this.#options.basePath ?? "");
     const protocol = String(request.headers.upgrade ?? "").toLowerCase();
-    if (path !== NATIVE_WIRE_PATH) refuse(socket, 404, `the native wire is at ${NATIVE_WIRE_PATH}`);
+    if (path !== NATIVE_WIRE_PATH)
+      refuse(socket, 404, `the native protocol is served at ${NATIVE_WIRE_PATH}`);
     else if (protocol !== NATIVE_WIRE_PROTOCOL)
-      refuse(socket, 426, `this endpoint speaks ${NATIVE_WIRE_PROTOCOL}, not ${protocol}`);
+      refuse(socket, 426, `this endpoint supports ${NATIVE_WIRE_PROTOCOL}, not ${protocol}`);
     else if (this.#isClosing) refuse(socket, 503, "shutting down");
     else if (this.#terms.isOver(request.headers[TERM_HEADER]))
-      refuse(socket, 409, "another server leads this engine's log");
+      refuse(socket, 409, "another server is now the leader of this cluster");
     else if (this.#identity === undefined) this.#connect(request, socket, head, {});
     else this.#connectIfTrusted(this.#identity, request, socket, head);
   }
@@ -191,7 +192,8 @@ class NodeEndpoint implements ServedEndpoint {
     const verdict = identity.verify(requestOf(request), signatureOf(request));
     const channel = verdict.ok ? openChannel(verdict) : undefined;
     if (!verdict.ok) refuse(socket, 401, untrusted(verdict.reason).message);
-    else if (channel === undefined) refuse(socket, 401, untrusted("it opens no channel").message);
+    else if (channel === undefined)
+      refuse(socket, 401, untrusted("the signature has no valid channel key").message);
     else {
       const { deployment } = verdict.claims;
       this.#connect(request, socket, head, { deployment, share: channel.share, opener: channel.opener });
@@ -288,7 +290,7 @@ function receiveSealed(
 }
 
 function warnOfConnection(message: string): void {
-  console.warn(`holdfast: a connection was given up: ${shownLine(message)}`);
+  console.warn(`holdfast: closed a connection: ${shownLine(message)}`);
 }
 
 function requestOf({ method, headers, url }: IncomingMessage): {
@@ -323,9 +325,7 @@ function hasTimeout(socket: object): socket is NetworkSocket {
 function requireCounts(options: ServeOptions): void {
   for (const name of ["sessionsMax", "frameBytesMax", "messageBytesMax"] as const) {
     if (options[name] === undefined || Number(options[name]) > 0) continue;
-    throw new TypeError(
-      `serve: ${name} is ${String(options[name])}. Write a number of at least 1, or leave it out.`,
-    );
+    throw new TypeError(`serve: ${name} must be at least 1 if it is set, but is ${String(options[name])}.`);
   }
 }
 

@@ -80,7 +80,7 @@ describe("a failure after a cancellation", () => {
       assert.ok(outcome instanceof CancelledError);
       assert.match((outcome.cause as Error).message, /wrapped/);
       assert.deepEqual(undone, ["b 1", "a 1"]);
-      assert.match(logged.at(-1)?.message ?? "", /not retried.*wrapped/);
+      assert.match(logged.at(-1)?.message ?? "", /not retrying.*wrapped/);
     });
   }
 

@@ -240,8 +240,8 @@ export class Cancellations {
     const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
     if (step === undefined) return "final";
     const note =
-      `The invocation is cancelled, but the replay failed before step ${JSON.stringify(step.name ?? "")}, which may have to be undone. ` +
-      `Fix the handler, or end the invocation without its undo steps: holdfast invocations kill ${start.invocationId}`;
+      `The invocation was cancelled, but the replay failed before step ${JSON.stringify(step.name ?? "")}, which may have to be undone. ` +
+      `Fix the handler, or kill the invocation to skip its undo steps: holdfast invocations kill ${start.invocationId}`;
     return { note };
   }
 

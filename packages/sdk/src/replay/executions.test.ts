@@ -98,7 +98,10 @@ test("an undo that would wait longer than stopTimeout pauses the invocation, wit
   await rounds();
   const error = errorIn(engine.end ?? assert.fail());
   assert.equal(error.behavior, ErrorBehavior.Pause);
-  assert.match(error.message, /function of step "eu" ignores its signal and is still running after 5s/);
+  assert.match(
+    error.message,
+    /step "eu" cannot be undone yet, because its function ignored the abort signal and is still running after 5s/,
+  );
   assert.match(error.message, /`signal`.*`stopTimeout`/);
   assert.deepEqual(events, ["begins"]);
 });
@@ -124,7 +127,7 @@ test("a step that fails permanently after a timeout is undone, because its funct
   eu.end();
   assert.match(
     failureIn(await end).message,
-    /"eu" failed once, at last with: TimeoutError: took longer than 10s/,
+    /"eu" failed after 1 attempt: TimeoutError: took longer than 10s/,
   );
   assert.deepEqual(events, ["begins", "ends", "undone"]);
 });

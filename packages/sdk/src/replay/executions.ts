@@ -190,7 +190,7 @@ export class LeftExecutions {
     const { invocationId, deployment } = attempt.start;
     const known = this.#attempts.get(invocationId);
     const isOlder = known?.start.deployment === deployment && known.start.attempt < attempt.start.attempt;
-    if (isOlder) known.abort("a newer attempt began");
+    if (isOlder) known.abort("a newer attempt has started");
     this.#attempts.set(invocationId, attempt);
   }
 
@@ -264,7 +264,7 @@ export class LeftExecutions {
       const overdue = left.filter(({ overdueAt }) => overdueAt <= now);
       if (overdue.length === 0) return; // Later groups are newer.
       for (const { execution } of overdue) {
-        execution.abort(new Error("no attempt has asked for the result of this execution"), now);
+        execution.abort(new Error("no attempt requested the result of this execution"), now);
         this.take(execution);
       }
     }

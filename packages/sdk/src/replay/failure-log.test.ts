@@ -60,7 +60,7 @@ test("each failed execution of a step is logged, and the successful one is not",
   await engine.run();
   assert.deepEqual(
     logged.map(({ message }) => message.split(": ")[0]),
-    ['step "ask" failed, execution 1', 'step "ask" failed, execution 2'],
+    ['step "ask" failed (execution 1)', 'step "ask" failed (execution 2)'],
   );
 });
 
@@ -98,7 +98,7 @@ test("the first ctx call after the handler has finished is logged", async () => 
     void late?.run("late", () => assert.fail("nothing runs any more"));
     void late?.signal("never");
     assert.equal(logged.length, 1);
-    assert.match(logged[0]?.message ?? "", /^ctx\.run was called after the handler had ended, .* at /);
+    assert.match(logged[0]?.message ?? "", /^ctx\.run was called after the handler had finished, .* at /);
   }
 });
 

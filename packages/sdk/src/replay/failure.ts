@@ -285,13 +285,13 @@ export function logFailedAttempt(logged: Logged, { message, stacktrace }: ErrorM
 export function logFailedStep(logged: Logged, name: string, failures: number, error: unknown): void {
   log(
     logged,
-    `step ${JSON.stringify(name)} failed, execution ${failures}: ${shown(messageOf(error), stackOf(error))}`,
+    `step ${JSON.stringify(name)} failed (execution ${failures}): ${shown(messageOf(error), stackOf(error))}`,
   );
 }
 
 /** Logs a rejection that has not been handled. If the handler never handles it, this is the only record of it. */
 export function logUnhandled(logged: Logged, reason: unknown): void {
-  log(logged, `a promise was rejected that nothing awaits: ${shown(messageOf(reason), stackOf(reason))}`);
+  log(logged, `unhandled promise rejection: ${shown(messageOf(reason), stackOf(reason))}`);
 }
 
 export function logFailedListener(logged: Logged, error: unknown): void {
@@ -300,12 +300,12 @@ export function logFailedListener(logged: Logged, error: unknown): void {
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
 export function logCancelledFailure(logged: Logged, { message, stacktrace }: ErrorMessage): void {
-  log(logged, `cancelled, so this failure is not retried: ${shown(message, stacktrace)}`, "warn");
+  log(logged, `not retrying, because the invocation was cancelled: ${shown(message, stacktrace)}`, "warn");
 }
 
 /** Logs a `ctx` call made after the handler has finished. The call is ignored, and its promise never settles. */
 export function logLateCall(logged: Logged, what: string): void {
-  const message = `${what} was called after the handler had ended, so nothing comes of it. Await all that the handler starts.`;
+  const message = `${what} was called after the handler had finished, so it has no effect. Await every operation that the handler starts.`;
   log(logged, shown(message, stackOf(new Error(message))), "warn");
 }
 
@@ -351,7 +351,7 @@ function log({ start, environment }: Logged, message: string, level: LogEntry["l
 /** Returns the warning for a step that starts while an earlier execution is still running. */
 export function besideEarlier(name: string): string {
   return (
-    `step ${JSON.stringify(name)} starts again although the function of an earlier execution ignored its signal and is still running. ` +
-    "Pass the step's `signal` on to what it calls, or set its option `stopTimeout`"
+    `step ${JSON.stringify(name)} is being retried while an earlier execution is still running, because its function ignored the abort signal. ` +
+    "Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option"
   );
 }

@@ -23,9 +23,7 @@ export function refuseForgotten(forgotten: Operation | undefined): void {
   if (forgotten === undefined) return;
   const what = describeOperation(forgotten);
   const instead =
-    forgotten.kind === "call"
-      ? "write `await` before it, or use ctx.send if its result is not needed"
-      : "write `await` before it";
+    forgotten.kind === "call" ? "add `await`, or use ctx.send if you do not need the result" : "add `await`";
   throw new UnawaitedOperationError(
     `the handler returned while ${what} was still running and had never been awaited: ${instead}.`,
   );

@@ -67,7 +67,7 @@ function describeMismatch(mismatch: Mismatch): string {
   const doesNow =
     "command" in now
       ? describeCommand(now.command, mismatch.callSite)
-      : `wait for ${now.waitsFor}${mismatch.callSite === undefined ? "" : ` (${mismatch.callSite})`} without it`;
+      : `wait for ${now.waitsFor}${mismatch.callSite === undefined ? "" : ` (${mismatch.callSite})`} without issuing the recorded command`;
   const lines = [
     `The code of ${start.service}/${start.handler} no longer matches the journal of ${start.invocationId}, at command ${commandIndex}.`,
     `  recorded: ${describeCommand(recorded)}`,
@@ -75,9 +75,7 @@ function describeMismatch(mismatch: Mismatch): string {
   ];
   const difference = "command" in now ? now.difference : undefined;
   if (difference !== undefined && difference.field !== "type" && difference.field !== "name") {
-    lines.push(
-      `  they differ in ${difference.field}: ${difference.recorded} was recorded, ${difference.now} is issued now`,
-    );
+    lines.push(`  difference in ${difference.field}: recorded ${difference.recorded}, now ${difference.now}`);
   }
   lines.push(
     `Recorded on deployment ${start.recordedOn === "" ? start.deployment : start.recordedOn}, running on ${start.deployment}.`,
@@ -96,8 +94,8 @@ function likelyCause({ recorded, later, now }: Mismatch): string {
   if (later.some((other) => isSameStep(other, command)))
     return `the code has changed: ${was} was removed, or moved after ${is}.`;
   if (recorded.type === command.type && recorded.name === command.name)
-    return "its arguments are computed differently now.";
-  return `the code has changed: ${is} was inserted before ${was}, or has taken its place.`;
+    return "the command's arguments are now computed differently.";
+  return `the code has changed: ${is} was inserted before ${was}, or has replaced it.`;
 }
 
 /**
@@ -116,17 +114,17 @@ function waysOut({ invocationId, recordedOn, deployment }: StartMessage): readon
   const first =
     recordedOn === "" || recordedOn === deployment
       ? [
-          "  1. bring back the code that recorded it: the invocation then continues with its next attempt, but invocations that started on the current code can stop in the same way",
-          `  2. make the code issue the recorded command again at this place. If the invocation has paused: ${resume}`,
+          "  1. Restore the previous code. The invocation resumes on its next attempt, but invocations that started on the current code can then fail with the same mismatch",
+          `  2. Change the code to issue the recorded command at this point again. If the invocation is paused, run: ${resume}`,
         ]
       : [
-          `  1. finish it on the code that recorded it: ${resume} --on ${recordedOn}`,
-          `  2. make the code issue the recorded command again at this place, and deploy that: ${resume} --on latest`,
+          `  1. Resume the invocation on its original deployment: ${resume} --on ${recordedOn}`,
+          `  2. Deploy code that issues the recorded command at this point again, then run: ${resume} --on latest`,
         ];
   return [
-    "Ways out:",
+    "Suggested fixes:",
     ...first,
-    `  3. start again with the same input, which executes the recorded steps once more: holdfast invocations kill ${invocationId} && holdfast invocations restart ${invocationId}`,
+    `  3. Restart with the same input, which repeats the recorded steps: holdfast invocations kill ${invocationId} && holdfast invocations restart ${invocationId}`,
   ];
 }
 

@@ -106,8 +106,8 @@ export class Positions {
       const [before, now] = [Number(recorded.get(method) ?? 0), this.#calls(method)];
       if (before === now) continue;
       return {
-        change: `${now > before ? "adds" : "removes"} a call of ctx.${method}`,
-        detail: `calls of ctx.${method} up to this command: ${before} recorded, ${now} now`,
+        change: `${now > before ? "adds" : "removes"} a call to ctx.${method}`,
+        detail: `calls to ctx.${method} up to this command: ${before} recorded, ${now} now`,
         isReordered: false,
       };
     }
@@ -115,7 +115,7 @@ export class Positions {
     if (order === undefined || order === this.#order.toString(36)) return undefined;
     return {
       change: "calls ctx.uuid and ctx.random in a different order",
-      detail: "both take their values from one sequence",
+      detail: "both methods draw values from the same sequence",
       isReordered: true,
     };
   }
@@ -127,10 +127,10 @@ export class Positions {
       return undefined;
     }
     return {
-      change: `reorders the calls of ctx.${method}`,
+      change: `reorders the calls to ctx.${method}`,
       detail: found.name.startsWith(HASH_MARK)
-        ? "two statements with such a call have changed places"
-        : `the call that is assigned to \`${found.name}\` has changed places with another one`,
+        ? "two statements that contain such a call were swapped"
+        : `the call assigned to \`${found.name}\` was swapped with another call`,
       isReordered: true,
     };
   }
@@ -145,7 +145,7 @@ export class Positions {
     if (now >= before || this.#signals.isAwaited(name)) return undefined;
     return {
       change: "removes a wait for a signal",
-      detail: `signals ${JSON.stringify(name)} received up to this command: ${before} recorded, ${now} now`,
+      detail: `${JSON.stringify(name)} signals received up to this command: ${before} recorded, ${now} now`,
       isReordered: false,
     };
   }

@@ -55,7 +55,7 @@ test("an unhandled error that the handler derived from the cancellation is logge
     await new Promise(setImmediate);
     console.log(logged.map(({ message }) => message).join());
   `);
-  assert.match(stdout, /a promise was rejected that nothing awaits: Error: no deployment in us/, stderr);
+  assert.match(stdout, /unhandled promise rejection: Error: no deployment in us/, stderr);
   assert.equal(status, 0);
 });
 

@@ -13,6 +13,6 @@ export async function checkResult(
   const checked = await (answer instanceof Promise ? notes.inTime(answer, "the result") : answer);
   if (checked.issues === undefined) return checked;
   throw new PauseError(
-    `the result does not fit the handler's output schema: ${describeIssues(checked.issues)}`,
+    `the result does not match the handler's output schema: ${describeIssues(checked.issues)}`,
   );
 }

@@ -54,7 +54,7 @@ export class NoAnswer extends Error {
 
   constructor(what: string, isForCancel: boolean) {
     super(
-      `the schema of ${what} has not answered ${isForCancel ? "before the cancel" : `within ${ANSWER_MS_MAX / 1_000} s`}`,
+      `schema validation of ${what} did not finish ${isForCancel ? "before the cancellation" : `within ${ANSWER_MS_MAX / 1_000} s`}`,
     );
     this.isForCancel = isForCancel;
   }

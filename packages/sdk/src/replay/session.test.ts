@@ -71,11 +71,11 @@ describe("a journal that the code does not match", () => {
     assert.equal(lines[3], "Recorded on deployment dp_old, running on dp_new.");
     assert.equal(
       lines[4],
-      'Likely cause: the code has changed: run "notify" was inserted before run "migrate", or has taken its place.',
+      'Likely cause: the code has changed: run "notify" was inserted before run "migrate", or has replaced it.',
     );
     assert.match(
       lines.slice(5).join("\n"),
-      /1\. finish it on the code .*--on dp_old\n.*2\. .*\n.*3\. .*restart/,
+      /1\. Resume the invocation on its original.*--on dp_old\n.*2\. .*\n.*3\. .*restart/,
     );
   });
 
@@ -106,7 +106,7 @@ describe("a journal that the code does not match", () => {
     const { engine } = drive((ctx) => ctx.run("b", () => 1), { engine: { journal } });
     const { message } = errorIn(await engine.attempt());
     assert.match(message, /depends on something that is not recorded/);
-    assert.match(message, /1\. bring back the code .*\n.*2\. .*resume inv_1\w+\n.*3\. .*restart/);
+    assert.match(message, /1\. Restore the previous code.*\n.*2\. .*resume inv_1\w+\n.*3\. .*restart/);
   });
 
   test("a different payload: shows the field that differs", async () => {
@@ -124,8 +124,8 @@ describe("a journal that the code does not match", () => {
       engine: { journal: [INPUT, call], deployments },
     });
     const { message } = errorIn(await engine.attempt());
-    assert.match(message, /they differ in parameter: "old" was recorded, "new" is issued now/);
-    assert.match(message, /Likely cause: its arguments are computed differently now/);
+    assert.match(message, /difference in parameter: recorded "old", now "new"/);
+    assert.match(message, /Likely cause: the command's arguments are now computed differently/);
   });
 
   test("returning before a recorded step, and waiting for something that is not in the journal", async () => {
@@ -142,7 +142,7 @@ describe("a journal that the code does not match", () => {
     );
     assert.match(
       errorIn(await waiting.engine.attempt()).message,
-      /now: {6}wait for ctx\.awakeable\("sign_1[\w-]+"\) without it/,
+      /now: {6}wait for ctx\.awakeable\("sign_1[\w-]+"\) without issuing the recorded command/,
     );
   });
 
@@ -176,7 +176,7 @@ describe("handler completion", () => {
     const call = drive(async (ctx) => void ctx.call(echo.back, "x"));
     assert.match(
       errorIn(await call.engine.attempt()).message,
-      /ctx\.call\("echo\/back"\).*write `await` before it, or use ctx\.send/,
+      /ctx\.call\("echo\/back"\).*add `await`, or use ctx\.send/,
     );
   });
 
@@ -249,7 +249,7 @@ describe("undo", () => {
     assert.equal(engine.commands.length, 6);
     assert.deepEqual(
       logged.map(({ message }) => message),
-      ["not undone, and left as it is: b: gone"],
+      ["these steps were not undone: b: gone"],
     );
   });
 

@@ -143,7 +143,7 @@ export class Session implements SdkEnd {
     );
     this.#entriesMissing = start.knownEntries;
     environment.left.attemptBegins(this);
-    if (start.knownEntries < 1) this.#refuse("a journal has at least one entry, the input");
+    if (start.knownEntries < 1) this.#refuse("a journal must contain at least the input entry");
   }
 
   get invocationId(): string {
@@ -176,7 +176,7 @@ export class Session implements SdkEnd {
     } else if (message.type === MessageType.AwaitingRequest) {
       this.environment.turns.whenQuiet(() => this.#tellAwaited());
     } else if (message.type === MessageType.Start) {
-      this.#refuse("a second Start");
+      this.#refuse("a second Start message");
     } else if (this.#entriesMissing > 0) {
       this.#load(message);
     } else if (isNote(message)) {
@@ -357,7 +357,7 @@ export class Session implements SdkEnd {
   #acknowledge(completionId: number): void {
     const step = this.#operations.byCompletion(completionId)?.step as RunStep | undefined;
     if (step?.proposal === undefined) {
-      this.#refuse(`an acknowledgement of step ${completionId}, for which nothing was proposed`);
+      this.#refuse(`an acknowledgement of step ${completionId}, which proposed no result`);
       return;
     }
     this.#steps.fencingTokens.acknowledged(completionId);
@@ -409,8 +409,8 @@ export class Session implements SdkEnd {
   assertOutsideStep(what: string): void {
     if (this.#steps.isInside)
       throw new NestedOperationError(
-        `${what} was used inside the function of a ctx.run. A step is recorded as a whole, so nothing in it can be durable by ` +
-          "itself: call it before or after the step, and pass the result in.",
+        `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ` +
+          "Call it before or after the step, and pass in any result that the step needs.",
       );
     if (!this.#reportsLateCall) return;
     this.#reportsLateCall = false;
@@ -699,7 +699,7 @@ export class Session implements SdkEnd {
       if (!this.#isCancelled || !this.#cancels.isUndoNext) return await this.#succeed(value);
     } catch (error) {
       if (!this.#isCancelled) throw error;
-      this.warn(`cancelled, because the result cannot be recorded: ${messageOf(error)}`);
+      this.warn(`ending as cancelled, because the result cannot be recorded: ${messageOf(error)}`);
     }
     this.#finish({ kind: "threw", error: new CancelledError() });
   }
@@ -726,7 +726,7 @@ export class Session implements SdkEnd {
       return this.run(name, run, options, undefined, step);
     });
     const failure = this.#isCancelled ? storableFailureOf(error) : failureOf(error);
-    if (notUndone.length > 0) this.warn(`not undone, and left as it is: ${notUndone.join("; ")}`);
+    if (notUndone.length > 0) this.warn(`these steps were not undone: ${notUndone.join("; ")}`);
     this.#output({ kind: "failure", failure: withNotUndone(failure, notUndone) });
   }
 

@@ -183,10 +183,7 @@ test("the context cannot be used inside a step, either synchronously or after an
     });
     const error = errorIn(await engine.attempt());
     assert.equal(error.behavior, ErrorBehavior.Pause);
-    assert.match(
-      error.message,
-      /NestedOperationError: ctx\.sleep was used inside the function of a ctx\.run/,
-    );
+    assert.match(error.message, /NestedOperationError: ctx\.sleep cannot be used inside a ctx\.run/);
     assert.equal(engine.commands.length, 2);
   }
 });

@@ -194,7 +194,7 @@ export class Steps {
   }
 }
 
-const RECORDED = new Error("the result of this step has been recorded already");
+const RECORDED = new Error("the result of this step has already been recorded");
 
 /**
  * - held: The replay is not over.
@@ -345,7 +345,7 @@ export class RunStep {
     const now = environment.elapsed();
     const earlierCalls = environment.left.of(group).filter((one) => one.invocationId !== invocationId);
     // An invocation that was killed between two attempts could not abort its executions, so they are aborted here.
-    for (const execution of earlierCalls) execution.abort(new Error("the invocation has ended"), now, 0);
+    for (const execution of earlierCalls) execution.abort(new Error("the invocation has completed"), now, 0);
     return [...this.#left, ...earlierCalls].filter((one) => isExecuting(one) && one.blocksUntil > now);
   }
 
@@ -477,8 +477,8 @@ export class RunStep {
     const { failures } = this;
     const isLast = failures >= policy.attempts;
     if (isLast && !(this.#asksAfterTimeout && error instanceof TimeoutError)) {
-      const times = failures === 1 ? "once" : `${failures} times`;
-      const message = `step ${JSON.stringify(this.name)} failed ${times}, at last with: ${messageOf(error)}`;
+      const attempts = failures === 1 ? "1 attempt" : `${failures} attempts`;
+      const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${messageOf(error)}`;
       this.#proposeFailure(new StepExhaustedError(message, { cause: error }));
       return;
     }
@@ -583,7 +583,7 @@ export class RunStep {
   }
 }
 
-const FAILED_EARLIER = new Error("it failed in an earlier attempt, and its back-off is not over");
+const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is still backing off");
 
 function isExecuting({ end }: Execution): boolean {
   return end === undefined;
@@ -591,7 +591,7 @@ function isExecuting({ end }: Execution): boolean {
 
 function notUndone(name: string, { stopTimeoutMs }: Execution): PauseError {
   return new PauseError(
-    `the function of step ${JSON.stringify(name)} ignores its signal and is still running after ${formatDuration(stopTimeoutMs)}, so it cannot be ` +
-      "undone yet. Resume the invocation once it has ended. Pass the step's `signal` on to what it calls, or set its option `stopTimeout`.",
+    `step ${JSON.stringify(name)} cannot be undone yet, because its function ignored the abort signal and is still running after ${formatDuration(stopTimeoutMs)}. ` +
+      "Resume the invocation when the function has finished. Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option.",
   );
 }

@@ -196,7 +196,7 @@ test("an invalid message from the engine causes a protocol violation", async () 
   assert.ok(engine.end !== undefined);
   assert.deepEqual(
     [errorIn(engine.end).code, errorIn(engine.end).message],
-    [571, "protocol violation: an acknowledgement of step 9, for which nothing was proposed"],
+    [571, "protocol violation: an acknowledgement of step 9, which proposed no result"],
   );
 });
 

@@ -139,7 +139,7 @@ export function workflow(
   const others = Object.entries(handlersIn(name, handlers)).map(([handlerName, written]) => {
     if (handlerName === MAIN_HANDLER) {
       throw new TypeError(
-        `Workflow "${name}": the name "${MAIN_HANDLER}" is taken by the main handler. Rename the shared one.`,
+        `Workflow "${name}": the name "${MAIN_HANDLER}" is reserved for the main handler. Rename the shared handler.`,
       );
     }
     return defineHandler({ service: name, name: handlerName, kind: "shared", promises }, written);

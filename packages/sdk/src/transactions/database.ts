@@ -38,7 +38,7 @@ export interface DatabaseAdapter<Tx> {
 /** Returns the first row of an adapter's `query` result, or undefined if there is none. */
 export function firstRow(rows: readonly unknown[]): unknown {
   if (Array.isArray(rows)) return rows[0];
-  throw new UsageError("The `query` of an adapter has to resolve with a list of rows.");
+  throw new UsageError("An adapter's `query` must resolve to an array of rows.");
 }
 
 /** A `Pool` from `pg`. */

@@ -19,7 +19,7 @@ export type OpenCheck = (outcome: StatementOutcome) => boolean | Promise<boolean
 const TRANSACTION_CONTROL =
   /^(?:\s|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(begin(?!\s+not\s+atomic)|start\s+transaction|commit|end|abort|rollback(?!\s+(?:work\s+|transaction\s+)?to\b))\b/i;
 
-const STREAM_FAILED = new Error("the query of a stream has failed");
+const STREAM_FAILED = new Error("a streaming query failed");
 
 export class StatementGate {
   /** The transaction's name, quoted. */
@@ -180,12 +180,12 @@ export class StatementGate {
     if (this.#closedBecause !== undefined) return;
     if (!("error" in outcome)) {
       this.#endedEarly = new UsageError(
-        `a statement ended transaction ${this.#name} early, so a part of it may be committed without its result. The function must not ` +
+        `a statement ended transaction ${this.#name} early, so part of it may have been committed without its result. The function must not ` +
           "COMMIT or ROLLBACK, and in MySQL it must not change a table's definition. Check the data before you resume the invocation.",
       );
-      return this.close("an earlier statement has ended the transaction");
+      return this.close("an earlier statement ended the transaction");
     }
-    this.close(`the database has rolled the transaction back: ${messageOf(outcome.error)}`);
+    this.close(`the database rolled back the transaction: ${messageOf(outcome.error)}`);
     this.#fatal = this.#hasOverlap ? { error: this.#mayHaveLeaked(outcome.error) } : outcome;
   }
 

@@ -94,7 +94,7 @@ async function stateAfter(
     await tickets.close(ticket);
     state = await tickets.read(ticket);
   } catch (cause) {
-    const message = `${messageOf(error)}; and the database cannot be asked whether the transaction was committed`;
+    const message = `${messageOf(error)}; could not query the database to check whether the transaction was committed`;
     throw Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
   }
   if (state.kind === "taken") throw committedInPart(use.name);
@@ -126,8 +126,8 @@ function timedOut({ name, attempts }: TicketUse): StepExhaustedError {
 
 function committedInPart(name: string): UsageError {
   return new UsageError(
-    `a part of transaction ${JSON.stringify(name)} was committed without its result. Its function must not COMMIT, and in MySQL ` +
-      "it must not change a table's definition. Check the data, then give the step its result with `holdfast invocations complete-step`.",
+    `part of transaction ${JSON.stringify(name)} was committed without its result. Its function must not COMMIT, and in MySQL ` +
+      "it must not change a table's definition. Check the data, then set the step's result with `holdfast invocations complete-step`.",
   );
 }
 

@@ -72,7 +72,7 @@ export class Tickets {
       const notCreated = await this.db.query(create).then(() => undefined, messageOf);
       return await this.#insert().catch((error: unknown) => {
         if (notCreated === undefined || notCreated === messageOf(error)) throw error;
-        throw new Error(`${messageOf(error)}; and ${TABLE} cannot be created: ${notCreated}`, {
+        throw new Error(`${messageOf(error)}; creating the table ${TABLE} also failed: ${notCreated}`, {
           cause: error,
         });
       });
@@ -218,7 +218,7 @@ function stateOf(rows: readonly unknown[]): TicketState {
   if (typeof text === "string" && text.startsWith(TAKEN)) return { kind: "taken", mark: text };
   const result = typeof text === "string" ? decodeBase64(text.slice(RESULT.length)) : undefined;
   if (result !== undefined) return { kind: "committed", result };
-  throw new UsageError(`A row of ${TABLE} does not have in its column "result" what was written.`);
+  throw new UsageError(`A row in ${TABLE} has an invalid value in its "result" column.`);
 }
 
 export function leaveRows(): void {

@@ -69,7 +69,7 @@ export function transaction<Db extends Database, Output>(
   const driver = driverOf(db);
   if (typeof name !== "string" || typeof work !== "function")
     throw new UsageError(
-      'transaction takes ctx, the database, a name and a function: (ctx, pool, "debit", (tx) => …).',
+      'transaction requires ctx, a database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
   const { isolationLevel, readOnly, undo, ...limits } = optionsFrom(withRecordedDurations(session, options));
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
@@ -93,10 +93,10 @@ function optionsFrom(given: object | undefined): Options {
   const { isolationLevel, readOnly, undo } = options;
   if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel))
     throw new UsageError(
-      `isolationLevel is one of ${ISOLATION_LEVELS.join(", ")}, not ${shown(isolationLevel)}.`,
+      `isolationLevel must be one of ${ISOLATION_LEVELS.join(", ")}, but got ${shown(isolationLevel)}.`,
     );
   if (readOnly === true && undo !== undefined)
-    throw new UsageError("A transaction with readOnly changes nothing, so it takes no undo.");
+    throw new UsageError("A readOnly transaction cannot have an undo, because it makes no changes.");
   return options;
 }
 

@@ -246,7 +246,7 @@ function findRoute(method: string, segments: readonly string[]): FoundRoute {
 
 function unknownVersion(version: string | undefined): RestateRefusal {
   const known = API_VERSIONS.map((number) => `v${number}`).join(", ");
-  return new RestateRefusal(400, `There is no version ${version} of the admin API; there are ${known}`);
+  return new RestateRefusal(400, `Unsupported admin API version ${version}; supported versions: ${known}`);
 }
 
 async function answer(route: AdminRoute, exchange: AdminExchange): Promise<void> {

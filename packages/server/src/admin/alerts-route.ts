@@ -14,7 +14,7 @@ export async function testAlerts(exchange: AdminExchange): Promise<AdminAnswer> 
   const { receiver } = readFields(jsonOf(exchange), { receiver: text });
   const { alerts } = settings;
   if (alerts === undefined)
-    throw new HoldfastError("not-found", {}, { message: "This engine sends no alerts" });
+    throw new HoldfastError("not-found", {}, { message: "Alerts are not configured on this engine" });
   const names = alerts.select(receiver);
   const entry = audit.entryOf(operator, { action: "test alerts", target: names.join(", ") });
   await engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]);

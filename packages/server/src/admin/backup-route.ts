@@ -16,7 +16,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
   readQuery(exchange);
   const { res, settings } = exchange;
   if (settings.backup === undefined || !(res instanceof ServerResponse)) {
-    throw new HoldfastError("backup-unavailable", { reason: "this server makes none" });
+    throw new HoldfastError("backup-unavailable", { reason: "this server does not support backups" });
   }
   await using backup = await settings.backup();
   noteReading(exchange, "make backup", "all data");
@@ -29,7 +29,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
   try {
     // If the backup fails, the connection closes before the announced length, so the client can detect the failure.
     const contents = whileRead(backup.contents, () => {
-      res.destroy(new Error("A backup was given up, because nobody had read from it for ten minutes"));
+      res.destroy(new Error("A backup was aborted because the client read no data for 10 minutes"));
     });
     await pipeline(Readable.from(contents, { highWaterMark: 1 }), res);
   } catch (error) {

@@ -30,8 +30,9 @@ export async function handOver(exchange: AdminExchange): Promise<AdminAnswer> {
 function requireSuccessor(followers: readonly ClusterServerInfo[]): void {
   if (followers.length === 0) throw new HoldfastError("no-other-server");
   if (followers.some(({ unfit }) => unfit === undefined)) return;
-  const message = `No other server could lead well: ${followers.map(({ name, unfit }) => `${name}, because ${unfit}`).join("; ")}`;
-  const hint = "Mend that, or start another server. If this one is stopped, one of them leads all the same.";
+  const message = `No other server is healthy enough to lead: ${followers.map(({ name, unfit }) => `${name}, because ${unfit}`).join("; ")}`;
+  const hint =
+    "Fix these problems or start another server. If you stop this server, one of the others takes over anyway.";
   throw new HoldfastError("no-other-server", {}, { message, hint });
 }
 

@@ -70,7 +70,7 @@ test("the response reports that the console has not been built", async () => {
   const nowhere = pathToFileURL(`${import.meta.dirname}/no-such-file.json`);
   const { status, body } = pageAnswer(await readPage(nowhere), true);
   assert.equal(status, 404);
-  assert.match(Buffer.from(body).toString(), /^The console is not built\. .*`npm ci` builds it/);
+  assert.match(Buffer.from(body).toString(), /^The console has not been built\. .*run `npm ci`/);
 });
 
 test("a client that does not accept gzip gets the uncompressed page", () => {

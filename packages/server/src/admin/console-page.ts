@@ -21,7 +21,7 @@ type ConsolePage = {
 const PAGE: URL | string = new URL("../../../../dist/console/page.json", import.meta.url);
 
 const NOT_BUILT =
-  "The console is not built. In a checkout of Holdfast, `npm ci` builds it. The admin API works without it: docs/reference/admin-api.md.\n";
+  "The console has not been built. To build it, run `npm ci` in the Holdfast repository. The admin API works without the console: see docs/reference/admin-api.md.\n";
 
 /** Returns true if a browser is opening the console. Other clients accept JSON or any type. */
 export function asksForConsole({ method, url = "/", headers }: HttpRequest): boolean {

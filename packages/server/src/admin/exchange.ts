@@ -78,13 +78,14 @@ export function readQuery<Name extends string>(
     const expected = known.find((candidate) => candidate === name);
     if (expected === undefined) {
       const meant = closestName(name, known);
-      const there = known.length === 0 ? "there are none" : `known are ${known.join(", ")}`;
+      const there = known.length === 0 ? "this endpoint accepts none" : `expected one of ${known.join(", ")}`;
       throw invalid(
-        `"${name}" is not a query parameter here; ${meant === undefined ? there : `did you mean "${meant}"?`}`,
+        `unknown query parameter "${name}"; ${meant === undefined ? there : `did you mean "${meant}"?`}`,
         { field: name },
       );
     }
-    if (values[expected] !== undefined) throw invalid(`the query parameter "${name}" is given twice`);
+    if (values[expected] !== undefined)
+      throw invalid(`the query parameter "${name}" is specified more than once`);
     values[expected] = value;
   }
   return values;
@@ -99,8 +100,8 @@ export function queryBoolean(value: string | undefined, name: string): boolean {
 export function queryCount(value: string | undefined, name: string, fallback: number, max: number): number {
   if (value === undefined) return fallback;
   const count = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
-  if (Number.isNaN(count)) throw invalid(`"${name}" must be a whole number`, { field: name });
+  if (Number.isNaN(count)) throw invalid(`"${name}" must be a non-negative integer`, { field: name });
   if (count > max)
-    throw new HoldfastError("limit-exceeded", { what: `"${name}"`, name: `${name} of a page`, limit: max });
+    throw new HoldfastError("limit-exceeded", { what: `"${name}"`, name: `${name} per page`, limit: max });
   return count;
 }

@@ -13,7 +13,7 @@ export async function getHistory(exchange: AdminExchange): Promise<AdminAnswer> 
     throw invalid('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
   const { history } = exchange.settings;
   if (history === undefined)
-    throw new HoldfastError("not-found", {}, { message: "This engine keeps no history" });
+    throw new HoldfastError("not-found", {}, { message: "This engine does not record history" });
   const chosen = kinds?.split(",").map((kind) => oneOf(...SERIES_KINDS)(kind, "kinds"));
   const body: HistoryInfo = await history.read({ lastMs, kinds: chosen, service, key });
   return { body };

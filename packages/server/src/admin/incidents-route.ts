@@ -21,7 +21,7 @@ export function acknowledgeIncident(exchange: AdminExchange): Promise<AdminAnswe
   const { note: given, calls } = readFields(jsonOf(exchange), { note: text, calls: count });
   const note = (given ?? exchange.operator.reason ?? "").trim().toWellFormed();
   if (note.length > REASON_LENGTH_MAX)
-    throw invalid(`"note" has more than ${REASON_LENGTH_MAX} characters`, { field: "note" });
+    throw invalid(`"note" is longer than ${REASON_LENGTH_MAX} characters`, { field: "note" });
   return change(exchange, { ...(note === "" ? {} : { note }), ...(calls === undefined ? {} : { calls }) });
 }
 

@@ -18,7 +18,7 @@ test("an in-process request is checked and handled like any other request", asyn
   assert.equal((await fetch(url)).status, 401);
   const refused = await fetch(url, { headers });
   assert.equal(refused.status, 400);
-  assert.match(await refused.text(), /"x\\" is not a query parameter/);
+  assert.match(await refused.text(), /unknown query parameter \\"x\\"/);
   const counted = await fetch("http://localhost/query", { method: "POST", headers, body: '{"query": 7}' });
   assert.match(await counted.text(), /query/);
   const { items } = (await (await fetch("http://localhost/services", { headers })).json()) as { items: [] };

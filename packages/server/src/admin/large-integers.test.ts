@@ -22,6 +22,6 @@ it("rejects a user value that contains an integer that parsing would round", asy
       headers: { "content-type": "application/json" },
     });
     assert.equal(response.status, 400, path);
-    assert.match(response.json.message, /has the integer 9007199254740993/, path);
+    assert.match(response.json.message, /contains the integer 9007199254740993/, path);
   }
 });

@@ -100,7 +100,7 @@ describe("limits on scopes", () => {
       );
       const detail = (await admin("GET", `/invocations/${third}`)).json;
       assert.deepEqual([detail.scope, detail.limitKey], ["s", "a/b"]);
-      assert.match(detail.waitingFor[0].detail, /^a concurrency slot in s: the rule "s" allows 2 at once$/);
+      assert.match(detail.waitingFor[0].detail, /^a concurrency slot in s: the rule "s" allows 2 at a time$/);
       running.get("1")?.();
       await untilRunning("2", "3");
       for (const name of ["2", "3", "4"]) {
@@ -111,10 +111,22 @@ describe("limits on scopes", () => {
     });
 
     const changes: ReadonlyArray<readonly [what: string, change: () => Promise<unknown>, now: string[]]> = [
-      ["raising it lets one more begin", () => setRule({ pattern: "t", concurrency: 3 }), ["1", "2", "3"]],
-      ["disabling it lets all begin", () => setRule({ pattern: "t", concurrency: 2, disabled: true }), names],
-      ["removing it lets all begin", () => admin("DELETE", "/limits/rules?pattern=t"), names],
-      ["lowering it stops nobody", () => setRule({ pattern: "t", concurrency: 1 }), ["1", "2"]],
+      [
+        "raising it starts one more invocation",
+        () => setRule({ pattern: "t", concurrency: 3 }),
+        ["1", "2", "3"],
+      ],
+      [
+        "disabling it starts all invocations",
+        () => setRule({ pattern: "t", concurrency: 2, disabled: true }),
+        names,
+      ],
+      ["removing it starts all invocations", () => admin("DELETE", "/limits/rules?pattern=t"), names],
+      [
+        "lowering it does not stop running invocations",
+        () => setRule({ pattern: "t", concurrency: 1 }),
+        ["1", "2"],
+      ],
     ];
     for (const [what, change, now] of changes) {
       it(what, async () => {

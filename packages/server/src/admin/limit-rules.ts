@@ -90,7 +90,7 @@ export async function putLimitRule(exchange: AdminExchange): Promise<AdminAnswer
     expectedVersion: given.expectedVersion ?? ANY_VERSION,
   };
   const [rule] = await changeRules(exchange.engine, [change]);
-  if (rule === undefined) throw new Error("A rule was set, and is not there");
+  if (rule === undefined) throw new Error("The rule was not found after it was set");
   return { body: ruleInfo(rule, newRuleWarning(exchange.engine.tables, name)) };
 }
 
@@ -128,11 +128,11 @@ function requireServed(tables: Tables, name: string): void {
   if (mismatch.kind === "no service") return void findService(tables, mismatch.name); // This throws an error with a hint.
   const { name: served, kind } = mismatch.service.manifest;
   if (mismatch.kind === "no keys")
-    throw invalid(`"${served}" is a plain service, and has no keys`, { field: "pattern" });
+    throw invalid(`"${served}" is a plain service and has no keys`, { field: "pattern" });
   const { service, handler } = mismatch;
   if (kind === "service") findHandler(service, handler);
   const handlers = [...service.handlers.keys()];
-  const hint = `It has: ${handlers.join(", ")}. A key is named with a star behind it: ${served}/${handler}/*.`;
+  const hint = `Available handlers: ${handlers.join(", ")}. To specify a key, append "/*": ${served}/${handler}/*.`;
   throw new HoldfastError("handler-not-found", { service: served, handler, handlers }, { hint });
 }
 
@@ -153,7 +153,7 @@ function nameIn(given: {
   if (given.handler === undefined) return required(given.pattern, "pattern");
   const name = requirePattern(HANDLER_RULE + given.handler, "handler");
   if (given.pattern === undefined || limitPatternOf(given.pattern) === name) return name;
-  throw invalid('A rule has either "pattern" or "handler"', { field: "handler" });
+  throw invalid('specify either "pattern" or "handler", not both', { field: "handler" });
 }
 
 export const pattern: Field<string> = (value, path) => requirePattern(text(value, path), path);
@@ -161,7 +161,7 @@ export const pattern: Field<string> = (value, path) => requirePattern(text(value
 export const description: Field<string> = (value, path) => {
   const given = text(value, path);
   if (given.length <= DESCRIPTION_CHARACTERS_MAX) return given;
-  throw invalid(`"${path}" has more than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
+  throw invalid(`"${path}" is longer than ${DESCRIPTION_CHARACTERS_MAX} characters`, { field: path });
 };
 
 /** Returns the pauses for `/health`, which omits the field if there are none. `prefix` filters by pattern. */

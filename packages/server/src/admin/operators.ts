@@ -38,7 +38,7 @@ export function readAdminTokens(lines: readonly string[]): readonly AdminToken[]
     const name = both.slice(0, at);
     const role = both.slice(at + 1);
     if (at > 0 && isRole(role)) return { name, role, digest };
-    const reason = `the line of "${both.slice(0, 100)}" is not ${FORM}, where ROLE is ${ROLES.join(", ")}`;
+    const reason = `the entry "${both.slice(0, 100)}" must have the form ${FORM}, where ROLE is one of ${ROLES.join(", ")}`;
     throw new HoldfastError("config-invalid", { key: KEY, reason });
   });
 }
@@ -70,7 +70,7 @@ export function reasonOf({ headers }: HttpRequest): Pick<Operator, "reason"> {
   const given = headers[REASON_HEADER];
   if (given === undefined) return {};
   const reason = decodeUtf8(Buffer.from(String(given), "latin1"))?.trim();
-  if (reason === undefined) throw invalid(`the header ${REASON_HEADER} is not UTF-8`);
+  if (reason === undefined) throw invalid(`the header ${REASON_HEADER} is not valid UTF-8`);
   if (reason.length > REASON_LENGTH_MAX)
     throw invalid(`the header ${REASON_HEADER} is longer than ${REASON_LENGTH_MAX} characters`);
   return reason === "" ? {} : { reason };

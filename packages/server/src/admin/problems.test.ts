@@ -37,7 +37,7 @@ describe("server problems", () => {
     assert.equal(problem.deployment, DEPLOYMENT);
     assert.match(
       problem.message,
-      /^The handlers at http\S+ \(.*Greeter.*\) .* reached; 1 invocation needs them\. Start their process, or change its address$/,
+      /^The handlers at http\S+ \(.*Greeter.*\) are unreachable; 1 invocation needs them\. Start their process, or change the deployment's address$/,
     );
     // The status stays "ok", because an orchestrator that restarted the server would only interrupt its other work.
     assert.equal(await statusNow(), "ok");

@@ -68,18 +68,18 @@ export function certificateProblems(
   const { validFrom, validUntil } = current;
   const problems: Problem[] = [];
   if (failure !== undefined) {
-    const message = `The new certificate is not used, and the one before it stays in use: ${failure}`;
+    const message = `The new certificate was not loaded, so the previous one is still in use: ${failure}`;
     problems.push({ code: "certificate-invalid", message, certificate: certFile });
   }
   const leftMs = validUntil - now;
   const warnMs = Math.min(CERTIFICATE_ENDS_MS_MAX, (validUntil - validFrom) * CERTIFICATE_ENDS_SHARE_MAX);
-  const when = leftMs <= 0 ? "has ended: clients refuse it" : `ends in ${formatDuration(leftMs, 1)}`;
+  const when = leftMs <= 0 ? "has expired, so clients reject it" : `expires in ${formatDuration(leftMs, 1)}`;
   if (leftMs < warnMs) {
-    const message = `The certificate in ${certFile} ${when} (${iso(validUntil)}). Renew it; the server reads it again by itself`;
+    const message = `The certificate in ${certFile} ${when} (${iso(validUntil)}). Renew it; the server reloads it automatically`;
     problems.push({ code: "certificate-ends", message, certificate: certFile });
   }
   if (validFrom > now) {
-    const message = `The certificate in ${certFile} is valid only from ${iso(validFrom)} on: clients refuse it until then`;
+    const message = `The certificate in ${certFile} is not valid until ${iso(validFrom)}. Clients reject it until then`;
     problems.push({ code: "certificate-not-yet-valid", message, certificate: certFile });
   }
   return problems;
@@ -93,15 +93,15 @@ function unreachable(
   const shown = names.slice(0, SERVICES_SHOWN).join(", ");
   const services = names.length > SERVICES_SHOWN ? `${shown}, …` : shown;
   const [where, wayOut] = url.startsWith(IN_PROCESS_SCHEME)
-    ? ["that were in the engine's process", "Resume the invocations on another deployment"]
-    : [`at ${url}`, "Start their process, or change its address"];
+    ? ["that ran in the engine's process", "Resume the invocations on another deployment"]
+    : [`at ${url}`, "Start their process, or change the deployment's address"];
   const waiting = `${live} ${live === 1 ? "invocation needs" : "invocations need"} them`;
   return {
     code: "deployment-unavailable",
     message:
       refusal === undefined
-        ? `The handlers ${where} (${services}) cannot be reached; ${waiting}. ${wayOut}`
-        : `The handlers ${where} (${services}) run, and refuse this server; ${waiting}. ${refusal}`,
+        ? `The handlers ${where} (${services}) are unreachable; ${waiting}. ${wayOut}`
+        : `The handlers ${where} (${services}) are running but reject requests from this server; ${waiting}. ${refusal}`,
     deployment: id,
   };
 }
@@ -110,7 +110,7 @@ function clockAhead(aheadMs: number): Problem {
   return {
     code: "clock-ahead",
     message:
-      `The engine's clock is ${formatDuration(aheadMs, 1)} ahead of this machine's, because the machine's has been set back ` +
-      "and the engine's never is. Waits have their full length; times that are shown are ahead by as much",
+      `The engine's clock is ${formatDuration(aheadMs, 1)} ahead of the system clock, because the system clock was set back ` +
+      "and the engine's clock never moves backward. Timers keep their full duration, but displayed times are ahead by that amount",
   };
 }

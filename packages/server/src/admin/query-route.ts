@@ -77,13 +77,13 @@ function formatOf(accept: string | undefined): QueryFormat {
 function checkLength(sql: string, parameters: readonly QueryParameter[]): void {
   const length = parameters.reduce<number>((sum, each) => sum + String(each).length, sql.length);
   if (length <= STATEMENT_LENGTH_MAX) return;
-  const reason = `it is longer than ${STATEMENT_LENGTH_MAX} characters, parameters included`;
+  const reason = `it is longer than ${STATEMENT_LENGTH_MAX} characters, including parameters`;
   throw new HoldfastError("query-invalid", { reason });
 }
 
 function parameter(value: unknown, path: string): QueryParameter {
   if (value === null || typeof value === "string" || typeof value === "number") return value;
-  throw invalid(`"${path}" must be a text, a number or null`, { field: path });
+  throw invalid(`"${path}" must be a string, a number or null`, { field: path });
 }
 
 function refusalError(failure: QueryFailure): HoldfastError {

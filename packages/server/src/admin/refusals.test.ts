@@ -80,7 +80,7 @@ describe("the admin API rejects invalid requests in one format", () => {
       ["a URL of another kind", "POST /deployments", json({ url: "foo://bar" })],
       ["a URL with a password", "POST /deployments", json({ url: "http://u:p@h" })],
       ["no URL", "POST /deployments", json({})],
-      ["JSON that is no object", "POST /deployments", json([])],
+      ["JSON that is not an object", "POST /deployments", json([])],
       ["a field that is misspelt", "POST /deployments", json({ urll: "http://h" })],
       ["a field of the wrong type", "POST /deployments", json({ url: "http://h", force: "yes" })],
       ["a key that is there twice", "POST /deployments", text('{"url":"http://a","url":"http://b"}')],
@@ -254,7 +254,7 @@ describe("the admin API rejects invalid requests in one format", () => {
 
   it("suggests the closest valid name", async () => {
     const field = await harness.send("POST", "/deployments", { urll: "http://h" });
-    assert.match(field.json.message, /"urll" is not a field here; did you mean "url"\?/);
+    assert.match(field.json.message, /unknown field "urll"; did you mean "url"\?/);
     const action = await harness.send("PATCH", `/invocations/${ids["running"]}/cancle`);
     assert.match(action.json.hint, /Did you mean "cancel"\?/);
     assert.match((await harness.get("/invocations?stauts=x")).json.message, /did you mean "status"\?/);

@@ -97,7 +97,7 @@ export function patchState(exchange: AdminExchange): Promise<AdminAnswer> {
   const entries = encodeEntries(given.entries ?? new Map());
   const remove = new Set(given.remove);
   if (entries.size + remove.size === 0)
-    throw invalid('"entries" and "remove" are missing: nothing would change');
+    throw invalid('specify at least one state key in "entries" or "remove"');
   return change(exchange, address, given.expectedVersion, (present) => {
     const next = new Map([...present].filter(([name]) => !remove.has(name)));
     for (const [name, value] of entries) next.set(name, value);
@@ -117,7 +117,8 @@ export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
 
 function stateVersion(value: unknown, path: string): number {
   const version = count(value, path);
-  if (version > STATE_VERSION_MAX) throw invalid(`"${path}" is larger than any version`, { field: path });
+  if (version > STATE_VERSION_MAX)
+    throw invalid(`"${path}" exceeds the maximum version number`, { field: path });
   return version;
 }
 

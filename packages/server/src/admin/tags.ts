@@ -36,7 +36,7 @@ export async function putTags(exchange: AdminExchange): Promise<AdminAnswer> {
       throw invalid(`"${shortText(path, SHOWN_LENGTH)}" is not ${JSON_PATH_RULE}`, { field: "paths" });
     return [tagName(name, "paths"), formatJsonPath(parsed)] as const;
   });
-  if (paths.length === 0) throw invalid('"paths" has no tag', { field: "paths" });
+  if (paths.length === 0) throw invalid('"paths" must contain at least one tag', { field: "paths" });
   return change(exchange, service, handler, Object.fromEntries(paths));
 }
 

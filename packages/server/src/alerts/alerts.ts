@@ -80,7 +80,7 @@ export class Alerts {
       throw new HoldfastError("not-found", {}, { message: "No alert receiver is configured", hint });
     }
     if (name === undefined || names.includes(name)) return name === undefined ? names : [name];
-    const hint = `The receivers are ${names.join(", ")}.`;
+    const hint = `Configured receivers: ${names.join(", ")}.`;
     throw new HoldfastError("not-found", {}, { message: "No alert receiver has that name", hint });
   }
 

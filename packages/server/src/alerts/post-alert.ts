@@ -145,7 +145,7 @@ function statusError(status: number, { format }: Receiver): string {
   if (status === 401 || status === 403)
     return `The receiver denied access ${code}. Check the configured URL and credentials`;
   if (status === 404 || status === 410)
-    return `The receiver does not know the configured URL ${code}. Check whether the webhook or its channel was removed`;
+    return `The configured URL was not found at the receiver ${code}. Check whether the webhook or its channel was removed`;
   if (status === 429)
     return `The receiver is limiting the request rate ${code}. Check whether other senders use the same webhook`;
   if (status >= 500 || status === 408)
@@ -161,7 +161,7 @@ function networkError(error: unknown): string {
   if (code === "ENOTFOUND" || code === "EAI_AGAIN")
     return `This server cannot resolve the receiver's host name (${code}). Check the configured URL and this server's DNS`;
   if (/CERT|TLS|SSL|SIGNATURE/.test(code))
-    return `The TLS handshake failed (${code}). Check the URL and the receiver's certificate; NODE_EXTRA_CA_CERTS adds a private authority`;
+    return `The TLS handshake failed (${code}). Check the URL and the receiver's certificate. To trust a private CA, set NODE_EXTRA_CA_CERTS`;
   return `The connection to the receiver failed (${code}). Check the configured URL, the receiver, and the network between it and this server`;
 }
 

@@ -227,9 +227,9 @@ export class Sender {
     const { length, dropped } = this.queue;
     return [
       `${counted(length, "alert is", "alerts are")} queued and will be retried`,
-      ...(retryAfterMs > 0 ? [`The receiver asked for a delay of ${formatDuration(retryAfterMs)}`] : []),
+      ...(retryAfterMs > 0 ? [`The receiver requested a delay of ${formatDuration(retryAfterMs)}`] : []),
       ...(dropped > 0
-        ? [`The alerts of ${counted(dropped, "resolved incident", "resolved incidents")} were dropped`]
+        ? [`Alerts for ${counted(dropped, "resolved incident", "resolved incidents")} were dropped`]
         : []),
       explanation(last),
     ].join(". ");

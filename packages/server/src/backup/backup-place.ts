@@ -157,8 +157,8 @@ export function backupPlace(address: string, options: S3Options): BackupPlace {
   if (isS3Address(address)) return backupBucket(address, options);
   if (/^[a-z][\w+.-]*:\/\//i.test(address))
     throw invalid(
-      `"${shownAddress(address)}" is no place for backups`,
-      "Write s3://bucket/prefix, or a directory.",
+      `"${shownAddress(address)}" is not a supported backup location`,
+      "Use s3://bucket/prefix or a directory.",
     );
   return new BackupDirectory(address);
 }
@@ -173,8 +173,8 @@ export function backupBucket(address: string, options: S3Options): BackupPlace {
 export function backupFiles(address: string, options: S3Options): SharedFiles {
   if (!isS3Address(address))
     throw invalid(
-      `"${shownAddress(address)}" is no place that all servers can read`,
-      "Write s3://bucket/prefix.",
+      `"${shownAddress(address)}" is not a shared location that all servers can read`,
+      "Use s3://bucket/prefix.",
     );
   const { bucket, prefix } = openBucket(address, options);
   return {

@@ -28,7 +28,9 @@ export function exchange(url: URL, { method, headers, body, signal }: Sent): Pro
         sent.destroy(error as Error); // The status is not a valid HTTP status.
       }
     });
-    sent.setTimeout(SILENCE_MS_MAX, () => sent.destroy(new Error(`nothing for ${SILENCE_MS_MAX} ms`)));
+    sent.setTimeout(SILENCE_MS_MAX, () =>
+      sent.destroy(new Error(`the connection was idle for ${SILENCE_MS_MAX} ms`)),
+    );
     sent.on("error", reject).end(body);
   });
 }

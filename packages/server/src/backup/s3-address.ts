@@ -33,7 +33,7 @@ export function openBucket(
 ): { readonly bucket: S3Bucket; readonly prefix: string } {
   // The message omits the address, which may contain credentials.
   if (!/^s3:\/\//i.test(address))
-    throw invalid("The address of a bucket must begin with s3://", "Write it like s3://bucket/prefix.");
+    throw invalid("The bucket address must start with s3://", "Use the form s3://bucket/prefix.");
   const [bucket = "", ...prefix] = address
     .slice("s3://".length)
     .split("/")
@@ -42,22 +42,22 @@ export function openBucket(
     names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
   // Credentials in the address would be sent as the bucket name and appear in every error message.
   if (/[:@]/.test(bucket) && address.includes("@"))
-    throw invalid("The address of a bucket takes no credentials", HINT);
-  if (bucket === "") throw invalid(`"${address}" names no bucket`, "Write it like s3://bucket/prefix.");
+    throw invalid("The bucket address must not contain credentials", HINT);
+  if (bucket === "")
+    throw invalid(`"${address}" does not specify a bucket`, "Use the form s3://bucket/prefix.");
   const credentials =
     credentialsFile === undefined
       ? credentialsOf(value)
       : { credentials: () => credentialsIn(credentialsFile, value("AWS_PROFILE") ?? "default") };
-  if (credentials === undefined) throw invalid(`There are no credentials for ${address}`, HINT);
+  if (credentials === undefined) throw invalid(`No credentials are configured for ${address}`, HINT);
   const region = given.region || value("AWS_REGION", "AWS_DEFAULT_REGION") || "us-east-1";
   const endpoint =
     given.endpoint ||
     value("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ||
     `https://s3.${region}.amazonaws.com`;
-  if (endpoint.includes("@"))
-    throw invalid("The address of an S3-compatible store takes no credentials", HINT);
+  if (endpoint.includes("@")) throw invalid("The S3 endpoint must not contain credentials", HINT);
   if (!/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ""))
-    throw invalid(`"${endpoint}" is no address of an S3-compatible store`, "Write it with https://.");
+    throw invalid(`"${endpoint}" is not a valid S3 endpoint`, "Use a URL that starts with https://.");
   const settings = { ...given, endpoint, region, ...credentials };
   return { bucket: new S3Bucket(settings, bucket), prefix: prefix.map((part) => `${part}/`).join("") };
 }
@@ -77,9 +77,7 @@ function credentialsIn(file: string, profile: string): S3Credentials {
   try {
     text = readFileSync(file, "utf8");
   } catch (error) {
-    throw new S3Error(
-      `The file with the credentials cannot be read: ${(error as NodeJS.ErrnoException).code}`,
-    );
+    throw new S3Error(`The credentials file cannot be read: ${(error as NodeJS.ErrnoException).code}`);
   }
   const values = new Map<string, string>();
   let section = "default";
@@ -92,7 +90,7 @@ function credentialsIn(file: string, profile: string): S3Credentials {
   const credentials = credentialsOf((name) => values.get(name));
   if (credentials !== undefined) return credentials;
   throw new S3Error(
-    `The file with the credentials lacks aws_access_key_id or aws_secret_access_key in [${profile}]`,
+    `The credentials file is missing aws_access_key_id or aws_secret_access_key in [${profile}]`,
   );
 }
 

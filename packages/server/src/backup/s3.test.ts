@@ -113,7 +113,7 @@ test("an interrupted download resumes at its offset, and never restarts from the
     return Buffer.concat(pieces);
   };
   assert.ok((await download()).equals(object));
-  await assert.rejects(download(), /cannot be reached/);
+  await assert.rejects(download(), /is unreachable/);
 });
 
 test("credentials in an address are rejected, and are not included in the error", () => {

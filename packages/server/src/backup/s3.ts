@@ -247,7 +247,7 @@ export class S3Bucket {
   }
 
   #unreachable(cause: unknown): S3Error {
-    return new S3Error(`${this.#settings.endpoint} cannot be reached: ${reasonOf(cause)}`, { cause });
+    return new S3Error(`${this.#settings.endpoint} is unreachable: ${reasonOf(cause)}`, { cause });
   }
 
   #toSign({ method, key, query = {} }: S3Request) {
@@ -289,7 +289,7 @@ export class S3Bucket {
       responseMsMax === undefined || body !== undefined
         ? undefined
         : globalThis.setTimeout(
-            () => silence.abort(new Error(`no answer in ${responseMsMax} ms`)),
+            () => silence.abort(new Error(`no response within ${responseMsMax} ms`)),
             responseMsMax,
           );
     return await exchange(signed.url, {
@@ -304,7 +304,7 @@ export class S3Bucket {
     const code = element(answer, "Code") ?? `status ${status}`;
     const message = element(answer, "Message") ?? answer.slice(0, ERROR_BYTES_SHOWN);
     const why = message === "" ? code : `${code} (${message})`;
-    const text = `${this.#settings.endpoint} refuses it for the bucket ${this.#bucket}: ${why}`;
+    const text = `${this.#settings.endpoint} rejected the request for bucket ${this.#bucket}: ${why}`;
     return Object.assign(new S3Error(text), { code });
   }
 }
@@ -358,5 +358,5 @@ async function* withLength(
     yield piece;
   }
   if (length !== bytes)
-    throw new RangeError(`The contents have ${length} bytes instead of ${bytes}. Nothing was stored.`);
+    throw new RangeError(`Expected ${bytes} bytes but received ${length}. Nothing was stored.`);
 }

@@ -84,7 +84,10 @@ test("a backup is not started if the disk has no space for it", async (t) => {
   const whole = await make();
   const isRead = t.mock.fn(() => whole.contents);
   const large = { ...whole, bytes: 2 ** 60, contents: { ...whole.contents, [Symbol.asyncIterator]: isRead } };
-  await assert.rejects(writeBackupFile(join(path, "large.tar"), large), /takes \d+ bytes, and \d+ are free/);
+  await assert.rejects(
+    writeBackupFile(join(path, "large.tar"), large),
+    /\d+ bytes are required, but only \d+ are free/,
+  );
   assert.deepEqual([isRead.mock.callCount(), readdirSync(path)], [0, []]);
 });
 
@@ -104,7 +107,7 @@ test("a failed backup is reported until one succeeds, and leaves no file", async
   t.after(() => backups.close());
   const retryAt = await settled(clock);
   assert.ok(retryAt < START + HOUR);
-  assert.match(backups.state.failure ?? "", /has failed: the disk is gone\. It is tried again in 5m/);
+  assert.match(backups.state.failure ?? "", /failed: the disk is gone\. Retrying in 5m/);
   assert.deepEqual(readdirSync(path), []);
   isBroken = false;
   clock.step(retryAt);
@@ -115,7 +118,7 @@ test("a failed backup is reported until one succeeds, and leaves no file", async
 
 test("an address with an unknown scheme is not treated as a directory", () => {
   for (const address of ["gs://backups/shop", "S3://backups"])
-    assert.throws(() => backupPlace(address, { environment: {} }), /is no place for backups/);
+    assert.throws(() => backupPlace(address, { environment: {} }), /is not a supported backup location/);
 });
 
 test("a backup name encodes its time", () => {

@@ -65,8 +65,8 @@ export class ScheduledBackups {
       this.#state = { ...this.#state, failure: undefined };
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      const again = `It is tried again in ${formatDuration(waitMs, 1)}`;
-      this.#state = { ...this.#state, failure: `The backup to ${address} has failed: ${reason}. ${again}` };
+      const again = `Retrying in ${formatDuration(waitMs, 1)}`;
+      this.#state = { ...this.#state, failure: `The backup to ${address} failed: ${reason}. ${again}` };
     }
     if (!this.#isClosed) this.#stopWaiting = clock.after(waitMs, () => void this.#goOn());
   }

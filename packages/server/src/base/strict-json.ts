@@ -83,7 +83,7 @@ export function suspiciousKey(text: string): JsonProblem | undefined {
         const key = JSON.parse(text.slice(at, end + 1)) as string;
         const keys = enclosing.at(-1);
         if (keys?.has(key) === true) return `the key "${key}" occurs twice in one object`;
-        if (key === "__proto__") return `the key "__proto__" is not accepted`;
+        if (key === "__proto__") return `the key "__proto__" is not allowed`;
         keys?.add(key);
         isKey = false;
       }

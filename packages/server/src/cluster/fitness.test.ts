@@ -32,8 +32,8 @@ function machine() {
 it("a server that is stalled most of the time becomes unfit, and remains unfit for minutes", () => {
   const { run } = machine();
   assert.equal(run(10, { lateMs: 900 }), undefined);
-  assert.match(run(10, { lateMs: 900 }), /stood still/);
-  assert.match(run(290), /stood still/);
+  assert.match(run(10, { lateMs: 900 }), /stalled/);
+  assert.match(run(290), /stalled/);
   assert.equal(run(20), undefined);
 });
 

@@ -59,7 +59,7 @@ export class Fitness {
     if ((freeBytes() ?? FREE_BYTES_MIN) < FREE_BYTES_MIN)
       return `its disk is full (less than ${shownBytes(FREE_BYTES_MIN)} free)`;
     if (this.#failed !== undefined) return `it cannot write its checkpoint (${this.#failed.reason})`;
-    if (clock.elapsed() < this.#slowUntil) return "its process has lately stood still most of the time";
+    if (clock.elapsed() < this.#slowUntil) return "its process has recently been stalled most of the time";
     return undefined;
   }
 

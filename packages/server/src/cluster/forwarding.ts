@@ -122,7 +122,7 @@ async function forward(
   while (!request.isOver) {
     const lead = await watch.next(PATIENCE_MS, after);
     if (request.isOver || res.destroyed) return;
-    if (lead === undefined) throw notReady("no server of the cluster leads");
+    if (lead === undefined) throw notReady("the cluster has no leader");
     const answer = await attempt(lead, request, { ...origin, isRepeated }, until);
     if (answer === "unreachable") {
       if (clock.elapsed() >= until) throw notReady(outOfReach(lead.node));
@@ -148,7 +148,7 @@ async function forward(
 }
 
 function lostAnswer(): HoldfastError {
-  const message = "The leading server has gone before it could tell whether this was done";
+  const message = "The leader became unavailable before it confirmed the outcome of this request";
   return new HoldfastError("outcome-unknown", {}, { message });
 }
 

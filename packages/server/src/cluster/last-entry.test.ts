@@ -31,7 +31,7 @@ test("a log that was rolled back while all servers were stopped is detected", as
   await assert.rejects(requireLastEntry(directory, after), /ends at 5/);
   await after.lead();
   await append(after, 5);
-  await assert.rejects(requireLastEntry(directory, await openLog(memory)), /another history/);
+  await assert.rejects(requireLastEntry(directory, await openLog(memory)), /history does not match/);
 
   writeFileSync(join(directory, "last-entry"), "6 ab");
   await requireLastEntry(directory, after);

@@ -88,7 +88,7 @@ it("a replaced leader does not follow a history that lacks the entries it wrote"
   const other = await openLog(memory, "two 10.0.0.2:1");
   assert.equal(await other.lead(), true);
   for (let count = 0; count < 20; count++) assert.equal(await append(other), "ok");
-  assert.match(String(await ended), /LogCorruptError: .*another history/);
+  assert.match(String(await ended), /LogCorruptError: .*history does not match/);
   await member.close();
 });
 

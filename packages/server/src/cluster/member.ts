@@ -257,7 +257,8 @@ export class Member {
       }
       if (why instanceof Error) {
         await standby.abandon();
-        if (log.isFenced) this.#options.onWarning("Another server has taken over: this one follows");
+        if (log.isFenced)
+          this.#options.onWarning("Another server has become the leader. This server is now a follower");
         else throw new LogFailedError(why.message, { cause: why });
         return;
       }
@@ -280,7 +281,7 @@ export class Member {
     const reason = whyUnfit();
     if (reason === undefined || !hasSuccessor()) return;
     this.#gaveWayAt = clock.elapsed();
-    onWarning(`This server lets another one lead, because ${reason}`);
+    onWarning(`This server is handing over leadership because ${reason}`);
     this.handOver();
   }
 
@@ -295,7 +296,7 @@ export class Member {
     if (reason === undefined) this.#warned.clear();
     else if (!this.#warned.has(reason) && this.#warned.size < WARNED_MAX) {
       this.#warned.add(reason);
-      this.#options.onWarning(`The shared log cannot be reached, and is tried again: ${reason}`);
+      this.#options.onWarning(`The shared log is unreachable, retrying: ${reason}`);
     }
     this.#trouble = reason;
     this.#tell();

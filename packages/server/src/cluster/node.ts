@@ -9,7 +9,7 @@ export type Node = {
 
 /** Returns the message that explains why requests cannot be forwarded to the leader. */
 export function outOfReach({ name, host, port }: Node): string {
-  return `the leading server ${name} cannot be reached from here at ${host}:${port}`;
+  return `the leader ${name} is unreachable from this server at ${host}:${port}`;
 }
 
 const NODE = /^([\w.-]{1,64}) \[?(.+?)\]?:(\d+)$/;

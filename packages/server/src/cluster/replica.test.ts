@@ -18,7 +18,7 @@ test("a temporarily unreadable checkpoint is not a permanent error", async () =>
   };
   const open = (): Promise<unknown> =>
     openReplica({ place, log, files: store.files, onNotice: () => undefined });
-  await assert.rejects(open(), /there is no checkpoint from which it goes on/);
+  await assert.rejects(open(), /no checkpoint covers the earlier positions/);
   await store.files.write("checkpoint-0000000000000012.tar", (async function* () {})(), 0);
   await assert.rejects(open(), /^Error: no answer$/);
 });

@@ -55,7 +55,7 @@ export async function openReplica<Store extends CheckpointStore>(
   const { place, log, files, onNotice } = options;
   const present = await openIfUsable(options).catch((error: unknown) => {
     if (!(error instanceof StoreCorruptError)) throw error;
-    onNotice(`The copy of the checkpoint in ${place.name} is damaged and is replaced: ${error.message}`);
+    onNotice(`The local checkpoint in ${place.name} is corrupt and will be replaced: ${error.message}`);
     place.remove();
     return undefined;
   });
@@ -75,12 +75,12 @@ export async function openReplica<Store extends CheckpointStore>(
   }
   // The read error may be transient, so let the caller retry.
   if (unread !== undefined) throw unread;
-  const message = `The shared log begins at ${log.head()}, and there is no checkpoint from which it goes on`;
+  const message = `The shared log starts at position ${log.head()}, and no checkpoint covers the earlier positions`;
   throw new HoldfastError("config-invalid", {}, { message, hint: HINT_LOST });
 }
 
 const HINT_LOST =
-  "Checkpoints are kept where cluster.checkpoints says. Restore them, or move the data of a server that has them with holdfast log copy.";
+  "Restore the checkpoints to the location in cluster.checkpoints, or use holdfast log copy to copy the data from a server that has them.";
 
 async function openIfUsable<Store extends CheckpointStore>({
   place,
@@ -105,7 +105,7 @@ function hasOwnLog(directory: string): HoldfastError {
     "config-invalid",
     {},
     {
-      message: `${directory} has data with a log of its own`,
+      message: `${directory} already contains data with a local log`,
       hint: `Choose another directory with --data, or move the data: holdfast log copy ${directory} URL`,
     },
   );

@@ -31,5 +31,5 @@ it("health reports handlers that served a later epoch than the restored log's, a
   const restored = await leadIn(2);
   await new LocalClient(restored).send(greeter.greet);
   const { message } = await until(() => problemsOf(restored)[0]).finally(() => restored.abandon());
-  assert.match(message, /run, and refuse this server; .* restart the handlers$/);
+  assert.match(message, /are running but reject requests from this server; .* restart the handlers$/);
 });

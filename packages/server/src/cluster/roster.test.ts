@@ -65,10 +65,10 @@ test("clock skew that exceeds a report's transit time is reported as a problem",
   }
   const problems = roster.problems("me");
   assert.deepEqual(
-    problems.map(({ code, message }) => [code, message.replace(/, which.*/, "")]),
+    problems.map(({ code, message }) => [code, message.replace(/\. If .*/, "")]),
     [
-      ["clocks-differ", "The clock of fast is 1m ahead of that of me"],
-      ["clocks-differ", "The clock of slow is 1h behind that of me"],
+      ["clocks-differ", "The clock of fast is 1m ahead of the clock of the leader me"],
+      ["clocks-differ", "The clock of slow is 1h behind the clock of the leader me"],
     ],
   );
 });

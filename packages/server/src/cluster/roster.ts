@@ -98,8 +98,8 @@ export class Roster {
       .map(({ follower, clockAheadMs }) => ({
         code: "clocks-differ",
         message:
-          `The clock of ${follower.name} is ${formatDuration(Math.abs(clockAheadMs), 1)} ${clockAheadMs > 0 ? "ahead of" : "behind"} that of ${own}, ` +
-          "which leads. Sleeps and delays end too early if a server takes over whose clock is ahead: synchronize all clocks (NTP)",
+          `The clock of ${follower.name} is ${formatDuration(Math.abs(clockAheadMs), 1)} ${clockAheadMs > 0 ? "ahead of" : "behind"} the clock of the leader ${own}. ` +
+          "If a server with a fast clock takes over, sleeps and delays end too early. Synchronize all clocks with NTP",
       }));
   }
 
@@ -117,12 +117,12 @@ export class Roster {
 function fitnessProblems({ follower: { name, unfit }, lastFreeBytes }: Received): readonly Problem[] {
   if (unfit !== undefined) return [unfitProblem(name, unfit)];
   if (lastFreeBytes === undefined) return [];
-  const message = `The disk of ${name}, which follows, has ${shownBytes(lastFreeBytes)} free. When it is full, that server cannot take over: free some space`;
+  const message = `The follower ${name} has ${shownBytes(lastFreeBytes)} of disk space left, and cannot take over once its disk is full. Free some space`;
   return [{ code: "follower-disk-nearly-full", message }];
 }
 
 export function unfitProblem(name: string, reason: string): Problem {
-  const message = `The server ${name} cannot lead well: ${reason}. It leads only while no other one can. Look after its machine`;
+  const message = `Server ${name} is not healthy enough to lead: ${reason}. It leads only if no other server can. Check its host`;
   return { code: "server-unfit", message };
 }
 

@@ -51,7 +51,7 @@ for (const [fields, span, runs] of [
     await engine.advance(span);
     const { counts, warnings } = await schedules.get("old");
     assert.equal(counts.ran, runs);
-    assert.match(warnings[0], /no longer accepted.*keeps its meaning/);
+    assert.match(warnings[0], /no longer accepted.*keeps its current meaning/);
 
     await schedules.create("old", code.work, fields);
     assert.match(warn.mock.calls[0].arguments[0], /Schedule "old": .*no longer accepted/);

@@ -26,7 +26,7 @@ describe("an untyped caller", () => {
     it(`that passes ${what} as the handler gets an error, and the engine keeps running`, async () => {
       await using engine = await createTestEngine({ services: [greeter, counter] });
       const handler = passed as unknown as typeof greeter.greet;
-      const refused = { code: "request-invalid", message: /is not a handler.* for example greeter\.greet/ };
+      const refused = { code: "request-invalid", message: /is not a handler.* such as greeter\.greet/ };
       await assert.rejects(engine.send(handler), refused);
       await assert.rejects(engine.call(handler), refused);
       assert.throws(() => engine.promise(handler, "key", "name"), refused);

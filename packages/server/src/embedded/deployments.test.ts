@@ -70,7 +70,10 @@ describe("an invocation", () => {
     await request(engine, { kind: "remove-deployment", id: world.v1, force: true });
     await engine.advance("2h");
     assert.equal(statusOf(engine, id), "paused");
-    assert.match(rowOf(engine, id).events.at(-1)?.message ?? "", /was removed\. Resume on another/);
+    assert.match(
+      rowOf(engine, id).events.at(-1)?.message ?? "",
+      /was removed\. Resume the invocation on another/,
+    );
     await request(engine, { kind: "resume", id, deployment: world.v2 });
     assert.deepEqual(await world.old.attach(), ["v1", "v2"]);
   });

@@ -82,7 +82,7 @@ for (const [name, order] of Object.entries(WAYS)) {
     const { bank, shipped, again, id } = await ran(t, order);
     assert.equal(await again(id, MENDED), "value");
     assert.equal(await again(id, MENDED), "value", "asking twice restarts once");
-    await assert.rejects(again(id, { ...FROM_FAILED, patch: { account: "bob" } }), /with another input/);
+    await assert.rejects(again(id, { ...FROM_FAILED, patch: { account: "bob" } }), /with a different input/);
     assert.deepEqual([bank.charged, shipped], [["ada"], [{ zip: "89073", town: "Ulm" }]]);
   });
 }
@@ -118,7 +118,7 @@ test("a list item can be corrected in place, but cannot take the position of one
   ]) {
     await assert.rejects(again(id, { ...FROM_FAILED, patch: { to } }), {
       code: "restart-unsafe",
-      message: /move items of \$\.to/,
+      message: /reorder the items of \$\.to/,
     });
     await assert.rejects(again(id, { action: "restart", fromCommand: 1, patch: { to } }), {
       code: "restart-point-invalid",
@@ -138,14 +138,17 @@ test("calls that differ only in their inputs are not given different inputs", as
   const { bank, send, again } = await ran(t, twice, null);
   bank.silent.add("ada");
   const id = await send(ORDER);
-  await assert.rejects(again(id, { action: "restart", patch: MENDED.patch }), /cannot be told from others/);
+  await assert.rejects(
+    again(id, { action: "restart", patch: MENDED.patch }),
+    /cannot be distinguished from others/,
+  );
 });
 
 test("a kept command with the old value is rejected, and one with a computed value pauses before anything runs", async (t) => {
   const plain = await ran(t, WAYS["a call that succeeded with the old input"]);
   await assert.rejects(
     plain.again(plain.id, { ...MENDED, fromCommand: 1 }),
-    /command 1 passes on what the edit changes/,
+    /command 1 passes a value that the edit changes/,
   );
   const computed = await ran(
     t,
@@ -194,27 +197,27 @@ const UNSAFE = {
       await bank.charge(ctx, order.account),
     ],
     OTHER_ACCOUNT,
-    /step `charge ada` is named after "ada"/,
+    /step `charge ada` may have taken effect, and its name contains "ada"/,
   ],
   "a call that has charged would go to another key": [
     (ctx, { account }, { wallet }) => ctx.call(wallet.charge, account),
     OTHER_ACCOUNT,
-    /wallet\/ada\/charge is named after "ada"/,
+    /wallet\/ada\/charge may have taken effect, and its name contains "ada"/,
   ],
   "a call that has charged would get another idempotency key": [
     (ctx, order, { parts }) => ctx.call(parts.charge, order, { idempotencyKey: `pay:${order.account}` }),
     OTHER_ACCOUNT,
-    /parts\/charge is named after "ada"/,
+    /parts\/charge may have taken effect, and its name contains "ada"/,
   ],
   "a callee would change its state again": [
     (ctx, order, { wallet }) => ctx.call(wallet.debit, order.account, order),
     MENDED,
-    /change the state `debits` again/,
+    /write the state `debits` again/,
   ],
   "a send with the old input is still to come": [
     (ctx, order, { parts }) => ctx.send(parts.charge, order, { delay: "1d" }),
     MENDED,
-    /is still under way with the old input/,
+    /is still in flight with the old input/,
   ],
   "what was sent has refunded its charge": [
     (ctx, order, { parts }) => ctx.send(parts.undone, order),
@@ -272,7 +275,7 @@ for (const [name, charge] of Object.entries({
     bank.silent.add("cy");
     const id = await send({ ...ORDER, account: "cy" });
     for (const fromCommand of ["failed", 0])
-      await assert.rejects(again(id, { ...OTHER_ACCOUNT, fromCommand }), /is named after "cy"/);
+      await assert.rejects(again(id, { ...OTHER_ACCOUNT, fromCommand }), /its name contains "cy"/);
     assert.deepEqual(bank.charged, ["bob", "cy"]);
   });
 }

@@ -31,10 +31,10 @@ export async function openOutbox(
   const intervalMs = interval === undefined ? OUTBOX_DEFAULTS.intervalMs : parseDuration(String(interval));
   if (typeof url !== "string" || typeof table !== "string" || intervalMs === undefined || intervalMs < 1)
     throw new TypeError(
-      'outbox takes { url, table?, interval? }, e.g. { url: "postgres://localhost/shop", interval: "200ms" }.',
+      'outbox must be { url, table?, interval? }, e.g. { url: "postgres://localhost/shop", interval: "200ms" }.',
     );
   if (largeIntegers !== "reject" && largeIntegers !== "accept")
-    throw new TypeError('outbox.largeIntegers takes "reject" or "accept".');
+    throw new TypeError('outbox.largeIntegers must be "reject" or "accept".');
   let told: ReturnType<Outbox["problems"]> = [];
   const onProblems = (problems: typeof told): void => {
     const lacks = (list: typeof told, code: string): boolean => list.every((one) => one.code !== code);

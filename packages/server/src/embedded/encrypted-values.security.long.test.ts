@@ -240,7 +240,7 @@ test("state that was swapped between two object keys in the engine cannot be dec
   assert.ok(outcome.ok);
   const { invocationId: id } = await world.client.send(vault.keep, "yours", "more");
   await until(() => world.status(id) === "paused", "the pause");
-  assert.match(world.reason(id), /state "kept" cannot be decrypted.*moved here from another place/s);
+  assert.match(world.reason(id), /state "kept" cannot be decrypted.*copied from another location/s);
 });
 
 test("two calls with the same idempotency key and input are one invocation, even though the input is encrypted", async (t) => {

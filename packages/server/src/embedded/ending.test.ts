@@ -33,7 +33,7 @@ describe("cancelling", () => {
       },
     },
     {
-      name: "waits for a step's next try",
+      name: "waits to retry a step",
       status: "backing-off",
       body: (ctx) =>
         ctx.run(

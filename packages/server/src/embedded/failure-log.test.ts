@@ -19,7 +19,7 @@ const shop = service("shop", {
   },
 });
 const MISSING =
-  /^attempt 1 failed: Service "mail" is not registered\. Pass it to the engine in `services`, with every/;
+  /^attempt 1 failed: Service "mail" is not registered\. Add it to the engine's `services`, which must include every/;
 
 describe("a service that is not in `services`", () => {
   for (const how of ["call", "send"] as const) {
@@ -106,7 +106,7 @@ it("a paused invocation is logged with the call that resumes it, including after
   const { invocationId } = await run(first).submit();
   await until(() => logged.length === 2, "it is logged");
   assert.match(logged[0] ?? "", /^attempt 1 failed: step "total": UnstorableValueError/);
-  assert.equal(logged[1], `paused until \`await engine.handle("${invocationId}").resume()\``);
+  assert.equal(logged[1], `paused; to resume, call \`await engine.handle("${invocationId}").resume()\``);
   await first.close();
 
   await using mended = await open(42);
@@ -115,7 +115,7 @@ it("a paused invocation is logged with the call that resumes it, including after
 });
 
 it("opening without a data directory throws an error that names the missing option", async () => {
-  await assert.rejects(Holdfast.open({ services: [mail] } as never), /^TypeError: dir takes the path/);
+  await assert.rejects(Holdfast.open({ services: [mail] } as never), /^TypeError: dir must be the path/);
 });
 
 it("a command that the engine rejects is logged before the pause", async () => {
@@ -131,6 +131,6 @@ it("a command that the engine rejects is logged before the pause", async () => {
   await engine.settle();
   assert.deepEqual(
     logged.map((message) => message.slice(0, 12)),
-    ["attempt 1 fa", "paused until"],
+    ["attempt 1 fa", "paused; to r"],
   );
 });

@@ -147,7 +147,7 @@ describe("a program that only waits", () => {
     assert.equal(await handle.output(), undefined);
     void handle.attach();
     await engine.close();
-    assert.match(warnings.join("\n"), /any more: 1\. If an `await` is missing/);
+    assert.match(warnings.join("\n"), /with 1 awaited result still pending.* Check for a missing `await`/);
   });
 
   it("stays alive until the awaited result arrives, and exits after it closes the engine", async () => {

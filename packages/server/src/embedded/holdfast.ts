@@ -94,7 +94,7 @@ export class Holdfast extends LocalClient {
    */
   static async open(options: HoldfastOptions): Promise<Holdfast> {
     if (typeof options.dir !== "string")
-      throw new TypeError('dir takes the path of the data directory, e.g. "./data".');
+      throw new TypeError('dir must be the path of the data directory, e.g. "./data".');
     await using opened = new AsyncDisposableStack();
     opened.defer(keepProcessAlive());
     const onWarning =
@@ -113,7 +113,8 @@ export class Holdfast extends LocalClient {
     });
     const versions = new VersionWatch(engine, {
       listedBy: "engine.unserved()",
-      onDefect: (error) => onWarning(`Open invocations could not be judged: ${String(error)}`),
+      onDefect: (error) =>
+        onWarning(`In-flight invocations could not be checked for compatibility: ${String(error)}`),
       // If there is a console, its server already reports every problem.
       ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
     });
@@ -224,7 +225,7 @@ export class Holdfast extends LocalClient {
   async backup({
     rateMax = Number.POSITIVE_INFINITY,
   }: { readonly rateMax?: number } = {}): Promise<PackedBackup> {
-    if (!(rateMax > 0)) throw new TypeError("rateMax takes a positive number of bytes per second.");
+    if (!(rateMax > 0)) throw new TypeError("rateMax must be a positive number of bytes per second.");
     return readableOnce(await backUp(this.engine, { keyPath: identityKeyPath(this.#parts.dir), rateMax }));
   }
 
@@ -241,8 +242,8 @@ export class Holdfast extends LocalClient {
     await this.#parts.running.disposeAsync();
     if (this.waiting > 0)
       this.#parts.onWarning(
-        `Results that are awaited while the engine closes, and do not come any more: ${this.waiting}. If an \`await\` is missing, ` +
-          "add it: in a block with `await using`, write `return await`. The work goes on when the directory is opened again",
+        `The engine closed with ${this.waiting} awaited ${this.waiting === 1 ? "result" : "results"} still pending, which will never arrive. Check for a missing \`await\`: ` +
+          "in a block with `await using`, write `return await`. The invocations resume when the directory is opened again",
       );
   }
 
@@ -254,7 +255,7 @@ export class Holdfast extends LocalClient {
 function drainMsOf({ drainTimeout = "10s" }: HoldfastOptions): number {
   const ms = typeof drainTimeout === "string" ? parseDuration(drainTimeout) : drainTimeout;
   if (typeof ms === "number" && ms >= 0) return ms;
-  throw new TypeError('drainTimeout takes a duration, e.g. "30s", or milliseconds.');
+  throw new TypeError('drainTimeout must be a duration, e.g. "30s", or a number of milliseconds.');
 }
 
 /**

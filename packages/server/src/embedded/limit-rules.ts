@@ -24,7 +24,7 @@ export function changesOf(rules: LimitRules): readonly LimitRuleChange[] {
     // A misspelled option would otherwise create a rule without any limit.
     const unknown = Object.keys(options ?? {}).find((name) => !NAMES.has(name));
     if (unknown !== undefined) {
-      const reason = `"${unknown}" is none of ${[...NAMES].join(", ")}`;
+      const reason = `unknown option "${unknown}"; expected one of ${[...NAMES].join(", ")}`;
       throw new HoldfastError("limit-rule-invalid", { reason, pattern });
     }
     const rule = options === null ? undefined : requireRule(pattern, options);

@@ -146,12 +146,13 @@ const KINDS: ReadonlySet<unknown> = new Set(["plain", "exclusive", "shared", "ru
 function requireRef(ref: unknown): void {
   const { service, handler, kind } = (ref ?? {}) as Partial<Record<keyof AnyHandlerRef, unknown>>;
   if (typeof service === "string" && typeof handler === "string" && KINDS.has(kind)) return;
-  const reason = "what was passed is not a handler: pass one of a definition, for example greeter.greet";
+  const reason =
+    "the argument is not a handler. Pass a handler from a service definition, such as greeter.greet";
   throw new HoldfastError(
     "request-invalid",
     { reason },
     {
-      hint: "The first argument is the handler to call. A workflow has its other handlers in `handlers`: signup.handlers.confirm.",
+      hint: "The first argument is the handler to call. A workflow's other handlers are under `handlers`, as in signup.handlers.confirm.",
     },
   );
 }
@@ -176,7 +177,7 @@ function requireKey({ service }: AnyHandlerRef, key: unknown): string {
   throw new HoldfastError(
     "key-missing",
     { service },
-    { hint: "Pass a non-empty string behind the handler, or return one from the workflow's key function." },
+    { hint: "Pass a non-empty string after the handler, or return one from the workflow's key function." },
   );
 }
 
@@ -232,7 +233,11 @@ export class LocalClient {
     requireRef(workflow);
     if (workflow.kind !== "run") {
       const reason = `"${workflow.service}" is not a workflow`;
-      throw new HoldfastError("request-invalid", { reason }, { hint: "Pass what `workflow` has returned." });
+      throw new HoldfastError(
+        "request-invalid",
+        { reason },
+        { hint: "Pass the definition that `workflow` returned." },
+      );
     }
     const { service, handler } = workflow;
     const run = { service, key: requireKey(workflow, key), ...requireScope(flow.scope) };

@@ -61,8 +61,8 @@ test("no port is opened unless the console is enabled", async () => {
 
 test("a non-loopback address requires a token, and the token is required for every request", async () => {
   await assert.rejects(open("open", { host: "0.0.0.0", port: 0, token: undefined }), {
-    message: /admin\.token is empty/,
-    hint: /^Give console a token/,
+    message: /admin\.token is not set/,
+    hint: /^Set console\.token/,
   });
   await using engine = await open("open", { port: 0, token: "sesame" });
   const url = `${engine.consoleUrl}/invocations`;
@@ -73,9 +73,12 @@ test("a non-loopback address requires a token, and the token is required for eve
 test("a port that is in use or an ineffective option fails startup and releases the directory", async () => {
   await using first = await open("first", { port: 0 });
   await assert.rejects(open("second", { port: Number(new URL(first.consoleUrl).port) }), /in use/);
-  await assert.rejects(open("second", true), /console takes options/);
+  await assert.rejects(open("second", true), /console must be an options object/);
   await assert.rejects(open("second", { prot: 1 }), /no option "prot"/);
-  await assert.rejects(open("second", { settings: { "retry.factor": 3 } }), /only a server reads/);
+  await assert.rejects(
+    open("second", { settings: { "retry.factor": 3 } }),
+    /applies only to a standalone server/,
+  );
   await using second = await open("second", { port: 0 });
   assert.match(await second.call(mail.send, "bo"), /^bo /);
 });

@@ -58,7 +58,7 @@ export async function openConsole(
   checkOpenAdmin(
     values,
     onWarning,
-    "Give console a token, or leave out its host. The environment is not read.",
+    "Set console.token, or omit console.host. Environment variables are ignored.",
   );
   for (const warning of config.warnings) onWarning(warning);
   const log = new ServerLog("warn", ({ message }) => onWarning(message));
@@ -81,11 +81,13 @@ export async function openConsole(
 /** Builds the configuration from the options. Environment variables belong to the application and are ignored. */
 function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
   if (typeof options !== "object" || options === null)
-    throw new TypeError("console takes options, e.g. { port: 9070 }.");
+    throw new TypeError("console must be an options object, e.g. { port: 9070 }.");
   const { port, host, token, settings = {}, ...rest } = options;
   const [unknown] = Object.keys(rest);
   if (unknown !== undefined)
-    throw new TypeError(`console has no option "${unknown}". It takes port, host, token and settings.`);
+    throw new TypeError(
+      `console has no option "${unknown}". Valid options are port, host, token and settings.`,
+    );
   const named = Object.entries({ "admin.port": port, "admin.host": host, "admin.token": token });
   const given = Object.fromEntries(named.filter(([, value]) => value !== undefined));
   const config = loadConfig({ arguments: { ...settings, ...given, data: dir } });
@@ -95,8 +97,8 @@ function configOf(options: ConsoleOptions, dir: string): LoadedConfig {
     "config-invalid",
     {},
     {
-      message: `console.settings has "${foreign}", which only a server reads`,
-      hint: `It takes the settings that begin with ${GROUPS.join(", ")}. The engine has the options settings and limits.`,
+      message: `console.settings contains "${foreign}", which applies only to a standalone server`,
+      hint: `console.settings accepts settings that start with ${GROUPS.join(", ")}. To configure the engine, use the options settings and limits.`,
     },
   );
 }

@@ -32,7 +32,10 @@ test(
     const { poison, ...others } = statuses;
     assert.equal(poison, "paused");
     assert.match(reason, /was running in each of the last \d+ crashes/);
-    assert.match(ended.stderr, /worker\/work\) was running in each of the last crashes and is paused/);
+    assert.match(
+      ended.stderr,
+      /worker\/work\) was paused because it was running during each of the recent crashes/,
+    );
     assert.deepEqual(new Set(Object.values(others)), new Set(["completed"]));
     assert.equal(Object.keys(others).length, OTHERS);
     assert.ok(crashes >= 2, `${crashes} crashes`);

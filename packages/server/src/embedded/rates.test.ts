@@ -46,7 +46,7 @@ describe("a rate limit", () => {
     await using r = await harness({ "handler:mail/*": { rate: "1/2s", burst: 2 } });
     const ids = [];
     for (const name of "abcde") ids.push(await r.send(name, {}, name === "b" ? r.mail.list : r.mail.send));
-    assert.equal(r.why(ids[4]), "third in the queue of rule `mail/*` (1/2s), about 6s");
+    assert.equal(r.why(ids[4]), "third in the queue of rule `mail/*` (1/2s), starts in about 6s");
     await r.engine.advance("10s");
     assert.deepEqual(r.times, [0, 0, 2_000, 4_000, 6_000]);
   });
@@ -152,7 +152,7 @@ describe("a handler rule", () => {
     await using r = await harness({}, (ctx) => ctx.run("wait", () => gate.pass()));
     for (const name of "ab") await r.send(name);
     await r.engine.setLimitRules({ "handler:mail/*": 2 });
-    assert.equal(r.why(await r.send("c")), "first in the queue of rule `mail/*` (2 at once)");
+    assert.equal(r.why(await r.send("c")), "first in the queue of rule `mail/*` (2 at a time)");
     gate.open();
   });
 
@@ -231,7 +231,7 @@ describe("call options", () => {
     await r.send("c", { singleton: "replace" });
     assert.match(
       r.why(await r.send("d", { singleton: "replace" })),
-      /^waits for the end of inv_\w+, which it replaces$/,
+      /^waiting for the completion of inv_\w+, which it replaces$/,
     );
     await r.engine.advance("1m");
     assert.deepEqual(
@@ -343,6 +343,6 @@ describe("a pause", () => {
     await r.engine.resumeCalls("handler:cart/a/d a/*");
     await r.engine.settle();
     assert.deepEqual(r.begun, ["bob", "a/d a"]);
-    await assert.rejects(r.engine.resumeCalls("handler:cart"), /no pause of its own/);
+    await assert.rejects(r.engine.resumeCalls("handler:cart"), /No pause is set directly/);
   });
 });

@@ -57,9 +57,9 @@ it("reports a read of the clock or of randomness, with its line number", async (
     "the clock outside of a step: Date()": () => Date(),
     "the clock outside of a step: process.hrtime()": () => process.hrtime(),
     "the clock outside of a step: process.hrtime.bigint()": () => process.hrtime.bigint(),
-    "chance outside of a step: Math.random()": () => Math.random(),
-    "chance outside of a step: crypto.randomUUID()": () => crypto.randomUUID(),
-    "chance outside of a step: randomUUID()": () => randomUUID(),
+    "a random value outside of a step: Math.random()": () => Math.random(),
+    "a random value outside of a step: crypto.randomUUID()": () => crypto.randomUUID(),
+    "a random value outside of a step: randomUUID()": () => randomUUID(),
   };
   const originals = () => [Date, Date.now, performance.now, Math.random, crypto.randomUUID, randomUUID];
   const before = originals();
@@ -97,7 +97,7 @@ it("reports the first call that differs, and any package that read the clock", a
   };
   await assert.rejects(
     outcome(counts),
-    /differs between two replays, first in call 2 of ctx:\n +recorded: run "attempt 2".*\n +now: +run "attempt 3".*\nIt depends on/,
+    /differs between two replays, starting at ctx call 2:\n +recorded: run "attempt 2".*\n +now: +run "attempt 3".*\nThe handler depends on/,
   );
 
   using directory = new TemporaryDirectory();
@@ -108,7 +108,7 @@ it("reports the first call that differs, and any package that read the clock", a
   assert.equal(await outcome((ctx: Context) => ctx.run("same", () => 1).finally(id)), 1);
   await assert.rejects(
     outcome((ctx: Context) => ctx.run(id(), () => {})),
-    /\nIt reads chance outside of a step: Math\.random\(\) in a package at replay-always\.process\.test\.ts:\d+\./,
+    /\nIt reads a random value outside of a step: Math\.random\(\) in a package at replay-always\.process\.test\.ts:\d+\./,
   );
 });
 
@@ -120,6 +120,6 @@ it("throws from settle if the test awaits no result, and rejects other values of
   await engine.close();
   await assert.rejects(
     createTestEngine({ services: [shop], replay: true as never }),
-    /replay takes "always"/,
+    /replay must be "always"/,
   );
 });

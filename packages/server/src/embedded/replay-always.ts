@@ -31,8 +31,8 @@ const { queueMicrotask } = globalThis;
 const FOREIGN_FRAME = /[/\\]node_modules[/\\]|\(?node:|<anonymous>\)?$/;
 
 const INSTEAD: Readonly<Record<OutsideRead["of"], string>> = {
-  "the clock": "Write `await ctx.date.now()`",
-  chance: "Write ctx.random() or ctx.uuid()",
+  "the clock": "Use `await ctx.date.now()`",
+  chance: "Use ctx.random() or ctx.uuid()",
 };
 
 /** Thrown when a handler is not deterministic on replay. */
@@ -149,11 +149,11 @@ export class ReplayAlways {
       const frames = callers();
       const own = frames.findIndex((frame) => !FOREIGN_FRAME.test(frame));
       const place = /([^/\\()\s]+:\d+):\d+\)?$/.exec(frames[own] ?? "")?.[1];
-      const text = `reads ${of} outside of a step: ${name}${own === 0 ? "" : " in a package"}${place === undefined ? "" : ` at ${place}`}`;
+      const text = `reads ${of === "chance" ? "a random value" : of} outside of a step: ${name}${own === 0 ? "" : " in a package"}${place === undefined ? "" : ` at ${place}`}`;
       if (own === 0)
         this.#find(
           start,
-          `${text}. A replay gets another value. ${INSTEAD[of]}, or read it inside of ctx.run.`,
+          `${text}. A replay gets a different value. ${INSTEAD[of]}, or read the value inside ctx.run.`,
         );
       else known.foreignRead = text;
     }
@@ -166,12 +166,12 @@ export class ReplayAlways {
       return;
     const cause =
       known.foreignRead === undefined
-        ? "It depends on something that is not recorded, such as a variable that a step sets, a global one, or the environment."
+        ? "The handler depends on a value that is not recorded, such as a variable set in a step, a global variable, or the environment."
         : `It ${known.foreignRead}.`;
     this.#find(
       start,
       [
-        `differs between two replays, first in call ${relatedCommandIndex} of ctx:`,
+        `differs between two replays, starting at ctx call ${relatedCommandIndex}:`,
         ...differenceOf(message),
         cause,
       ].join("\n"),

@@ -176,10 +176,7 @@ describe("restarting from the failed step", () => {
     const { newInvocationId = "", reason = "" } = await again(engine, first.invocationId);
     await engine.handle(newInvocationId).attach();
     assert.deepEqual(steps, ["look", "look"]);
-    assert.match(
-      reason,
-      /^the handler itself ended it, not a failed step, so it executes step `look` again$/,
-    );
+    assert.match(reason, /^the error came from the handler rather than a step, so step `look` runs again$/);
     await assert.rejects(again(engine, newInvocationId), {
       code: "restart-point-invalid",
       message: /did not fail/,
@@ -233,7 +230,7 @@ describe("restarting from the failed step", () => {
     await assert.rejects(engine.call(team.ask), /switch is broken/);
     site.broken.clear();
     const { newInvocationId = "", reason = "" } = await again(engine, first.invocationId);
-    assert.match(reason, /^the call of flow\/k\/run failed, and what it called goes on as well$/);
+    assert.match(reason, /^the call to flow\/k\/run failed; the invocations that it called also resume$/);
     const result = ["build", "switch"];
     assert.deepEqual(await engine.handle(newInvocationId).attach(), result);
     assert.deepEqual(await engine.call(team.ask), result);

@@ -33,7 +33,7 @@ test("the occurrences of an outage are skipped and counted when the next release
   await using engine = await outage(before, 5.5 * HOUR, [jobs(undefined).definition]);
   await engine.advance("3h");
   assert.deepEqual(await outcomes(engine, "jobs/work"), [
-    "skipped 5 times because the newest code no longer declares it",
+    "skipped 5 times because the latest code no longer declares the schedule",
   ]);
 });
 

@@ -38,7 +38,7 @@ test("code that drops a schedule ends it, a rollback restores it, and operator o
   const ended = await engine.schedules.get("jobs/work");
   assert.deepEqual(
     [ended.status, ended.reason, ended.next],
-    ["ended", "the newest code no longer declares it", []],
+    ["ended", "the latest code no longer declares the schedule", []],
   );
   engine = await engine.restart([second.definition]);
   const back = await engine.schedules.get("jobs/work");
@@ -54,11 +54,11 @@ test("code that drops a schedule ends it, a rollback restores it, and operator o
   await engine.close();
 });
 
-const SKIPPED = "skipped because the run ID had not ended";
-const WAITS = "waits for an earlier run";
+const SKIPPED = "skipped because run ID was still in flight";
+const WAITS = "waiting for an earlier run";
 
 for (const [overlap, expected] of Object.entries({
-  skip: ["ran, succeeded", "skipped 2 times because the run ID had not ended", "running"],
+  skip: ["ran, succeeded", "skipped 2 times because run ID was still in flight", "running"],
   "queue-one": ["ran, succeeded", "running", SKIPPED, WAITS],
   queue: ["ran, succeeded", "running", WAITS, WAITS],
   cancel: ["ran, cancelled", "ran, cancelled", "ran, cancelled", "running"],
@@ -127,7 +127,7 @@ test("jitter spreads out the runs of identical schedules, and keeps each run bef
   const delays = firsts.map(({ at, due }) => Date.parse(at) - Date.parse(due));
   assert.ok(new Set(delays).size === 20 && delays.every((ms) => ms >= 0 && ms < 600_000), String(delays));
   assert.equal(engine.runs.length, 40);
-  assert.equal((await engine.schedules.get("job-0")).reason, "it has no further time");
+  assert.equal((await engine.schedules.get("job-0")).reason, "the schedule has no more occurrences");
 });
 
 test("pauseOnFailure pauses a schedule, whose occurrences are then skipped, but it can still be run manually", async () => {
@@ -164,7 +164,7 @@ test("objects get the key and the scope, and each workflow run gets its own key"
   await engine.schedules.backfill("report/run", { from: "2030-01-02", to: "2030-01-02", again: true });
   assert.equal(
     (await outcomes(engine, "report/run")).at(-1),
-    "skipped because the workflow has the run ID for this time",
+    "skipped because the workflow already has run ID for this occurrence",
   );
 });
 
@@ -173,7 +173,7 @@ test("an occurrence whose handler is gone is reported as missed, with the reason
   await using engine = await before.restart([service("other", { work: async () => {} })]);
   await engine.advance("1h");
   assert.deepEqual(await outcomes(engine), [
-    'missed because the call was refused: Service "jobs" is not registered',
+    'missed because the call was rejected: Service "jobs" is not registered',
   ]);
   assert.equal((await engine.schedules.list({ missed: true })).items.length, 1);
 });
@@ -208,19 +208,19 @@ test("lists are paginated, with declared schedules first", async () => {
 test("an invalid schedule is rejected with the reason, both at run time and in code", async () => {
   await using engine = await started({ every: "1h" });
   for (const [options, message] of [
-    [{}, /either "cron" or "every"/],
+    [{}, /exactly one of "cron" and "every"/],
     [{ cron: "0 25 * * *" }, /Invalid value for hour: 25/],
     [{ cron: "0 0 30 2 *" }, /never fires/],
     [{ cron: "2030-05-01T00:00:00" }, /five, six, or seven/],
     [{ cron: "@daily", zone: "Berlin" }, /"Berlin" is not a time zone/],
-    [{ cron: "@daily", zone: "BST" }, /may mean several time zones/],
+    [{ cron: "@daily", zone: "BST" }, /can refer to several time zones/],
     [{ cron: "CRON_TZ=Europe/Berlin 0 2 * * *" }, /in the option "zone"/],
     [{ cron: "@every 5m" }, /in the option "every"/],
     [{ cron: "0 22-2 * * *" }, /cannot wrap around/],
-    [{ every: "10ms" }, /at least a second/],
-    [{ every: "1d", zone: "UTC" }, /interval has no "zone"/],
-    [{ every: "1d", end: "2031-01-01T08:00" }, /a time with its zone/],
-    [{ every: "1d", key: "a" }, /takes no "key"/],
+    [{ every: "10ms" }, /at least one second/],
+    [{ every: "1d", zone: "UTC" }, /"zone" cannot be used with "every"/],
+    [{ every: "1d", end: "2031-01-01T08:00" }, /a time with a UTC offset/],
+    [{ every: "1d", key: "a" }, /does not accept a "key"/],
     [{ every: "1d", overlapp: "skip" }, /did you mean "overlap"/],
   ]) {
     await assert.rejects(engine.schedules.create("other", engine.work, options), { message });
@@ -228,7 +228,7 @@ test("an invalid schedule is rejected with the reason, both at run time and in c
   }
   await assert.rejects(
     engine.schedules.create("other", engine.work, { every: "1h", end: "2020-01-01" }),
-    /have passed/,
+    /no future occurrences/,
   );
   await assert.rejects(engine.schedules.create("job", engine.work, { every: "2h" }), {
     code: "schedule-exists",

@@ -74,7 +74,7 @@ describe("a custom check that fails later", () => {
   for (const [name, schemaOf, field] of [
     ["throws", (isLater) => byHand((value) => (isLater ? fail(new TypeError("gone")) : { value })), 1],
     [
-      "throws for good",
+      "throws a terminal error",
       changed((isLater) => z.any().refine(() => !isLater || fail(new TerminalError("gone")))),
       1,
     ],
@@ -150,7 +150,7 @@ describe("a schema that never completes", () => {
       await engine.advance("61s");
       assert.match(
         rowOf(engine, run.invocationId).lastFailure?.message ?? "",
-        new RegExp(`schema of ${name} .* 60 s`),
+        new RegExp(`schema validation of ${name} .* 60 s`),
       );
       await run.cancel();
       await engine.advance("61s");
@@ -205,7 +205,7 @@ it("a waiting call that a handwritten schema rejects after a restart pauses, not
   assert.equal(statusOf(engine, missing.invocationId), "paused");
   assert.match(
     rowOf(engine, missing.invocationId).lastFailure?.message ?? "",
-    /never have fitted.*cancel the call/,
+    /invalid from the start.*cancel the invocation/,
   );
 });
 

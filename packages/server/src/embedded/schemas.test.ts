@@ -68,7 +68,7 @@ async function withoutNotes(services: readonly Servable[]) {
 }
 
 describe("a schema runs once", () => {
-  for (const kind of ["at once", "later"]) {
+  for (const kind of ["immediately", "later"]) {
     it(`for the input, signals, awakeables and promises, if it completes ${kind}`, async () => {
       let runs = 0;
       const counted = Ticket.refine(

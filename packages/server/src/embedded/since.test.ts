@@ -196,6 +196,6 @@ describe("ctx.since", () => {
       async (ctx) => (await ctx.sleep("1h"), ctx.since("")),
     );
     await engine.advance("2h");
-    assert.match(rowOf(engine, id).lastFailure.message, /ctx.since takes the name of a change/);
+    assert.match(rowOf(engine, id).lastFailure.message, /ctx.since requires a change name/);
   });
 });

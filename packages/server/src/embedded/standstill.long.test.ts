@@ -45,9 +45,12 @@ async function start() {
 // The warning takes real time, so these tests run concurrently.
 describe("a call that is awaited while the clock is stopped", { concurrency: true }, () => {
   for (const [how, expected] of [
-    ["fail", /^waits for its next attempt, due in [23]s, but the test's clock stands still\. Move it: await/],
-    ["step", /^waits for the step "ask", which failed 1 time: .*not yet, due in [23]s, but the test's clock/],
-    ["sleep", /^waits for a sleep, due in 3d, but .* Move it: await engine\.advance\("3d"\)$/],
+    [
+      "fail",
+      /^waiting for its next attempt, due in [23]s, but the test clock is not advancing\. To advance it, call: await/,
+    ],
+    ["step", /^waiting for the step "ask", which failed 1 time: .*not yet, due in [23]s, but the test clock/],
+    ["sleep", /^waiting for a sleep, due in 3d, but .* To advance it, call: await engine\.advance\("3d"\)$/],
   ] as const) {
     it(`warns how far to advance the clock (${how}), and that amount is enough`, async () => {
       const { engine, warnings } = await start();
@@ -88,7 +91,7 @@ describe("a call that is awaited while the clock is stopped", { concurrency: tru
     await until(() => warnings.length > 0);
     assert.match(
       warnings[0] ?? "",
-      /^a test awaits this, but it waits for someone to resume, .*token has expired/,
+      /^a test is awaiting this invocation, which is waiting for an operator to resume, .*token has expired/,
     );
   });
 

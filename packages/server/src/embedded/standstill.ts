@@ -95,10 +95,11 @@ export class StandstillWarning {
   }
 
   #textOf({ row, wait }: Obstacle): string {
-    if (wait.until === undefined) return `a test awaits this, but it waits for ${wait.detail}`;
+    if (wait.until === undefined)
+      return `a test is awaiting this invocation, which is waiting for ${wait.detail}`;
     const what = row.status === "backing-off" ? "its next attempt" : wait.detail;
     const seconds = Math.max(1, Math.ceil((Date.parse(wait.until) - this.#clock.now()) / 1_000));
     const by = formatDuration(seconds * 1_000);
-    return `waits for ${what}, due in ${by}, but the test's clock stands still. Move it: await engine.advance("${by}")`;
+    return `waiting for ${what}, due in ${by}, but the test clock is not advancing. To advance it, call: await engine.advance("${by}")`;
   }
 }

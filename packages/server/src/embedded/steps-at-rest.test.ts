@@ -128,7 +128,7 @@ describe("a step that timed out in an earlier attempt", () => {
     );
     await using _ = engine;
     await engine.advance("2h");
-    await assert.rejects(outcome(), /failed 2 times/);
+    await assert.rejects(outcome(), /failed after 2 attempts/);
     assert.deepEqual(undone, [undefined]);
   });
 });

@@ -111,7 +111,7 @@ describe("a step", () => {
       engine = await engine.restart();
     }
     await engine.advance("1m");
-    await assert.rejects(engine.handle(invocationId).attach(), /failed 5 times/);
+    await assert.rejects(engine.handle(invocationId).attach(), /failed after 5 attempts/);
     assert.equal(executions, 5);
     await engine.close();
   });
@@ -136,7 +136,7 @@ describe("a step", () => {
     await started.engine.advance("1m");
     assert.equal(
       await started.outcome(),
-      'step "hopeless" failed 3 times, at last with: RangeError: no such region',
+      'step "hopeless" failed after 3 attempts: RangeError: no such region',
     );
   });
 

@@ -73,10 +73,10 @@ test("a tags function that throws or returns an invalid tag is logged, and does 
     tags: (order) => ({ customer: order.customer.id, note: order.note }),
   });
   assert.deepEqual(await seen({ note: "n" }), [{ note: "n" }, { note: "n" }]);
-  assert.match(lines.join(), /the function `tags` failed/);
+  assert.match(lines.join(), /the `tags` function failed/);
   for (const note of ["x".repeat(257), { a: 1 }])
     assert.deepEqual(await seen({ ...ada, note }), [{ customer: "ada" }, { customer: "ada" }]);
-  assert.match(lines.join(), /the tag "note" is left out/);
+  assert.match(lines.join(), /ignoring the tag "note"/);
   const late = await shopWith(t, { tags: () => Promise.reject(new Error("no")) });
   assert.deepEqual(await late.seen(ada), [undefined, undefined]);
 });

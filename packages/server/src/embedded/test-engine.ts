@@ -251,7 +251,7 @@ export class TestEngine extends LocalClient {
   async advance(by: number | string): Promise<void> {
     const ms = typeof by === "number" ? by : parseDuration(by);
     if (ms === undefined || !Number.isFinite(ms))
-      throw new RangeError(`Not a duration: "${by}". Write for example "90s", "3d" or "1h30m"`);
+      throw new RangeError(`Invalid duration "${by}". Use a value such as "90s", "3d" or "1h30m"`);
     const until = this.clock.now() + ms;
     await this.#whenIdle();
     while (this.clock.step(until)) await this.#whenIdle();
@@ -288,7 +288,7 @@ export class TestEngine extends LocalClient {
 function replaysOf({ replay }: { readonly replay?: unknown }): ReplayAlways | undefined {
   if (replay === undefined) return undefined;
   if (replay === "always") return new ReplayAlways();
-  throw new TypeError('replay takes "always", or is left out.');
+  throw new TypeError('replay must be "always" or omitted.');
 }
 
 function endpointsFor(

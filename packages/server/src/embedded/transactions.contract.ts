@@ -284,14 +284,14 @@ export function transactionContract(kind) {
       const nothing = () => {};
       for (const [handler, words] of [
         [async (ctx) => void transaction(ctx, db, "t", nothing), /never been awaited/],
-        [(ctx) => transaction(ctx, {}, "t", nothing), /takes a pool of pg/],
-        [(ctx) => transaction(db, ctx, "t", nothing), /takes the ctx/],
+        [(ctx) => transaction(ctx, {}, "t", nothing), /requires a pg or mysql2/],
+        [(ctx) => transaction(db, ctx, "t", nothing), /requires a handler's ctx/],
         [(ctx) => transaction(ctx, db, nothing), /a name and a function/],
         [
           (ctx) => transaction(ctx, db, "t", nothing, { isolationLevel: "; DROP" }),
-          /isolationLevel is one of/,
+          /isolationLevel must be one of/,
         ],
-        [(ctx) => transaction(ctx, db, "t", () => ctx.sleep("1s")), /inside the function/],
+        [(ctx) => transaction(ctx, db, "t", () => ctx.sleep("1s")), /inside a ctx\.run step/],
       ])
         assert.match(await outcome(handler), words);
     });

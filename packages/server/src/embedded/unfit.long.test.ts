@@ -53,7 +53,7 @@ const changes = {
   "another schema": [
     order("pay", { input: z.object({ sum: z.string() }) }),
     order("pay", { input: z.object({ sum: z.number() }) }),
-    /does not fit the new schema/,
+    /does not match the new schema/,
   ],
 };
 
@@ -73,7 +73,7 @@ for (const [name, [before, after, reason]] of Object.entries(changes)) {
       assert.equal(rowOf(engine, id).status, "suspended");
       assert.match(
         warnings.join(),
-        /^1 invocation waits for a version that nobody serves \(code does not fit\)/,
+        /^1 invocation is waiting for an unavailable code version \(incompatible code\)/,
       );
       assert.match(await engine.metrics(), /^holdfast_unserved_invocations\{cause="mismatch"\} 1$/m);
       await go(engine, id);

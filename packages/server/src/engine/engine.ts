@@ -378,8 +378,8 @@ export class Engine implements EngineAccess {
     const { failure, isFull, isSlow, logTrouble, checkpointFailure, refusal } = this.#processor;
     const slow =
       logTrouble === undefined
-        ? "The disk, or the shared log, is slow"
-        : `The shared log takes no entries (${logTrouble})`;
+        ? "The disk or the shared log is slow"
+        : `The shared log is not accepting writes (${logTrouble})`;
     const unreachable: string[] = [];
     const deploymentRefusals = new Map<string, string>();
     for (const [id, { wire }] of this.#wires) {
@@ -388,11 +388,11 @@ export class Engine implements EngineAccess {
       if (wire.refusal !== undefined) deploymentRefusals.set(id, wire.refusal);
     }
     const trouble = isFull
-      ? "The disk, or the shared log, is full, or the process may open no more files: nothing new is accepted"
+      ? "The disk or the shared log is full, or the process has too many open files: new work is rejected"
       : isSlow
-        ? `${slow}: what was accepted seconds ago is not durable yet`
+        ? `${slow}: recent writes have been pending for several seconds`
         : checkpointFailure !== undefined
-          ? `The checkpoint cannot be written and is tried again: ${checkpointFailure}`
+          ? `The checkpoint could not be written and will be retried: ${checkpointFailure}`
           : undefined;
     const status = failure !== undefined ? "failed" : trouble !== undefined ? "degraded" : "ok";
     const reason = failure?.message ?? trouble;
@@ -477,10 +477,13 @@ export class Engine implements EngineAccess {
     if (known !== undefined) return known.wire;
     const row = this.tables.deployments.get(deployment);
     if (row === undefined)
-      return { isGone: true, reason: `Deployment ${deployment} was removed. Resume on another one` };
+      return {
+        isGone: true,
+        reason: `Deployment ${deployment} was removed. Resume the invocation on another deployment`,
+      };
     const wire = this.#makeWire(row);
     if (wire === undefined) {
-      const reason = `Deployment ${deployment} is the program that opened this directory with its handlers, and that is not running here. Run it again, or resume on another deployment`;
+      const reason = `Deployment ${deployment} belongs to an application that embeds the engine, and that application is not running. Start it again, or resume the invocation on another deployment`;
       return { isGone: false, reason };
     }
     this.#wires.set(deployment, { address: addressOf(row), wire });

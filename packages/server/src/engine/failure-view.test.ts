@@ -19,7 +19,7 @@ test("operators see which steps could not be undone", async () => {
   const result = engine.engine.tables.invocations.get(invocationId)?.result;
   assert.ok(result?.kind === "failure");
   const { message, hint } = failureInfo(result.failure);
-  assert.deepEqual([message, hint], ["no flight", "Not undone, and left as it is:\nhotel: too late"]);
+  assert.deepEqual([message, hint], ["no flight", "Steps that were not undone:\nhotel: too late"]);
 });
 
 test("operators see a failure's cause if its message does not include it", async () => {
@@ -37,7 +37,7 @@ test("operators see a failure's cause if its message does not include it", async
   };
   assert.deepEqual(await shown(trips.book), ["no flight", "Cause: fetch failed; refused"]);
   assert.deepEqual(await shown(trips.ask), [
-    'step "ask" failed once, at last with: TypeError: fetch failed (cause: refused)',
+    'step "ask" failed after 1 attempt: TypeError: fetch failed (cause: refused)',
     undefined,
   ]);
 });

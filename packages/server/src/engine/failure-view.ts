@@ -30,7 +30,7 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
   const causes = storedCauses(failure.message, own("cause"));
   const hints = [
     ...(causes === undefined ? [] : [`Cause: ${short(causes)}`]),
-    ...(notUndone === undefined ? [] : [`Not undone, and left as it is:\n${short(notUndone)}`]),
+    ...(notUndone === undefined ? [] : [`Steps that were not undone:\n${short(notUndone)}`]),
   ];
   const isLong = [failure.message, stacktrace, notUndone].some((text = "") => text.length > lengthMax);
   return {

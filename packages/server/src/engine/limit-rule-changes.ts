@@ -47,7 +47,7 @@ export function requireRule(
   const isDescribed = typeof description === "string" && description.length <= DESCRIPTION_CHARACTERS_MAX;
   const limits = isDescribed
     ? readRuleLimits(pattern, given)
-    : `description takes a text of up to ${DESCRIPTION_CHARACTERS_MAX} characters`;
+    : `description must be a string of at most ${DESCRIPTION_CHARACTERS_MAX} characters`;
   if (typeof limits !== "string") return { ...limits, description, disabled: disabled === true };
   const hint = "For example: concurrency 20, rate 100/1s, burst 20, weight 3.";
   throw new HoldfastError("limit-rule-invalid", { reason: limits, pattern }, { hint });
@@ -79,7 +79,7 @@ export async function pauseRule(engine: Proposer, pattern: string, pause: Pause)
     known === undefined ? null : known.afterPause === undefined ? plainOf(known) : known.afterPause;
   const rule = pauseOf(before, description, pause.refuse);
   const [paused] = await propose(engine, [{ pattern, rule, expectedVersion: known?.version ?? 0 }]);
-  if (paused === undefined) throw new Error("A rule was set, and is not there");
+  if (paused === undefined) throw new Error("The rule was not found after it was set");
   return paused;
 }
 
@@ -98,8 +98,8 @@ export async function resumeRule(engine: Proposer, pattern: string): Promise<Lim
 function notPaused({ limitRules }: Tables, pattern: string): HoldfastError {
   const paused = [...limitRules.values()].filter(({ concurrency }) => concurrency === 0).slice(0, 10);
   const names = paused.map((rule) => shownPattern(rule.pattern)).join(", ");
-  const hint = paused.length === 0 ? "Nothing is paused." : `Paused are: ${names}.`;
-  const message = `${shownPattern(pattern)} has no pause of its own`;
+  const hint = paused.length === 0 ? "Nothing is paused." : `Currently paused: ${names}.`;
+  const message = `No pause is set directly on ${shownPattern(pattern)}`;
   return new HoldfastError("limit-rule-not-found", { pattern }, { message, hint });
 }
 

@@ -32,23 +32,25 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
   const because = rule.description === "" ? "" : `: ${rule.description.replaceAll(/\s+/g, " ")}`;
   if (rule.concurrency === 0)
     return {
-      detail: `the end of the pause of "${name}"${because}`,
+      detail: `the pause of "${name}" to end${because}`,
       sentence: `${place}, which is paused${because}`,
     };
   const allows = allowedBy(wait);
-  const what = wait.isFull ? `a concurrency slot in ${scope ?? name}` : `its turn in ${scope ?? name}`;
+  const what = wait.isFull
+    ? `a concurrency slot in ${scope ?? name}`
+    : `rate limit capacity in ${scope ?? name}`;
   const detail = `${what}: the rule "${name}" allows ${allows}`;
   if (startAt === undefined) return { detail, sentence: `${place} (${allows})` };
   const time = formatDuration(Math.max(1, Math.round((startAt - now) / 1_000)) * 1_000, 2);
   return {
     detail,
     until: startAt,
-    sentence: `${place} (${allows}), ${wait.isFull ? "at least" : "about"} ${time}`,
+    sentence: `${place} (${allows}), starts in ${wait.isFull ? "at least" : "about"} ${time}`,
   };
 }
 
 function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {
-  return isFull || rate === undefined ? `${concurrency} at once` : rateText(rate);
+  return isFull || rate === undefined ? `${concurrency} at a time` : rateText(rate);
 }
 
 /** Returns true if a newer call in its group can still supersede this scheduled call. */
@@ -61,7 +63,7 @@ function outsideOfQueues(tables: Tables, row: Readonly<Invocation>): LimitWaitTe
   const key = groupKeyOf(row);
   const group = key === undefined ? undefined : tables.groups.get(key);
   if (group?.next !== row.id)
-    return { detail: "its turn under the limit rules", sentence: "waits for its turn" };
-  const detail = `the end of ${group.active}, which it replaces`;
-  return { detail, sentence: `waits for ${detail}`, invocationId: group.active };
+    return { detail: "capacity under the limit rules", sentence: "waiting for capacity" };
+  const detail = `the completion of ${group.active}, which it replaces`;
+  return { detail, sentence: `waiting for ${detail}`, invocationId: group.active };
 }

@@ -51,16 +51,16 @@ const flow = workflow("flow", { promises: { upload: z.string() } }, async (ctx, 
 });
 
 for (const [how, expected] of [
-  ["limit", /^sleeps, wakes in 3s$/],
-  ["race", /^sleeps, wakes in 3s; sleeps, wakes in 23h 59m$/],
-  ["signal", /^waits for signal `go` since 1s; sleeps, wakes in 1m$/],
-  ["awakeable", /^waits for awakeable sign_1[-\w]+ since 1s$/],
-  ["step", /^step `pay` failed once, next try in 1s: Error: no$/],
+  ["limit", /^sleeping, wakes in 3s$/],
+  ["race", /^sleeping, wakes in 3s; sleeping, wakes in 23h 59m$/],
+  ["signal", /^waiting for signal `go` \(1s so far\); sleeping, wakes in 1m$/],
+  ["awakeable", /^waiting for awakeable sign_1[-\w]+ \(1s so far\)$/],
+  ["step", /^step `pay` failed once, next attempt in 1s: Error: no$/],
 ] as const) {
   test(`${how}: a running handler is reported as waiting for the last operation that it awaited`, async () => {
     await using engine = await createTestEngine({ services: [flow], log: () => {} });
     const { invocationId: id } = await engine.send(flow, "k", how);
-    assert.match(await waits(engine, id), /^waits for promise `upload` since 1s/);
+    assert.match(await waits(engine, id), /^waiting for promise `upload` \(1s so far\)/);
     await engine.advance("1s");
     await engine.promise(flow, "k", "upload").resolve("etag");
     assert.match(await waits(engine, id), expected);
@@ -80,11 +80,11 @@ test("the sentence names two of several waits, and is the same for a suspended a
   const running = await waits(engine, id);
   assert.match(
     running,
-    /^waits for the result of inv_\w+ since 1s; waits for the result of inv_\w+ since 1s; and 1 more$/,
+    /^waiting for the result of inv_\w+ \(1s so far\); waiting for the result of inv_\w+ \(1s so far\); and 1 more$/,
   );
   await engine.advance("2m");
   assert.equal(rowOf(engine, id).status, "suspended");
-  assert.equal(await waits(engine, id), running.replaceAll("since 1s", "since 2m"));
+  assert.equal(await waits(engine, id), running.replaceAll("1s so far", "2m so far"));
 });
 
 test("invocations that left a queue early are not counted as ahead", async () => {
@@ -96,9 +96,9 @@ test("invocations that left a queue early are not counted as ahead", async () =>
   const held = `in the queue of \`counter/k\`, held by ${holder} for 3m`;
   assert.equal(await waits(engine, last), `fourth ${held}`);
   await engine.handle(second).cancel();
-  assert.equal(await waits(engine, last), `third at most ${held}`);
+  assert.equal(await waits(engine, last), `third or earlier ${held}`);
   await engine.engine.propose({ kind: "pause", id: holder });
-  assert.match(await waits(engine, holder), /^paused since 1s: Paused by request$/);
+  assert.match(await waits(engine, holder), /^paused 1s ago: Paused by request$/);
 });
 
 test("a failing handler is reported as retrying, unless no process serves its deployment", async () => {
@@ -109,12 +109,12 @@ test("a failing handler is reported as retrying, unless no process serves its de
   });
   await using engine = await createTestEngine({ services: [fails], log: () => {} });
   const { invocationId: id } = await engine.send(fails.again);
-  assert.match(await waits(engine, id), /^failed once, next try in \d+s: (Error: )?connection refused$/);
+  assert.match(await waits(engine, id), /^failed once, next attempt in \d+s: (Error: )?connection refused$/);
   const row = rowOf(engine, id);
   const context = await waitContextOf(engine.engine, [row]);
   const reason = reasonFor({ ...context, unreachable: new Set([row.deployment ?? ""]) }, row);
   assert.equal(reason?.kind, "no-process");
-  assert.match(reason.text, /^no handler process serves deployment dp_\w+ at in-process:/);
+  assert.match(reason.text, /^deployment dp_\w+ is unreachable at in-process:/);
 });
 
 test("all failures of a step with its own retry policy are counted", async () => {
@@ -135,7 +135,7 @@ test("all failures of a step with its own retry policy are counted", async () =>
   await engine.advance("5m");
   const sentence = await waits(engine, id);
   assert.ok(tries > 5);
-  assert.match(sentence, new RegExp(`^step \`ask\` failed ${tries} times, next try in`));
+  assert.match(sentence, new RegExp(`^step \`ask\` failed ${tries} times, next attempt in`));
 });
 
 test("a position in a long queue is shown as a numeral", async () => {

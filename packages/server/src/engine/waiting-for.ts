@@ -76,11 +76,11 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
         {
           info: {
             kind: "timer",
-            detail: "its start",
+            detail: "its start time",
             since: iso(row.createdAt),
             until: iso(row.scheduledAt),
           },
-          sentence: `starts ${comes(row.scheduledAt, now)}${canBeSuperseded(context.tables, row) ? ", unless a newer call of its group comes" : ""}`,
+          sentence: `starts ${comes(row.scheduledAt, now)}${canBeSuperseded(context.tables, row) ? ", unless a newer call in its group replaces it" : ""}`,
         },
       ];
     case "queued":
@@ -146,7 +146,7 @@ function retryWait(row: Readonly<Invocation>, now: number): Wait {
       since: iso(failure?.at ?? row.modifiedAt),
       until: iso(row.nextRetryAt),
     },
-    sentence: `${isInterrupted ? "was interrupted" : failed}, next try ${comes(row.nextRetryAt, now)}: ${message}`,
+    sentence: `${isInterrupted ? "interrupted" : failed}, next attempt ${comes(row.nextRetryAt, now)}: ${message}`,
   };
 }
 
@@ -164,7 +164,7 @@ function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   const holder = object?.holder === undefined ? undefined : tables.invocations.get(object.holder);
   const { ahead, isExact } = object === undefined ? NOBODY_AHEAD : aheadOf(object, row.inboxSeq);
   const others = `, behind ${isExact ? "" : "at most "}${ahead} ${ahead === 1 ? "other" : "others"}`;
-  const place = `${ordinal(ahead + 1)}${isExact ? "" : " at most"} in the queue of \`${service}/${key}\``;
+  const place = `${ordinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
   const held = holder === undefined ? "" : `, held by ${holder.id} for ${lasted(heldSince(holder), now)}`;
   return {
     info: {
@@ -209,13 +209,13 @@ function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Inv
   const wait = (detail: string, sentence = detail): Wait[] => [
     { info: { kind: "deployment", detail, since: iso(row.modifiedAt) }, sentence },
   ];
-  if (deployment === undefined) return wait("no deployment serves it");
+  if (deployment === undefined) return wait("no deployment serves the handler");
   const known = tables.deployments.get(deployment);
   if (known === undefined) return wait(`deployment ${deployment} was removed`);
   if (!unreachable.has(deployment)) return [];
   return wait(
-    `deployment ${deployment} cannot be reached`,
-    `no handler process serves deployment ${deployment} at ${known.url}`,
+    `deployment ${deployment} is unreachable`,
+    `deployment ${deployment} is unreachable at ${known.url}`,
   );
 }
 
@@ -250,7 +250,7 @@ function operationWait(operation: OpenOperation, now: number): Wait {
   const { kind } = operation;
   const detail = listed(operation.detail);
   const since = iso(operation.since);
-  const long = `since ${lasted(operation.since, now)}`;
+  const long = `(${lasted(operation.since, now)} so far)`;
   switch (kind) {
     case "sleep": {
       const due = operation.timer === "" ? undefined : timerDue(operation.timer);
@@ -261,7 +261,7 @@ function operationWait(operation: OpenOperation, now: number): Wait {
           since,
           ...(due === undefined ? {} : { until: iso(due) }),
         },
-        sentence: due === undefined ? `sleeps ${long}` : `sleeps, wakes ${comes(due, now)}`,
+        sentence: due === undefined ? `sleeping ${long}` : `sleeping, wakes ${comes(due, now)}`,
       };
     }
     case "call":
@@ -269,13 +269,13 @@ function operationWait(operation: OpenOperation, now: number): Wait {
       const attached = kind === "call" ? "" : ", to which it is attached";
       return {
         info: { kind: "call", detail: `the result of ${detail}${attached}`, since, invocationId: detail },
-        sentence: `waits for the result of ${detail}${attached} ${long}`,
+        sentence: `waiting for the result of ${detail}${attached} ${long}`,
       };
     }
     case "promise":
       return {
         info: { kind: "promise", detail: `the promise "${detail}"`, since, name: detail },
-        sentence: `waits for promise \`${detail}\` ${long}`,
+        sentence: `waiting for promise \`${detail}\` ${long}`,
       };
     case "run":
       return stepWait(operation, now);
@@ -288,7 +288,7 @@ function stepWait(operation: OpenOperation, now: number): Wait {
   if (failures === 0) {
     return {
       info: { kind: "step", detail: `the step "${detail}"`, since: iso(since) },
-      sentence: `executes step \`${detail}\` since ${lasted(since, now)}`,
+      sentence: `running step \`${detail}\` (${lasted(since, now)} so far)`,
     };
   }
   return {
@@ -299,13 +299,13 @@ function stepWait(operation: OpenOperation, now: number): Wait {
       // If the time has passed, the step may be executing again.
       ...(nextTryAt <= now ? {} : { until: iso(nextTryAt) }),
     },
-    sentence: `step \`${detail}\` failed ${times(failures)}, next try ${comes(nextTryAt, now)}: ${short(lastFailure)}`,
+    sentence: `step \`${detail}\` failed ${times(failures)}, next attempt ${comes(nextTryAt, now)}: ${short(lastFailure)}`,
   };
 }
 
 function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: number): Wait[] {
   const since = iso(row.modifiedAt);
-  const long = `since ${lasted(row.modifiedAt, now)}`;
+  const long = `(${lasted(row.modifiedAt, now)} so far)`;
   const waits: Wait[] = [];
   for (const index of awaiting.signals) {
     // Lower indexes are reserved for the engine's own signals, such as cancel, which a handler does not await.
@@ -313,14 +313,14 @@ function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: numb
     const awakeableId = formatAwakeableId(row.id, index);
     waits.push({
       info: { kind: "awakeable", detail: `the awakeable ${awakeableId}`, since, awakeableId },
-      sentence: `waits for awakeable ${awakeableId} ${long}`,
+      sentence: `waiting for awakeable ${awakeableId} ${long}`,
     });
   }
   for (const [whole] of awaiting.namedSignals) {
     const name = listed(whole);
     waits.push({
       info: { kind: "signal", detail: `the signal "${name}"`, since },
-      sentence: `waits for signal \`${name}\` ${long}`,
+      sentence: `waiting for signal \`${name}\` ${long}`,
     });
   }
   return waits;
@@ -331,9 +331,9 @@ function pauseWait(row: Readonly<Invocation>, now: number): Wait {
   return {
     info: {
       kind: "operator",
-      detail: `someone to resume, cancel or kill it: ${listed(why ?? "it is paused")}`,
+      detail: `an operator to resume, cancel or kill it: ${listed(why ?? "it is paused")}`,
       since: iso(row.modifiedAt),
     },
-    sentence: `paused since ${lasted(row.modifiedAt, now)}${why === undefined ? "" : `: ${short(why)}`}`,
+    sentence: `paused ${lasted(row.modifiedAt, now)} ago${why === undefined ? "" : `: ${short(why)}`}`,
   };
 }

@@ -176,7 +176,10 @@ function healthOf(
   if (isRolledBack) return { health: "rolled-back", healthReason: `it was rolled back; ${evidence}` };
   if (failing !== undefined) return { health: "failing", healthReason: evidence };
   if (mayBeRolledBack)
-    return { health: "unproven", healthReason: "it may have been rolled back before the history began" };
+    return {
+      health: "unproven",
+      healthReason: "it may have been rolled back before release history was recorded",
+    };
   if (handlers.some(({ verdict }) => verdict === "healthy"))
     return { health: "healthy", healthReason: evidence };
   const isWaiting = handlers.some(({ outcomes }) => outcomes.suspended > calls.failed + calls.stalled);
@@ -195,11 +198,11 @@ function evidenceOf({ reconstructed }: StoredRelease, handlers: readonly Handler
   if (calls.succeeded > 0)
     return `${numberText(calls.succeeded)} of ${counted(totalOf(calls), "call")} succeeded`;
   const parts = [
-    ...(waiting > 0 ? [`${counted(waiting, "call")} reached a wait`] : []),
+    ...(waiting > 0 ? [`${counted(waiting, "call")} ran until a wait`] : []),
     ...(totalOf(calls) > 0 ? [`${counted(totalOf(calls), "call")} failed`] : []),
   ];
   if (parts.length > 0) return `${parts.join(", ")}, and none has succeeded yet`;
   return reconstructed
-    ? "no call from before the history began is still stored"
-    : "no call has finished on it";
+    ? "its calls predate the release history and are no longer stored"
+    : "no call has completed on it";
 }

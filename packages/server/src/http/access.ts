@@ -47,18 +47,22 @@ export function checkAccess(rules: AccessRules, req: HttpRequest): void {
   if (req.forwarded !== undefined) return;
   const { host } = req.headers;
   if (host === undefined ? req.httpVersion !== "1.0" : host.includes(",")) {
-    throw new HoldfastError("request-malformed", { reason: "it needs exactly one Host header" });
+    throw new HoldfastError("request-malformed", { reason: "it must have exactly one Host header" });
   }
   const authority = AUTHORITY.exec(host ?? "");
   if (authority === null && host !== undefined && rules.hosts.length === 0) {
-    throw new HoldfastError("request-malformed", { reason: "its Host is no name with or without a port" });
+    throw new HoldfastError("request-malformed", {
+      reason: "the Host header must be a host name with an optional port",
+    });
   }
   if (rules.hosts.length > 0 && !isOneOf(rules.hosts, authority)) {
     throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, SHOWN_LENGTH) });
   }
   const { authority: addressed } = splitTarget(req.url ?? "/");
   if (addressed !== undefined && addressed.toLowerCase() !== host?.toLowerCase()) {
-    throw new HoldfastError("request-malformed", { reason: "its target and its Host name two hosts" });
+    throw new HoldfastError("request-malformed", {
+      reason: "the request target and the Host header specify different hosts",
+    });
   }
   if (rules.refuseCrossSite) checkOrigin(rules, req);
 }
@@ -101,6 +105,8 @@ export function refuseSimplePost(req: HttpRequest): void {
   throw new HoldfastError(
     "media-type-unsupported",
     { contentType: contentType.slice(0, SHOWN_LENGTH) },
-    { hint: "Send content-type: application/json, also without a body: no web page can do that unasked." },
+    {
+      hint: "Send content-type: application/json, even without a body. This protects against cross-site requests.",
+    },
   );
 }

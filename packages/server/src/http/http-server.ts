@@ -102,7 +102,8 @@ export class HttpServer {
     this.#server.maxConnections = options.connectionsMax + refusedConnections(options.connectionsMax);
     // Node's own connection listener, which receives the connections that are handed over.
     const [handOver] = this.#server.listeners("connection");
-    if (handOver === undefined) throw new Error("Cannot listen: this Node's server takes no connections");
+    if (handOver === undefined)
+      throw new Error("Cannot listen: the HTTP server of this Node.js version has no connection listener");
     this.#server.removeAllListeners("connection");
     if (options.http2 === true) {
       const serve = (connection: Duplex): void => void handOver.call(this.#server, connection);
@@ -240,7 +241,7 @@ export class HttpServer {
       budget,
       overBudget: () => this.#refusal(budget.refusal(), `retry-after: ${RETRY_AFTER_S}\r\n`),
       cutShort: () => {
-        const reason = "its body is shorter than its Content-Length says";
+        const reason = "the body is shorter than its Content-Length";
         return this.#refusal(new HoldfastError("request-malformed", { reason }));
       },
       handle: (req, res) => {
@@ -304,7 +305,7 @@ export class HttpServer {
       // Node's parser also accepts versions 0.9 and 2.0 in a request line, but their messages are framed differently.
       if (req.httpVersion !== "1.1" && req.httpVersion !== "1.0") {
         res.shouldKeepAlive = false;
-        throw new HoldfastError("request-malformed", { reason: "it is neither HTTP/1.1 nor HTTP/1.0" });
+        throw new HoldfastError("request-malformed", { reason: "only HTTP/1.1 and HTTP/1.0 are supported" });
       }
       if ((req.url ?? "").length > urlBytesMax)
         throw new HoldfastError("url-too-long", { limit: urlBytesMax, name: "ingress.urlBytesMax" });
@@ -318,15 +319,15 @@ export class HttpServer {
 
 function tooManyConnections({ connectionsMax, source }: HttpServerOptions): HoldfastError {
   const name = `${source}.connectionsMax`;
-  const reason = `${connectionsMax} connections are open, the limit ${name}`;
+  const reason = `the limit of ${connectionsMax} open connections (${name}) has been reached`;
   return new HoldfastError("overloaded", { reason, name, limit: connectionsMax });
 }
 
 function tlsFront(options: HttpServerOptions, tls: TlsOptions, serve: (socket: Socket) => void): TlsFront {
   const withoutTls = new HoldfastError(
     "request-malformed",
-    { reason: "it came without TLS, which this port requires" },
-    { hint: "Write https:// at the beginning of the address." },
+    { reason: "this port requires TLS" },
+    { hint: "Use an address that starts with https://." },
   );
   return new TlsFront({
     ...tls,
@@ -371,7 +372,7 @@ function clientErrorProblem(error: NodeJS.ErrnoException, options: HttpServerOpt
       return new HoldfastError(
         "request-malformed",
         { reason: parserReason(error) },
-        { hint: "Percent-encode every character of the path that is not plain ASCII." },
+        { hint: "Percent-encode all non-ASCII characters in the path." },
       );
     case "HPE_INVALID_METHOD":
       return new HoldfastError("method-not-allowed", { method: "of this request" });

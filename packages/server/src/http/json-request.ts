@@ -27,7 +27,7 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
     throw new HoldfastError("media-type-unsupported", { contentType: contentType ?? "" });
   }
   const text = decodeUtf8(body);
-  if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not UTF-8" });
+  if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
   const excess = excessReason(text, DEPTH_MAX);
   if (excess !== undefined) throw invalid(`it ${excess}`);
   let value: unknown;
@@ -68,7 +68,7 @@ export function required<T>(value: T | undefined, path: string): T {
 }
 
 export function text(value: unknown, path: string): string {
-  if (typeof value !== "string") throw expected(path, "a text");
+  if (typeof value !== "string") throw expected(path, "a string");
   return value;
 }
 
@@ -79,7 +79,7 @@ export function boolean(value: unknown, path: string): boolean {
 
 export function count(value: unknown, path: string): number {
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0) {
-    throw expected(path, "a whole number that is not negative");
+    throw expected(path, "a non-negative integer");
   }
   return value;
 }
@@ -104,7 +104,7 @@ export function oneOf<const T extends string>(...choices: readonly T[]): Field<T
 
 export function list<T>(element: Field<T>): Field<readonly T[]> {
   return (value, path) => {
-    if (!Array.isArray(value)) throw expected(path, "a list");
+    if (!Array.isArray(value)) throw expected(path, "an array");
     return value.map((each, index) => element(each, `${path}[${index}]`));
   };
 }
@@ -123,7 +123,7 @@ export function anything(value: unknown): unknown {
 export function storable(value: unknown, path: string): unknown {
   JSON.stringify(value, (_key, part: unknown) => {
     if (part === Infinity || part === -Infinity)
-      throw invalid(`a number is too large in "${path}"`, { field: path });
+      throw invalid(`"${path}" contains a number that is too large`, { field: path });
     return part;
   });
   return value;
@@ -145,8 +145,8 @@ function expected(path: string, what: string): HoldfastError {
 
 function unknownField(path: string, name: string, known: readonly string[]): HoldfastError {
   const meant = closestName(name, known);
-  const suggestion = meant === undefined ? `known are ${known.join(", ")}` : `did you mean "${meant}"?`;
-  return invalid(`"${path}" is not a field here; ${known.length === 0 ? "there are none" : suggestion}`, {
+  const suggestion = meant === undefined ? `expected one of ${known.join(", ")}` : `did you mean "${meant}"?`;
+  return invalid(`unknown field "${path}"; ${known.length === 0 ? "no fields are accepted" : suggestion}`, {
     field: path,
   });
 }

@@ -29,7 +29,7 @@ export async function readKeyPair({ certFile, keyFile }: KeyPairFiles): Promise<
   const own = certificateIn(cert, certFile);
   const keyPlace = keyFile === "" ? certFile : keyFile;
   if (!own.checkPrivateKey(privateKeyIn(key, keyPlace))) {
-    throw new Error(`the key in ${keyPlace} does not belong to the first certificate in ${certFile}`);
+    throw new Error(`the key in ${keyPlace} does not match the first certificate in ${certFile}`);
   }
   try {
     // This validates the whole chain, and rejects keys that are too short.
@@ -52,20 +52,20 @@ function certificateIn(pem: string, path: string): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (error) {
-    throw new Error(`${path} has no certificate in PEM form`, { cause: error });
+    throw new Error(`${path} does not contain a PEM certificate`, { cause: error });
   }
 }
 
 function privateKeyIn(pem: string, path: string): KeyObject {
   if (ENCRYPTED.test(pem)) {
     throw new Error(
-      `the key in ${path} is encrypted, and a server has nobody to ask for the passphrase. Remove it with "openssl pkey"`,
+      `the key in ${path} is encrypted, and the server cannot prompt for a passphrase. Decrypt it with "openssl pkey"`,
     );
   }
   try {
     return createPrivateKey(pem);
   } catch (error) {
-    throw new Error(`${path} has no private key in PEM form`, { cause: error });
+    throw new Error(`${path} does not contain a PEM private key`, { cause: error });
   }
 }
 

@@ -101,7 +101,7 @@ export class PlainResponse {
         const name = headers[at] ?? "";
         const value = headers[at + 1] ?? "";
         if (FORBIDDEN.test(value))
-          throw new Error(`Cannot send the header ${name}: it has a character that ends it`);
+          throw new Error(`Cannot send the header ${name}: its value contains an invalid character`);
         if (name === "content-length") hasLength = true;
         head += `${name}: ${value}\r\n`;
       }

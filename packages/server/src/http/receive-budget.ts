@@ -48,7 +48,7 @@ export class ReceiveBudget {
   /** Returns the error for a request that exceeds the budget. */
   refusal(): HoldfastError {
     const [name, limit] = [this.#name, this.#bytesMax];
-    const reason = `bodies of ${limit} bytes are being received, the limit ${name}`;
+    const reason = `the limit of ${limit} bytes for request bodies in transit (${name}) has been reached`;
     return new HoldfastError("overloaded", { reason, name, limit });
   }
 }

@@ -10,7 +10,7 @@ import { HttpServer } from "./http-server.ts";
 import { Reception } from "./reception.ts";
 import { sendJson } from "./response.ts";
 
-const STARTING = "it reads its data";
+const STARTING = "it is loading its data";
 
 let notAlive: string | undefined;
 let notReady: string | undefined;

@@ -71,7 +71,7 @@ describe("a renewed certificate", () => {
     assert.equal(certificate.current.cert, first.cert);
     assert.equal(certificate.failure, undefined);
     await certificate.look();
-    assert.match(certificate.failure ?? "", /tls\.key does not belong to the first certificate in/);
+    assert.match(certificate.failure ?? "", /tls\.key does not match the first certificate in/);
     assert.equal(certificate.current.cert, first.cert);
     write(directory, second);
     await certificate.look();
@@ -111,9 +111,9 @@ describe("a certificate and key pair", () => {
 
   for (const [what, pair, reason] of [
     ["an encrypted key", { cert, key: encrypted.toString() }, /tls\.key is encrypted.*openssl pkey/],
-    ["the two exchanged", { cert: key, key: cert }, /tls\.crt has no certificate in PEM form$/],
-    ["no key", { cert, key: cert }, /tls\.key has no private key in PEM form$/],
-    ["the chain before the certificate", { cert: cert + issued.cert, key: issued.key }, /does not belong/],
+    ["the two exchanged", { cert: key, key: cert }, /tls\.crt does not contain a PEM certificate$/],
+    ["no key", { cert, key: cert }, /tls\.key does not contain a PEM private key$/],
+    ["the chain before the certificate", { cert: cert + issued.cert, key: issued.key }, /does not match/],
     [
       "a broken chain",
       { cert: cert + cert.slice(0, 200) + cert.slice(240), key },

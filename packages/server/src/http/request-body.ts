@@ -116,7 +116,7 @@ function encodingUnsupported(encoding: string): HoldfastError {
     "media-type-unsupported",
     { contentEncoding: encoding },
     {
-      message: `A body with content encoding "${encoding}" is not accepted`,
+      message: `The content encoding "${encoding}" is not supported`,
       hint: "Send the body without compression.",
     },
   );

@@ -35,7 +35,7 @@ export function readPath(target: string): RequestPath {
   const { url } = splitTarget(target);
   const mark = url.indexOf("?");
   let path = mark === -1 ? url : url.slice(0, mark);
-  if (path.charCodeAt(0) !== SLASH) throw invalidPath(path, "it does not begin with a slash");
+  if (path.charCodeAt(0) !== SLASH) throw invalidPath(path, "it must start with a slash");
   let start = 1;
   while (path.charCodeAt(start) === SLASH) start++;
   if (path.length > start && path.charCodeAt(path.length - 1) === SLASH) path = path.slice(0, -1);
@@ -54,7 +54,7 @@ export function pathNotFound(segments: readonly string[]): HoldfastError {
 export function invalidPath(path: string, reason: string): HoldfastError {
   const details = { path: shown(path) };
   return new HoldfastError("path-invalid", details, {
-    message: `The path "${details.path}" addresses nothing: ${reason}`,
+    message: `The path "${details.path}" is invalid: ${reason}`,
   });
 }
 
@@ -63,10 +63,10 @@ function decodeSegment(segment: string, path: string): string {
   try {
     decoded = decodeURIComponent(segment);
   } catch {
-    throw invalidPath(path, "it is not UTF-8 in percent-encoding");
+    throw invalidPath(path, "it is not valid percent-encoded UTF-8");
   }
   if (FORBIDDEN.some((character) => decoded.includes(character)))
-    throw invalidPath(path, "it holds a character that names and keys may not have");
+    throw invalidPath(path, "it contains a character that is not allowed in names and keys");
   return decoded;
 }
 

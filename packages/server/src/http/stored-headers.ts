@@ -65,9 +65,9 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
 function requirePattern(pattern: string): void {
   const name = pattern.replace(/^!/, "").toLowerCase();
   const problem = !/^(?:[a-z0-9-]+\*?|\*[a-z0-9-]*)$/.test(name)
-    ? `"${pattern}" is neither a header name nor the beginning or end of one with a *`
+    ? `"${pattern}" must be a header name, optionally with a leading or trailing *`
     : !pattern.startsWith("!") && SECRET.includes(name)
-      ? `"${name}" is a credential and never stored`
+      ? `"${name}" contains credentials and is never stored`
       : undefined;
   if (problem !== undefined)
     throw new HoldfastError("config-invalid", { key: "ingress.storedHeaders", reason: problem });

@@ -97,7 +97,7 @@ describe("a listener with a certificate", () => {
     const { status, body } = await answerTo(request(server.url.replace("https", "http"), { agent: false }));
     assert.equal(status, 400);
     assert.equal(body["error"], "request-malformed");
-    assert.match(String(body["message"]), /without TLS/);
+    assert.match(String(body["message"]), /requires TLS/);
   });
 
   it("uses a new certificate for new connections, and keeps existing connections open", async () => {

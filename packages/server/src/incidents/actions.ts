@@ -74,14 +74,14 @@ export function movesOf<Call extends { readonly id: string; readonly wasMoveReje
   const advice =
     rejected === 0
       ? ""
-      : `. ${counted(rejected, "call")} did not pass the check for a move to the newest code. Such a call can still continue on its current code, or on a compatible release`;
+      : `. ${counted(rejected, "call")} failed the compatibility check for the newest code. Such calls can still resume on their current code or on a compatible release`;
   const move = bulkAction(
     "move",
     "Move compatible calls to the newest code",
     select(movable.length > 0 ? movable : calls),
   );
   if (movable.length > 0) return { actions: [{ ...move, ...(caution && { caution }) }], advice };
-  const label = "Show why the calls cannot move";
+  const label = "Show why the calls cannot be moved";
   const page = pageOf(["invocations", calls[0]?.id ?? ""]);
   return { actions: [{ kind: "open", label, page, command: `${move.command} --dry-run` }], advice };
 }
@@ -128,7 +128,7 @@ export function pauseAction(tables: Tables, { service, handler }: Handler): Inci
     handler,
     label: `Pause ${name}`,
     page: pageOf(["services", service]),
-    command: command("services", "pause", name, "--because", "calls are failing"),
+    command: command("services", "pause", name, "--reason", "calls are failing"),
     caution: `All calls to ${name} and their callers wait until you end the pause. A caller that has a fallback for errors also waits.${sharesKeys(tables, { service, handler }) ? " A waiting call also blocks the other handlers of its key." : ""}`,
   };
 }

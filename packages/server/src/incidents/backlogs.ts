@@ -50,7 +50,7 @@ export async function findBacklogs(
     // identity.
     if (hung === undefined || running > hung.calls || oldest.status !== "ready") findings.push(backlog);
     else {
-      const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a slot`;
+      const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a concurrency slot`;
       const { severity, calls: count, callIds = [] } = backlog;
       findings.push({ ...hung, severity, calls: count, callIds, impact });
     }
@@ -143,7 +143,8 @@ function findingOf(
       ? `the lock of ${service}/${example.target.key}, which runs one call at a time`
       : (wait?.detail ?? "a concurrency or rate limit");
   const waited = formatDuration(now - example.since, 2);
-  const start = wait?.until === undefined ? "" : `That call starts at ${sentenceTime(wait.until)} or later. `;
+  const start =
+    wait?.until === undefined ? "" : `That call will start at ${sentenceTime(wait.until)} or later. `;
   return {
     identity: `backlog ${service}`,
     kind: "backlog",
@@ -162,7 +163,7 @@ function findingOf(
     tags,
     page: pageOf(["invocations"], list),
     actions: [
-      describeAction("Inspect the longest wait", example.id),
+      describeAction("Inspect the longest-delayed call", example.id),
       ...(example.status === "queued" ? [] : [RULES_ACTION]),
     ],
     state: { waitedMs: now - example.since },
@@ -171,12 +172,12 @@ function findingOf(
 
 function adviceOf({ status, target }: Waiting, starvation: Starvation | undefined): string {
   if (status === "queued")
-    return "The queue shrinks only while the key completes calls faster than they arrive";
+    return "The queue shrinks only if calls to this key complete faster than they arrive";
   if (starvation === undefined)
-    return "The calls start as the rule allows. Raise the limit if that is too slow";
+    return "The calls start as the limit allows. To start them sooner, raise the limit";
   return target.scope === undefined
     ? "Calls without a scope start in arrival order. Give each tenant a scope, so that tenants are served round-robin"
-    : `Other tenants keep waiting until the backlog is gone. Add a concurrency rule for ${starvation.tenant} to leave them capacity`;
+    : `Other tenants keep waiting until the backlog clears. To leave capacity for them, add a concurrency rule for ${starvation.tenant}`;
 }
 
 /**
@@ -196,9 +197,9 @@ function findAttemptLimit({ engine, now }: Survey): Finding[] {
       since: now,
       title: "Calls are waiting because the server is running its maximum number of attempts",
       impact: `${counted(waitingAttempts, "call")} cannot start`,
-      cause: `${counted(runningAttempts, "attempt is", "attempts are")} running, which is the limit session.attemptsMax`,
+      cause: `${counted(runningAttempts, "attempt is", "attempts are")} running, the maximum that session.attemptsMax allows`,
       outlook:
-        "Calls to all services wait. Add a concurrency rule for the busiest handler, or raise the limit",
+        "Calls to all services are delayed. Add a concurrency rule for the busiest handler, or raise the limit",
       calls: waitingAttempts,
       tags: [],
       actions: [

@@ -37,7 +37,7 @@ test("a call that keeps dropping its connection is a ticket, which suggests a pa
     async () => (await harness.after(0)).open.find(({ severity }) => severity === "ticket"),
     "the ticket",
   );
-  assert.match(cause, /may be crashing the handlers' process/);
+  assert.match(cause, /may be crashing the handler process/);
   assert.deepEqual(
     actions.map(({ command }) => command),
     ["describe", "pause"].map((verb) => `holdfast invocations ${verb} ${invocationId}`),

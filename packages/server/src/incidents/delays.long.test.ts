@@ -64,7 +64,7 @@ test("calls that wait for the slot of a hung step belong to its incident", async
   const { open } = await harness.after(61);
   assert.deepEqual(
     open.map(({ kind, impact }) => [kind, impact]),
-    [["slow-step", "1 call; 1 call is waiting for a slot"]],
+    [["slow-step", "1 call; 1 call is waiting for a concurrency slot"]],
   );
 });
 
@@ -96,7 +96,7 @@ test("calls that expire in a queue are an incident, and a pause is not suggested
   await harness.setRule("handler:mail/*", ONE_A_MINUTE);
   await repeat(12, () => harness.past.client.send(mail.send, "ada", { expireAfter: "150s" }));
   const [{ title, actions }] = (await harness.after(4)).open;
-  assert.match(title, /^Calls to mail\/send have been expiring before they start/);
+  assert.match(title, /^Calls to mail\/send have been expiring in the queue/);
   assert.deepEqual(
     actions.map(({ kind }) => kind),
     ["open", "open"],
@@ -172,7 +172,13 @@ test("calls that wait for the server's attempt limit are a ticket after five min
   const { open } = await harness.after(5);
   assert.deepEqual(
     open.map(({ severity, impact, cause }) => [severity, impact, cause]),
-    [["ticket", "2 calls cannot start", "2 attempts are running, which is the limit session.attemptsMax"]],
+    [
+      [
+        "ticket",
+        "2 calls cannot start",
+        "2 attempts are running, the maximum that session.attemptsMax allows",
+      ],
+    ],
   );
   assert.deepEqual(await harness.kindsAfter(2), []);
 });

@@ -117,13 +117,15 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
     impact: `${counted(calls, "call")} ended with a step that was not undone`,
     cause: short(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
-      "Nothing retries the undo. Reverse the step manually for each call, then acknowledge this incident",
+      "The undo step is not retried. Reverse the step manually for each call, then acknowledge this incident",
     calls,
     invocations,
     tags: addTags(before?.tags ?? [], tagsOf(listed, failures)),
     ...(calls === 1 && first !== undefined ? { page: pageOf(["invocations", first]) } : {}),
     actions:
-      first === undefined ? [] : [describeAction(calls === 1 ? "Inspect it" : "Inspect the first", first)],
+      first === undefined
+        ? []
+        : [describeAction(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
   };
 }
 

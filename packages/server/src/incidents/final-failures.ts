@@ -238,7 +238,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     ...of,
     since: surge.at,
     title: isExpiring
-      ? `Calls to ${nameOf(of)} have been expiring before they start since ${sentenceTime(began)}`
+      ? `Calls to ${nameOf(of)} have been expiring in the queue since ${sentenceTime(began)}`
       : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,
     impact: `${counted(failed, "call")}${whose(tags, read.length < failed)} failed permanently (recent failure rate ${shareText({ ...surge, usualShare })})${isAfterUndo ? DELAYED_ADVICE : ""}`,
     ...(cause && { cause }),
@@ -295,7 +295,7 @@ function afterRollback(
   return {
     title: `, and was rolled back to ${past.to}`,
     advice:
-      ". To restart them from their failed step, repeat the rollback with --restart-failed. The incident is resolved when calls succeed again",
+      ". To restart the calls from their failed step, repeat the rollback with --restart-failed. The incident is resolved when calls succeed again",
     remedies: [past.review("Show the calls that --restart-failed would restart")],
   };
 }

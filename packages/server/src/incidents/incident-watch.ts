@@ -235,7 +235,7 @@ export class IncidentWatch {
 function headlineOf(open: readonly Incident[]): string {
   const unhandled = open.filter(needsAttention);
   const worst = unhandled[0] ?? open[0];
-  if (worst === undefined) return "No incident";
+  if (worst === undefined) return "No incidents";
   if (worst.acknowledged !== undefined) return `${worst.title} (acknowledged)`;
   if (unhandled.length <= 1) return worst.title;
   return `${worst.title}, and ${counted(unhandled.length - 1, "more incident needs", "more incidents need")} attention`;

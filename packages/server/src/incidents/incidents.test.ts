@@ -39,7 +39,7 @@ test("a release that fails every call pages once, across a restart and a receive
     shop(() => undefined),
   );
   await order(harness, "ada bo");
-  assert.equal((await harness.after(1)).headline, "No incident");
+  assert.equal((await harness.after(1)).headline, "No incidents");
   await harness.release("second", broken);
   harness.status = 503;
   await order(harness, "ada ada bo cy");
@@ -50,7 +50,7 @@ test("a release that fails every call pages once, across a restart and a receive
   const { open, healed } = await harness.after(1);
   assert.deepEqual([kinds({ open }), healed], [["failing page"], []]);
   const [incident] = open;
-  assert.equal(incident.title, "billing/charge has been failing since the release of 2030-01-07T09:01Z");
+  assert.equal(incident.title, "billing/charge has been failing since the release at 2030-01-07T09:01Z");
   assert.equal(
     incident.impact,
     "4 calls from 3 customers are failing; 4 calls to orders are blocked by them",
@@ -70,7 +70,7 @@ test("a release that fails every call pages once, across a restart and a receive
   assert.deepEqual([harness.taken[0].service, harness.taken[0].url], ["billing", url]);
   assert.match(
     harness.taken[0].text,
-    /^Urgent: billing\/charge has been failing since the release of 2030-01-07 09:01 UTC\n4 calls/,
+    /^Urgent: billing\/charge has been failing since the release at 2030-01-07 09:01 UTC\n4 calls/,
   );
   assert.doesNotMatch(harness.taken[0].text, /<!channel>/);
   assert.equal((await harness.after(0)).open[0].id, incident.id);

@@ -38,7 +38,8 @@ function linesOf(event: News["event"], incident: Incident, newCauses: readonly s
     ];
   const closure = closureText(incident);
   if (event === "healed" && closure !== undefined) return [`Closed: ${inUtc(title)}`, closure];
-  if (event === "healed") return [`Resolved: ${inUtc(title)}`, `It lasted ${inUtc(incidentTimes(incident))}`];
+  if (event === "healed")
+    return [`Resolved: ${inUtc(title)}`, `The incident lasted ${inUtc(incidentTimes(incident))}`];
   // PagerDuty opens a new alert for an unacknowledged incident, so that event also needs the details.
   const urgency = severity === "page" ? "Urgent" : "Can wait";
   const headline = `${event === "unacknowledged" ? "No longer acknowledged" : urgency}: ${inUtc(title)}`;

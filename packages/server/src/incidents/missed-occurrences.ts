@@ -83,7 +83,7 @@ export function missedFinding(
     title: `${subject} missed ${calls === 1 ? "an occurrence" : "occurrences"}, starting at ${sentenceTime(since)}`,
     impact: `${isLowerBound ? "At least " : ""}${counted(calls, "occurrence")} did not run`,
     cause:
-      "The server was down, too many runs were waiting, or the call was rejected. The schedule's history has the reason",
+      "The server was down, too many runs were waiting, or the call was rejected. See the schedule's history for the reason",
     outlook:
       "Missed occurrences never run automatically. Backfill them, or acknowledge this incident to accept the gap",
     calls,

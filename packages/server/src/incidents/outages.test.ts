@@ -29,7 +29,7 @@ test("the incidents for a pause and for the calls that expire during it are cons
   await repeat(6, () => harness.past.client.send(otp.send, undefined, { expireAfter: "1m" }));
   const [expiring, pause] = (await harness.after(2)).open;
   assert.match(expiring.cause, /^The handler is paused\. /);
-  assert.match(pause.outlook, /or until they expire/);
+  assert.match(pause.outlook, /may expire first/);
 });
 
 test("calls that fail after the last search for unserved calls are not a second incident", async (t) => {
@@ -45,7 +45,7 @@ test("calls that fail after the last search for unserved calls are not a second 
   await harness.after(2);
   const survey = new Survey(engine, new Map());
   const [{ outlook }] = await new UnservedCalls().find(survey, { away, report });
-  assert.match(outlook, /uses up its retries/);
+  assert.match(outlook, /runs out of retries/);
   assert.deepEqual(await findStoppedCalls(survey, away), []);
 });
 
@@ -143,7 +143,7 @@ test("a step's own attempt limit also applies after an earlier failure of the ha
   const [{ actions, outlook }] = (await harness.after(2)).open;
   assert.match(
     outlook,
-    /^Retries continue as the step's retry policy or .*\. The next one is at 2030-01-07T10:/,
+    /^Retries continue according to the step's retry policy or .*\. The next attempt is at 2030-01-07T10:/,
   );
   assert.ok(actions.every(({ kind }) => kind !== "retry"));
 });

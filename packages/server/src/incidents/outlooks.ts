@@ -10,7 +10,7 @@ import type { Survey } from "./survey.ts";
 export function outlookOf({ engine, now }: Survey, handler: Handler, calls: readonly Stopped[]): string {
   const retries = isPaused(engine.tables, handler) ? outlookDuringPause(calls) : outlookOfRetries(calls, now);
   const isDropping = calls.some(({ dropped }) => dropped > 0);
-  return isDropping ? `${retries}. New calls are dropped until the singleton ends` : retries;
+  return isDropping ? `${retries}. New calls are dropped until the active singleton call completes` : retries;
 }
 
 function outlookDuringPause(calls: readonly Stopped[]): string {
@@ -27,18 +27,18 @@ function outlookOfRetries(calls: readonly Stopped[], now: number): string {
   const ends = calls.flatMap(({ end }) => end ?? []).toSorted((a, b) => a.at - b.at);
   const [first, last] = [ends[0], ends.at(-1)];
   if (first === undefined || last === undefined)
-    return `Retries continue as the step's retry policy or the error's retryAfter specifies${nextRetryOf(calls, now)}${already}`;
+    return `Retries continue according to the step's retry policy or the error's retryAfter${nextRetryOf(calls, now)}${already}`;
   if (last.at - now > 365 * DAY) return `Retries continue indefinitely${already}`;
   const [from, to] = [sentenceTime(first.at), sentenceTime(last.at)];
   const when = from === to ? `at about ${from}` : `between ${from} and ${to}`;
   const then =
     first.how === "pause"
-      ? `is then paused${calls.some((one) => one.isLostInPause) ? "" : ", and nothing is lost"}`
-      : "then fails permanently, without its undo steps";
+      ? `is then paused${calls.some((one) => one.isLostInPause) ? "" : ", so no work is lost"}`
+      : "then fails permanently, without running its undo steps";
   return `Retries run out ${when}. ${calls.length === 1 ? "The" : "Each"} call ${then}${already}`;
 }
 
 function nextRetryOf(calls: readonly Stopped[], now: number): string {
   const next = Math.min(...calls.map(({ nextRetryAt }) => (nextRetryAt > now ? nextRetryAt : Infinity)));
-  return next === Infinity ? "" : `. The next one is at ${sentenceTime(next)}`;
+  return next === Infinity ? "" : `. The next attempt is at ${sentenceTime(next)}`;
 }

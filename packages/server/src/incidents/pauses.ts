@@ -67,8 +67,8 @@ async function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting
     ...(description === "" ? {} : { cause: short(description) }),
     outlook:
       refuse === true
-        ? "Callers receive 503 until you end the pause"
-        : "Calls are queued until you end the pause, or until they expire if they have an expiry",
+        ? "Callers receive HTTP 503 until you end the pause"
+        : "Calls are queued until you end the pause. Calls that have an expiry may expire first",
     calls: calls + withBlocked - ready.length,
     callIds: held.map(({ id }) => id),
     tags: tagsOf(held, { status: "ready,queued" }),
@@ -82,7 +82,7 @@ async function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting
           ...(isScope ? optionWords({ scope: name }) : [target]),
         ),
         caution:
-          "The waiting calls start. If the reason for the pause is not fixed, they can fail permanently.",
+          "The waiting calls will start. If the problem that led to the pause is not fixed, they can fail permanently.",
       },
     ],
   };

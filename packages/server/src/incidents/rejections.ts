@@ -141,13 +141,7 @@ function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge
   const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS, traffic.samples);
   const inspect = isService
     ? openAction("List the services", pageOf(["services"]), "services", "list")
-    : openAction(
-        "Show what the service accepts",
-        pageOf(["services", service]),
-        "services",
-        "describe",
-        service,
-      );
+    : openAction("Inspect the service", pageOf(["services", service]), "services", "describe", service);
   return {
     identity,
     kind: "rejected",
@@ -156,7 +150,7 @@ function findingOf({ engine }: Survey, identity: string, traffic: Traffic, surge
     ...(isService ? { service } : { service, handler }),
     since: surge.at,
     title: `Requests to ${isService ? service : nameOf(traffic)} have been rejected since ${sentenceTime(surge.at)}${change === undefined ? "" : `, after ${change.words}`}`,
-    impact: `${counted(surge.failed, "request was", "requests were")} rejected in the last hour (recently ${shareText(surge)})`,
+    impact: `${counted(surge.failed, "request was", "requests were")} rejected in the last hour (recent rejection rate ${shareText(surge)})`,
     cause: short(message),
     outlook:
       "Rejected requests are not stored, so their callers must send them again. Update the callers, or register code that accepts their requests",

@@ -36,13 +36,13 @@ for (const count of [1, 6]) {
     await rollBack();
     assert.doesNotMatch(
       (await harness.after(0)).open[0].outlook,
-      /has not moved/,
+      /did not move/,
       "it may still be moving them",
     );
     const { kinds, actions, outlook } = await incident();
     assert.deepEqual(new Set(kinds), new Set(["open"]));
     assert.equal(actions.at(-1).command, "holdfast services rollback plain --to release-1 --dry-run");
-    assert.match(outlook, new RegExp(`The rollback to release-1 has not moved ${count} call`));
+    assert.match(outlook, new RegExp(`The rollback to release-1 did not move ${count} call`));
   });
 }
 
@@ -103,8 +103,8 @@ test("a rollback that removes a handler warns about its delayed calls and its sc
   await harness.after(0);
   const { warnings } = await rollBack({ dryRun: true });
   assert.deepEqual(warnings, [
-    "1 delayed or queued call to plain/remind will have no handler. Such a call still starts when it is due, fails, and is paused when its retries run out. It continues automatically when a release has that handler again.",
-    "The schedule plain/sweep stops, because the target does not declare it.",
+    "1 delayed or queued call to plain/remind will have no handler. Each call still starts when it is due, then fails, and is paused when its retries run out. It resumes automatically when a release restores the handler.",
+    "The schedule plain/sweep will stop, because the target release does not declare it.",
   ]);
 });
 
@@ -125,7 +125,7 @@ test("a new error after a rollback is shown before the permanent failures of the
   await send(6);
   await until(() => harness.past.engine.meters.count("backing-off") === 6, "the calls fail");
   const { title, cause, outlook } = await incident();
-  assert.match(title, /, and also after the rollback to release-\d$/);
+  assert.match(title, /, both before and after the rollback to release-\d$/);
   assert.match(cause, /^no zone; also: .*invalid manifest$/);
   assert.match(outlook, /^Retries run out .*The failed calls are not retried/);
   await harness.after(2);
@@ -148,7 +148,7 @@ test("a move that has rejected the calls is not suggested again until there is a
   const { kinds, actions, outlook } = await incident();
   assert.deepEqual(kinds, ["open", "retry"]);
   assert.match(actions[0].command, /^holdfast invocations move inv_.* --dry-run$/);
-  assert.match(outlook, /3 calls did not pass the check for a move/);
+  assert.match(outlook, /3 calls failed the compatibility check/);
   assert.deepEqual(await harness.sent(1), ["began failing page"]);
   await release("compatible", undefined, "scan");
   assert.equal((await incident()).kinds[0], "move");
@@ -216,7 +216,7 @@ test("a rollback warns about a schedule that stops, even if its handler keeps an
   const { warnings } = await rollBack({ dryRun: true, to });
   assert.deepEqual(
     warnings.filter((text) => text.includes("schedule")),
-    ["The schedule plain/go/us stops, because the target does not declare it."],
+    ["The schedule plain/go/us will stop, because the target release does not declare it."],
   );
 });
 
@@ -303,13 +303,13 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     old: [{}],
     next: [{ sweep: handler({ schedule: { cron: "@yearly" } }, succeed) }],
     call: succeed,
-    expected: /^The schedule plain\/sweep stops/m,
+    expected: /^The schedule plain\/sweep will stop/m,
   },
   "a changed schedule": {
     old: [{ sweep: handler({ schedule: { cron: "@monthly" } }, succeed) }],
     next: [{ sweep: handler({ schedule: { cron: "@yearly" } }, succeed) }],
     call: succeed,
-    expected: /^The schedule plain\/sweep has other timing/m,
+    expected: /^The schedule plain\/sweep has different timing/m,
   },
   "a workflow's state": {
     old: [{}, trip()],
@@ -321,7 +321,7 @@ for (const [name, { old, next, call, expected }] of Object.entries({
     old: [{ remind: succeed }],
     next: [{ remind: succeed }],
     call: (client, [plain]) => client.send(plain.remind, undefined, { delay: "1d" }),
-    expected: /^1 delayed call was sent since release-3 was replaced/m,
+    expected: /^1 delayed call was sent after release-3 was replaced/m,
   },
 })) {
   test(`a rollback warns about ${name}`, async (t) => {
@@ -355,7 +355,7 @@ test("a rollback warns about handlers and services that were removed since the t
   await send(6);
   assert.match(
     await warnings(),
-    /^Only the code changes\. The server cannot check that release-3 works[^\n]+$/,
+    /^A rollback changes only the code\. The server cannot check that release-3 works[^\n]+$/,
   );
   await harness.release("contracted", [service("stock", { fresh: succeed })]);
   assert.match(

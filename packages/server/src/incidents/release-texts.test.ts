@@ -28,7 +28,7 @@ test("an undo step that a release has broken names the release, and suggests a r
   await harness.release("broken", [service("plain", { go })]);
   await send(6);
   const { title, kinds } = await incident();
-  assert.match(title, /^An undo step of plain\/go has been failing since the release of /);
+  assert.match(title, /^An undo step of plain\/go has been failing since the release at /);
   assert.equal(kinds[0], "roll-back");
 });
 

@@ -68,7 +68,7 @@ test("after a broken hotfix, the incident names the first broken release and the
   r.release("a", "v1", 12, 0);
   const since = r.release("b", "v2", 0, 12);
   r.release("c", "v3", 0, 30);
-  const words = `since release v2 of ${sentenceTime(since)}`;
+  const words = `since release v2 at ${sentenceTime(since)}`;
   assert.deepEqual(await r.beginning("c", since), [words, "v1"]);
   r.down.add("http://a");
   r.w.advance(MINUTE);
@@ -82,7 +82,7 @@ test("a rollback does not change which release is blamed", async () => {
   r.release("c", "v3", 0, 30);
   r.register("a", { intent: "rollback" });
   assert.deepEqual(await r.beginning(["b", "c"], since), [
-    `since release v2 of ${sentenceTime(since)}`,
+    `since release v2 at ${sentenceTime(since)}`,
     undefined,
   ]);
 });
@@ -92,9 +92,9 @@ test("no rollback is suggested if the healthy release was overwritten, or if a h
   r.release("a", "v1", 12, 0);
   const since = r.release("b", "v2", 0, 12);
   r.release("c", "v3", 5, 0);
-  assert.deepEqual(await r.beginning("b", since), [`since release v2 of ${sentenceTime(since)}`, undefined]);
+  assert.deepEqual(await r.beginning("b", since), [`since release v2 at ${sentenceTime(since)}`, undefined]);
   const later = r.release("c", "v4", 0, 5);
-  assert.deepEqual(await r.beginning("c", later), [`since release v4 of ${sentenceTime(later)}`, undefined]);
+  assert.deepEqual(await r.beginning("c", later), [`since release v4 at ${sentenceTime(later)}`, undefined]);
 });
 
 test("an outage is not blamed on a release that had worked, nor on one that was deployed during it", async () => {
@@ -144,7 +144,7 @@ test("a release that was rolled back is neither suggested nor blamed for a later
   r.register("a", { intent: "rollback" });
   assert.equal((await r.beginning("b", since))[1], undefined);
   const later = r.release("b", "v3", 0, 12);
-  assert.deepEqual(await r.beginning("b", later), [`since release v3 of ${sentenceTime(later)}`, "v1"]);
+  assert.deepEqual(await r.beginning("b", later), [`since release v3 at ${sentenceTime(later)}`, "v1"]);
 });
 
 test("an unreachable release gets a rollback only if it has not proven healthy and the target responds", async () => {

@@ -81,7 +81,7 @@ export async function beginningOf(
   }
   const { label, reported, registeredAt } = first.stored;
   const name = label ?? reported;
-  const words = `since ${name === undefined ? "the release" : `release ${name}`} of ${sentenceTime(registeredAt)}`;
+  const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${sentenceTime(registeredAt)}`;
   // After a working hotfix, the calls that are left on the broken release need a move, not a rollback.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
@@ -149,10 +149,10 @@ function beginningAtRollback(
   const at = changes.at(-1)?.at ?? 0;
   const lastFailureAt = healthOn(current, handler)?.outcomes.lastFailureAt ?? 0;
   if (!isRolledBack || lastFailureAt < at || since - at > SOON_MS) return undefined;
-  const words = `since ${sentenceTime(since)}, ${since < at ? "and also " : ""}after the rollback to ${current.info.name}`;
+  const words = `since ${sentenceTime(since)}, ${since < at ? "both before and " : ""}after the rollback to ${current.info.name}`;
   const isServing = previous?.info.status === "standby" && previous.info.url !== undefined;
   if (since < at || !isServing || healthOn(previous, handler)?.verdict !== "healthy") return { words };
-  return { words, rollBack: dryRunAction("Show what undoing the rollback would do", service, previous) };
+  return { words, rollBack: dryRunAction("Preview undoing the rollback", service, previous) };
 }
 
 /**
@@ -186,7 +186,7 @@ export function contractChangeOf(
   if (before.inputRule === undefined && samples.length > 0 && !samples.some(wasAccepted)) return undefined;
   return {
     words,
-    review: dryRunAction(`Show what a return to ${previous.info.name} would do`, service, previous),
+    review: dryRunAction(`Preview switching back to ${previous.info.name}`, service, previous),
   };
 }
 
@@ -310,7 +310,8 @@ function rollBackAction(
     service,
     from: current.info.deployment,
     to: deployment,
-    caution: "A rollback can break calls that work now. Read the warnings in its plan before you apply it.",
+    caution:
+      "A rollback can break calls that currently succeed. Read the warnings in the plan before you apply it.",
   };
 }
 

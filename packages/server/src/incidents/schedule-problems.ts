@@ -78,7 +78,7 @@ export const PREDICATES = {
   "paused-on-failure": ["was paused because a run failed", "were paused because runs failed"],
   paused: ["is paused", "are paused"],
   blocked: ["is blocked by a run that has not finished", "are blocked by runs that have not finished"],
-  overrun: ["ends each run before it finishes", "end each run before it finishes"],
+  overrun: ["stops each run before it finishes", "stop each run before it finishes"],
   failed: ["failed in its last run", "failed in their last runs"],
 } as const;
 
@@ -112,7 +112,7 @@ function unreadable({ row, history }: Schedule): ScheduleProblem {
     occurrences: 1,
     cause: row.ended?.detail,
     outlook:
-      "Nothing runs until you change the schedule's timing, or resume it on a server that knows its time zone",
+      "The schedule does not run until you change its timing, or resume it on a server that supports its time zone",
   };
 }
 
@@ -130,7 +130,7 @@ function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
     since,
     occurrences: 0,
     outlook:
-      "Nothing runs until a release declares the schedule again. If you removed it on purpose, delete the schedule",
+      "The schedule does not run until a release declares it again. If you removed it on purpose, delete the schedule",
   };
 }
 
@@ -182,7 +182,7 @@ function pausedProblem({ row, history, now }: Schedule, reason: string): Schedul
         ? [scheduleAction("Resume the schedule", "resume", row.name)]
         : [
             describeAction("Inspect the failed run", run),
-            scheduleAction("Resume the schedule after the cause is fixed", "resume", row.name),
+            scheduleAction("Resume the schedule after fixing the cause", "resume", row.name),
           ],
   };
 }
@@ -250,8 +250,8 @@ function overrun({ row, history }: Schedule): ScheduleProblem | undefined {
     severity: "ticket",
     since: runs.at(-1)?.at ?? row.modifiedAt,
     occurrences: runs.length,
-    cause: `The last ${REPEATED} runs did not complete. With the overlap policy "${overlap}", each occurrence ends the previous run`,
-    outlook: "No run completes while runs take longer than the interval",
+    cause: `The last ${REPEATED} runs did not complete. With the overlap policy "${overlap}", each occurrence stops the previous run`,
+    outlook: "No run can complete as long as runs take longer than the schedule's interval",
   };
 }
 
@@ -274,7 +274,7 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
   const which = `${isLowerBound ? "At least the" : "The"} last ${failures.length === 1 ? "run" : counted(failures.length, "run")}`;
   const next =
     row.next === undefined
-      ? "The schedule has no further occurrence"
+      ? "The schedule has no more occurrences"
       : `The next occurrence is at ${sentenceTime(row.next.due)}`;
   return {
     type: "failed",

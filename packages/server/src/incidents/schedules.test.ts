@@ -79,7 +79,7 @@ test("a pause after a failure is a ticket, and an operator's pause becomes one o
 for (const [overlap, title] of [
   ["skip", "is blocked by a run that has not finished"],
   ["queue", "is blocked by a run that has not finished"],
-  ["kill", "ends each run before it finishes"],
+  ["kill", "stops each run before it finishes"],
 ]) {
   test(`a run that never finishes stops a schedule with overlap "${overlap}"`, async (t) => {
     const harness = await WatchHarness.start(t, [

@@ -86,11 +86,11 @@ async function findingOf(
     since,
     title: `Step "${short(step)}" of ${nameOf(of)} has been running for ${formatDuration(survey.now - since, 2)}${usually}`,
     impact: who + behind,
-    outlook: "The step runs until it returns, or until a timeout of the step or the handler ends it",
+    outlook: "The step keeps running until it returns, or until the step or the handler times out",
     ...hit,
     ...(slow.length === 1 ? { page: pageOf(["invocations", id]) } : {}),
     actions: [
-      describeAction(slow.length === 1 ? "Inspect it" : "Inspect the longest", id),
+      describeAction(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
       // Suggest a cancel only for a single call. If many calls hang, the cause is elsewhere. An undo step must be allowed to
       // finish.
       ...(slow.length === 1 && !isUndoName(step)

@@ -124,15 +124,15 @@ async function deadlock(survey: Survey, queue: Queue, blocked: BlockedBy): Promi
     ...(await aboutQueue(survey, queue, blocked)),
     title: `Deadlock: ${short(who)} ${names.length === 1 ? "is waiting for itself" : "are waiting for each other"}`,
     outlook: "These calls and all new calls to their keys wait until one of them is cancelled",
-    actions: victim === undefined ? [] : [cancelAction("Cancel one", victim.id)],
+    actions: victim === undefined ? [] : [cancelAction("Cancel one of the calls", victim.id)],
   };
 }
 
 const BLOCKERS: Readonly<Record<string, string>> = {
   decision: "an unresolved promise or awakeable",
-  signal: "a wait for a signal",
-  timer: "a sleep",
-  limit: "a limit",
+  signal: "a call that is waiting for a signal",
+  timer: "a sleeping call",
+  limit: "a concurrency or rate limit",
 };
 
 async function standing(
@@ -147,8 +147,8 @@ async function standing(
   // A step that takes longer than usual is reported separately.
   const endsAnyway = reason === "timer" || reason === "limit" || reason === "running";
   const withoutEnd = endsAnyway
-    ? "The queue continues when that has finished"
-    : "The wait has no time limit, and every new call to this key joins the queue";
+    ? "The queue resumes when the blocking call completes"
+    : "The wait has no timeout, and every new call to this key joins the queue";
   return {
     identity: `queue ${queue.object}`,
     kind: "queue",
@@ -161,13 +161,13 @@ async function standing(
       // Cancelling discards the holder's work, which is not justified if its wait ends anyway.
       ...(endsAnyway || until !== undefined
         ? []
-        : [cancelAction("Cancel the holder and undo its steps", queue.holder)]),
+        : [cancelAction("Cancel the lock holder and undo its steps", queue.holder)]),
     ],
   };
 }
 
 function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSummary): IncidentAction[] {
-  const inspect = describeAction("Inspect the cause", id);
+  const inspect = describeAction("Inspect the blocking call", id);
   const wait = waitingFor.find(({ kind }) => kind === "awakeable" || kind === "promise");
   if (wait === undefined) return [inspect];
   const { awakeableId, name = "" } = wait;
@@ -178,5 +178,8 @@ function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSumm
     name,
   ];
   const words = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
-  return [inspect, openAction("Resolve it (replace VALUE with JSON)", pageOf(["invocations", id]), ...words)];
+  return [
+    inspect,
+    openAction("Resolve the promise (replace VALUE with JSON)", pageOf(["invocations", id]), ...words),
+  ];
 }

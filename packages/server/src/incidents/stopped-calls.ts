@@ -270,14 +270,16 @@ async function fewFail(
     title: `${counted(count, "call")} to ${nameOf(handler)} ${count === 1 ? "has" : "have"} been ${state}${suffix}`,
     impact: who + behind,
     cause: mayCrash
-      ? `${first.id} has lost its connection in several attempts in a row. The call may be crashing the handlers' process, which also interrupts other calls`
+      ? `${first.id} lost its connection in several consecutive attempts. The call may be crashing the handler process, which also interrupts other calls`
       : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
     outlook: outlookOf(survey, handler, calls) + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
     causes: errorsOf(calls.filter(needsPerson), 1),
     ...(count === 1 && first !== undefined ? { page: pageOf(["invocations", first.id]) } : {}),
     actions: [
-      ...(first === undefined ? [] : [describeAction(count === 1 ? "Inspect it" : "Inspect one", first.id)]),
+      ...(first === undefined
+        ? []
+        : [describeAction(count === 1 ? "Inspect the call" : "Inspect one of the calls", first.id)]),
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
       ...(mayCrash ? crashActions(first) : retryActions(survey, handler, stranded?.others ?? calls, unread)),
@@ -321,9 +323,11 @@ function strandedOf(
   return {
     advice: isMoving
       ? ""
-      : `. The rollback to ${past.to} has not moved ${count}. An incompatible call needs a fixed release that you move it to, or must be cancelled`,
+      : `. The rollback to ${past.to} did not move ${count}. Move incompatible calls to a fixed release, or cancel them`,
     review: past.review(
-      isMoving ? "Show what the rollback has not moved yet" : "Show why the rollback left calls behind",
+      isMoving
+        ? "Show the calls that have not been moved yet"
+        : "Show why the rollback did not move these calls",
     ),
     others,
   };
@@ -407,7 +411,7 @@ async function pausedRuns(
         ? listAction("List the paused calls", list)
         : {
             ...bulkAction("resume", "Resume", selection),
-            caution: "An operator paused these calls. Find the reason in the audit log first.",
+            caution: "An operator paused these calls. Check the audit log for the reason first.",
           },
     ],
   };
@@ -441,6 +445,6 @@ function retryActions(
       : [bulkAction("retry", "Retry now", selectionOf(handler, retried, unread))]),
     ...(resumed.length === 0
       ? []
-      : [bulkAction("resume", "Resume after the cause is fixed", selectionOf(handler, resumed, unread))]),
+      : [bulkAction("resume", "Resume after fixing the cause", selectionOf(handler, resumed, unread))]),
   ];
 }

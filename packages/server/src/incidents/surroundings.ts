@@ -11,6 +11,14 @@ import type { Usual } from "./usual.ts";
 /** `unserved-calls.ts` reports these problems, with their impact. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
 const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable"]);
+/** Display names for the problem codes that are unclear in a title. */
+const PROBLEM_NAMES: Readonly<Record<string, string>> = {
+  "certificate-ends": "certificate expiration",
+  "outbox-rows-refused": "outbox rows rejected",
+  "server-unfit": "unhealthy cluster member",
+  "waiting-callers-nearly-used": "too many waiting callers",
+  "webhook-fails": "alert delivery failure",
+};
 /**
  * A disk becomes an incident `FULL_IN_MS` before it is forecast to be full, and remains one until the forecast exceeds
  * `RELIEVED_MS`.
@@ -33,7 +41,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
       kind: "server",
       severity: NOTICED_BY_CALLERS.has(problem.code) ? "page" : "ticket",
       since: now,
-      title: `The server has a problem: ${problem.code.replaceAll("-", " ")}`,
+      title: `The server has a problem: ${PROBLEM_NAMES[problem.code] ?? problem.code.replaceAll("-", " ")}`,
       cause: short(problem.message),
       ...(problem.receiver === undefined ? {} : { receiver: problem.receiver }),
       ...HEALTH,
@@ -51,7 +59,7 @@ export async function findFillingDisk({ now, known }: Survey, usual: Usual): Pro
       severity: leftMs < DAY ? "page" : "ticket",
       since: now,
       title: `The disk will be full in about ${formatDuration(leftMs, 1)}`,
-      outlook: `At the recent rate, the server starts rejecting new calls at ${sentenceTime(emptyAt)}. Free some space, or shorten retention.journal`,
+      outlook: `At the current rate, the server will start rejecting new calls at ${sentenceTime(emptyAt)}. Free some space, or shorten retention.journal`,
       ...HEALTH,
     },
   ];

@@ -39,10 +39,10 @@ type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly fir
 const LIST = openAction("List the unserved calls", pageOf(["services"]), "deployments", "unserved");
 /** The outlook for calls whose attempts fail, as opposed to calls that wait for an attempt. */
 const FAILING_OUTLOOK =
-  "The calls cannot continue until their code is served. A call that uses up its retries is paused or killed, depending on its retry policy";
+  "The calls cannot resume until a deployment serves their code. A call that runs out of retries is paused or killed, depending on its retry policy";
 
 const MOVE_CAUTION =
-  "Prefer to start the handlers again. Without them, the check cannot detect that the newest code uses other items or ids than the completed steps did.";
+  "Restart the handlers instead if you can. Without them, the check cannot detect whether the newest code uses different items or IDs than the completed steps did.";
 
 export class UnservedCalls {
   /** The last probe of each deployment. */
@@ -78,7 +78,7 @@ export class UnservedCalls {
         service,
         handler,
         since: survey.now,
-        title: `No deployment serves the code that calls to ${nameOf(group)} need`,
+        title: `Calls to ${nameOf(group)} have no compatible deployment`,
         impact: who + behind,
         cause: short([reason, detail?.replace(/\.$/, ""), edit].filter(Boolean).join(". ")),
         outlook: groupOutlookOf(group, firstStart) + (moves?.advice ?? ""),
@@ -235,7 +235,7 @@ async function switchedOff(
     impact: who + behind,
     cause: short(
       refusal ??
-        `Nothing responds at ${withShownAddresses(url)} (${id}). Start the handlers' process, or change the deployment's address`,
+        `The deployment at ${withShownAddresses(url)} (${id}) did not respond. Start the handler process, or change the deployment's address`,
     ),
     outlook: outlookOf(firstStart) + (moves?.advice ?? ""),
     ...hit,
@@ -250,14 +250,21 @@ async function switchedOff(
 
 function addressAction(id: string): IncidentAction {
   return {
-    ...openAction("Change its address (replace URL)", pageOf(["services"]), "deployments", "move", id, "URL"),
-    caution: "The new address must serve the same code, because the open calls are not checked against it.",
+    ...openAction(
+      "Change the deployment's address (replace URL)",
+      pageOf(["services"]),
+      "deployments",
+      "move",
+      id,
+      "URL",
+    ),
+    caution: "The new address must serve the same code, because in-flight calls are not checked against it.",
   };
 }
 
 function outlookOf(
   firstStart: number,
-  then = "The calls wait until their code is served. Nothing is lost",
+  then = "The calls wait until a deployment serves their code. No work is lost",
 ): string {
   const first =
     firstStart === Infinity ? "" : `The earliest call found is due at ${sentenceTime(firstStart)}. `;

@@ -61,7 +61,7 @@ export function findHandler(row: ServiceRow, handler: string, hidesPrivate = fal
   if (manifest !== undefined && !(hidesPrivate && !isPublic(row, manifest))) return manifest;
   const handlers = hidesPrivate ? publicHandlers(row) : [...row.handlers.keys()];
   const meant = closestName(handler, handlers);
-  const others = `It has: ${handlers.join(", ")}. If you have just added one, register its deployment again.`;
+  const others = `Available handlers: ${handlers.join(", ")}. If you just added one, register its deployment again.`;
   throw new HoldfastError(
     "handler-not-found",
     { service: row.manifest.name, handler, handlers },
@@ -96,7 +96,7 @@ export function requireKey(service: string, key: string, bytesMax: number): void
   // UTF-8 takes at most three bytes per UTF-16 code unit, so most keys do not need to be measured.
   if (3 * key.length > bytesMax && Buffer.byteLength(key) > bytesMax) {
     const name = "ingress.keyBytesMax";
-    const reason = `it is longer than ${bytesMax} bytes, the limit ${name}`;
+    const reason = `it exceeds the limit ${name} of ${bytesMax} bytes`;
     throw new HoldfastError("key-invalid", { service, reason, name, limit: bytesMax });
   }
 }
@@ -127,7 +127,7 @@ function keyNotTaken(row: ServiceRow, parts: readonly string[], hidesPrivate: bo
   }
   return new HoldfastError("key-invalid", {
     service: row.manifest.name,
-    reason: "it is a plain service and takes no key",
+    reason: "a plain service does not accept a key",
   });
 }
 

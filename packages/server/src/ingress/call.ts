@@ -269,7 +269,8 @@ function idempotencyKeyOf(req: HttpRequest, address: CallAddress, bytesMax: numb
   refuseKeyOfRun(address.service, address.handler);
   // Node decodes header bytes as Latin-1, but the same key in a path is UTF-8.
   const key = decodeUtf8(Buffer.from(sent, "latin1"));
-  if (key === undefined) throw new HoldfastError("idempotency-key-invalid", { reason: "it is not UTF-8" });
+  if (key === undefined)
+    throw new HoldfastError("idempotency-key-invalid", { reason: "it is not valid UTF-8" });
   requireIdempotencyKey(key, bytesMax);
   return key;
 }
@@ -283,7 +284,7 @@ export function requireIdempotencyKey(key: string, bytesMax: number): void {
   if (key === "") throw new HoldfastError("idempotency-key-invalid", { reason: "it is empty" });
   if (Buffer.byteLength(key) <= bytesMax) return;
   const name = "ingress.idempotencyKeyBytesMax";
-  const reason = `it is longer than ${bytesMax} bytes, the limit ${name}`;
+  const reason = `it exceeds the limit ${name} of ${bytesMax} bytes`;
   throw new HoldfastError("idempotency-key-invalid", { reason, name, limit: bytesMax });
 }
 
@@ -292,7 +293,9 @@ function startOf(query: string, mode: "call" | "send", now: number): number {
   const delay = new URLSearchParams(query).get("delay");
   if (delay === null) return 0;
   if (mode === "call") {
-    throw new HoldfastError("delay-not-allowed", { reason: "a call waits for its result" });
+    throw new HoldfastError("delay-not-allowed", {
+      reason: "only sends support a delay, because a call waits for its result",
+    });
   }
   return startAfter(delay, now);
 }

@@ -55,7 +55,7 @@ export function checkInput(
 ): void {
   if (body.length === 0) {
     if (input.certain?.isRequired === true)
-      throw inputInvalid(input, [{ at: "", message: "It is missing." }]);
+      throw inputInvalid(input, [{ at: "", message: "A value is required." }]);
     return;
   }
   if (contentType !== undefined && !isJsonType(contentType)) {
@@ -65,7 +65,7 @@ export function checkInput(
   const schema = input.certain?.schema;
   if (isJson && schema === undefined) return;
   const text = decodeUtf8(body);
-  if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not UTF-8" });
+  if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
   if (!isJson) refuseExcess(text, depthMax);
   let value: unknown;
   try {
@@ -93,11 +93,11 @@ function refuseExcess(text: string, depthMax: number): void {
   const excess = excessOf(text, depthMax);
   if (excess === "depth") {
     const name = "ingress.jsonDepthMax";
-    const reason = `it is nested deeper than ${depthMax} levels, the limit ${name}`;
+    const reason = `its nesting exceeds the limit ${name} of ${depthMax} levels`;
     throw new HoldfastError("body-invalid-json", { reason, name, limit: depthMax });
   }
   if (excess === "keys") {
-    const reason = `its objects have more than ${JSON_KEYS_MAX} keys together`;
+    const reason = `its objects have more than ${JSON_KEYS_MAX} keys in total`;
     throw new HoldfastError("body-invalid-json", { reason, limit: JSON_KEYS_MAX });
   }
 }
@@ -141,7 +141,7 @@ function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): 
   const [first] = problems;
   const place = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
   const more = problems.length > 1 ? ` (and ${problems.length - 1} more)` : "";
-  const reason = `${place}${first?.message ?? "it does not match"}${more}`;
+  const reason = `${place}${first?.message ?? "the value is invalid"}${more}`;
   const { service, promise, awakeable } = input.what;
   const [kind, name] =
     awakeable === undefined ? ["promise", `"${promise}" of "${service}"`] : ["awakeable", awakeable];
@@ -152,7 +152,7 @@ function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): 
       ? {}
       : {
           message: `The value for ${kind} ${name} does not match its schema: ${reason}`,
-          hint: `The details list every place that does not match. The ${kind} is as it was.`,
+          hint: `The error details list every mismatch. The ${kind} was not changed.`,
         },
   );
 }

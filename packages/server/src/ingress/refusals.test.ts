@@ -27,7 +27,7 @@ describe("the ingress rejects invalid requests in one format", () => {
         { json: { target: "workflow", workflowName: "Nope", workflowKey: "k" } },
       ],
       [
-        "a promise of a workflow that nobody serves",
+        "a promise of an unknown workflow",
         "/restate/promises/Deplay/k/approval/resolve",
         { json: { by: "me" } },
       ],
@@ -175,7 +175,10 @@ describe("the ingress rejects invalid requests in one format", () => {
   it("suggests the name that was probably meant", async () => {
     assert.match((await harness.request("/Greter/greet")).json.hint, /Did you mean "Greeter"\?/);
     assert.match((await harness.request("/Greeter/gret")).json.hint, /Did you mean "greet"\?/);
-    assert.match((await harness.request("/Greeter/shout")).json.hint, /It has: .*greet.* register .* again/);
+    assert.match(
+      (await harness.request("/Greeter/shout")).json.hint,
+      /Available handlers: .*greet.* register .* again/,
+    );
     const promise = await harness.get("/restate/promises/Deploy/k/aproval");
     assert.match(promise.json.hint, /Did you mean "approval"\?/);
   });

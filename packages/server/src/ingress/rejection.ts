@@ -12,7 +12,7 @@ export function readRejection(body: Uint8Array, contentType: string | undefined)
   if (contentType !== undefined && isJsonType(contentType))
     return readJsonRejection(parseBody(body, contentType));
   const message = decodeUtf8(body);
-  if (message === undefined) throw invalid("the message is not UTF-8");
+  if (message === undefined) throw invalid("the message is not valid UTF-8");
   return { code: DEFAULT_CODE, message: message === "" ? DEFAULT_MESSAGE : message };
 }
 
@@ -23,7 +23,7 @@ function readJsonRejection(value: unknown): Failure {
     code: count,
     metadata: record(text),
   });
-  if (code !== undefined && (code < 400 || code > 599)) throw invalid(`"code" must be from 400 to 599`);
+  if (code !== undefined && (code < 400 || code > 599)) throw invalid(`"code" must be between 400 and 599`);
   return {
     code: code ?? DEFAULT_CODE,
     message: message ?? DEFAULT_MESSAGE,

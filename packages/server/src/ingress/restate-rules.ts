@@ -27,7 +27,7 @@ export function checkRule(
   if (rule === undefined) return;
   const isEmpty = body.length === 0 && contentType === undefined;
   if (isEmpty && rule.isRequired !== true) return;
-  if (isEmpty) throw new HoldfastError("input-refused", { ...what, reason: "it is missing" });
+  if (isEmpty) throw new HoldfastError("input-refused", { ...what, reason: "a request body is required" });
   const { contentType: expected } = rule;
   if (expected === undefined || matches(mediaTypeOf(contentType ?? ""), mediaTypeOf(expected))) return;
   const given = contentType === undefined ? "no Content-type" : `Content-type '${shown(contentType)}'`;

@@ -49,7 +49,8 @@ export function soughtByIdempotencyKey(context: IngressContext, target: Idempote
   requireIdempotencyKey(target.idempotencyKey, context.settings.idempotencyKeyBytesMax);
   const { service, key = "", idempotencyKey, scope } = target;
   if (handler.kind !== "plain") requireKey(service, key, context.settings.keyBytesMax);
-  else if (key !== "") throw new HoldfastError("key-invalid", { service, reason: "it is a plain service" });
+  else if (key !== "")
+    throw new HoldfastError("key-invalid", { service, reason: "a plain service does not accept a key" });
   const { principal } = context;
   const address = { service, handler: handler.name, key, idempotencyKey, principal, isRun: false };
   const id = context.engine.invocationIdFor({ ...address, scope });
@@ -57,7 +58,7 @@ export function soughtByIdempotencyKey(context: IngressContext, target: Idempote
     const called =
       handler.kind === "plain" ? `${service}/${handler.name}` : `${service}/${key}/${handler.name}`;
     const message = `"${called}" has not been called with idempotency key "${idempotencyKey}"`;
-    const hint = "Check the key. Completed invocations are deleted when their retention has passed.";
+    const hint = "Check the key. Completed invocations are deleted after their retention period.";
     return new HoldfastError("invocation-not-found", { invocationId: id }, { message, hint });
   };
   return { id, missing };

@@ -20,7 +20,7 @@ export class WaitingRequests {
   requirePlace(): void {
     if (this.#waiting < this.#max) return;
     throw new HoldfastError("overloaded", {
-      reason: `${this.#max} requests wait for results, the limit ingress.waitingCallsMax`,
+      reason: `the limit ingress.waitingCallsMax of ${this.#max} requests waiting for results has been reached`,
       name: "ingress.waitingCallsMax",
       limit: this.#max,
     });

@@ -114,7 +114,7 @@ describe("an unreachable deployment", () => {
       wire.open(START, [], { onMessage: () => assert.fail(), onLost });
       assert.deepEqual(lost, [], "nobody is told within the call");
       await until(() => lost.length === 1, "the loss");
-      assert.match(lost[0] ?? "", /^connection-lost false .* cannot be reached: .*(header|URL)/i);
+      assert.match(lost[0] ?? "", /^connection-lost false .* is unreachable: .*(header|URL)/i);
       assert.equal(wire.isReachable, false);
       wire.close();
     }

@@ -215,7 +215,7 @@ describe("a name that resolves differently each time", () => {
     const addresses = { allowed: ["loopback"], denied: [] };
     const url = `http://flips.example:${port()}`;
     assert.equal(await discovered(url, addresses, resolve), "manifest");
-    assert.match(await lostBecause(url, addresses, resolve), /at 10\.0\.0\.7, which is in none of/);
+    assert.match(await lostBecause(url, addresses, resolve), /at 10\.0\.0\.7, which is not listed in/);
   });
 });
 

@@ -63,7 +63,7 @@ export function askOverHttp1(asked: DiscoveryRequest): Promise<DiscoveryAnswer> 
       }
       const isTimeout = error.name === "TimeoutError" || error.code === "ABORT_ERR";
       const reason = isTimeout
-        ? `no answer within ${DISCOVERY_TIMEOUT_MS} ms`
+        ? `no response within ${DISCOVERY_TIMEOUT_MS} ms`
         : (error.code ?? error.message);
       reject(unreachable(url, reason, error.code));
     });
@@ -98,7 +98,7 @@ function readAnswer(
     }),
   );
   response.on("error", (error) =>
-    reject(unreachable(url, `the connection broke during GET /discover: ${error.message}`, BROKEN)),
+    reject(unreachable(url, `the connection was lost during GET /discover: ${error.message}`, BROKEN)),
   );
 }
 

@@ -73,7 +73,7 @@ describe("discovery", { concurrency: true }, () => {
   it("reports why a request cannot be sent to an address", async () => {
     await using endpoint = await answering(manifestAnswer);
     const { url } = endpoint;
-    await refused("not a url", "deployment-unreachable", /this is not a URL/);
+    await refused("not a url", "deployment-unreachable", /not a valid URL/);
     await refused(url.replace("http:", "ftp:"), "deployment-unreachable", /scheme "ftp:" is not supported/);
     await refused(url.replace("//", "//user:secret@"), "deployment-unreachable", /credentials/);
     await refused(url, "deployment-unreachable", /header/i, { "x-secret": "line\r\nbreak" });
@@ -94,18 +94,18 @@ describe("discovery", { concurrency: true }, () => {
   });
 
   const refusals: ReadonlyArray<[name: string, answer: Answer, reason: RegExp, tries?: number]> = [
-    ["404", says(404, "nothing here"), /answered 404; is this the address/],
-    ["401", says(401), /answered 401: .*`holdfast version --server`/],
-    ["a redirect", says(302), /answered 302/],
-    ["501", says(501), /answered 501/],
-    ["500", says(500, "secret stack trace", "text/plain"), /answered 500/, TRIES],
+    ["404", says(404, "nothing here"), /returned status 404\. Check that this is the address/],
+    ["401", says(401), /returned status 401\. .*`holdfast version --server`/],
+    ["a redirect", says(302), /returned status 302/],
+    ["501", says(501), /returned status 501/],
+    ["500", says(500, "secret stack trace", "text/plain"), /returned status 500/, TRIES],
     ["a web page", says(200, "<html>", "text/html"), /content type text\/html/],
-    ["text that is no JSON", says(200, "{"), /not JSON/],
+    ["invalid JSON", says(200, "{"), /not valid JSON/],
     ["a manifest of megabytes", says(200, `"${"x".repeat(2_000_000)}"`), /larger than/],
-    ["half an answer", halfAnswer, /connection broke|ECONNRESET|aborted/, TRIES],
+    ["a truncated body", halfAnswer, /connection was lost|ECONNRESET|aborted/, TRIES],
   ];
   for (const [name, answer, reason, tries = 1] of refusals) {
-    it(`rejects an endpoint that responds with ${name}, ${tries === 1 ? "at once" : "after a few tries"}`, async () => {
+    it(`rejects an endpoint that responds with ${name}, ${tries === 1 ? "immediately" : "after a few attempts"}`, async () => {
       await using endpoint = await answering(answer);
       const code = answer === halfAnswer ? "deployment-unreachable" : "deployment-incompatible";
       await refused(endpoint.url, code, reason);
@@ -139,9 +139,9 @@ describe("a manifest", () => {
   const bad: ReadonlyArray<[name: string, manifest: unknown, reason: RegExp]> = [
     ["that is a list", [], /not an object/],
     ["that is null", null, /not an object/],
-    ["without the SDK's name", { ...scriptedManifest, sdk: 1 }, /no text "sdk"/],
-    ["without wires", { ...scriptedManifest, wires: [] }, /names no "wires"/],
-    ["of another wire", { ...scriptedManifest, wires: ["restate"] }, /speaks "native"/],
+    ["without the SDK's name", { ...scriptedManifest, sdk: 1 }, /"sdk" in its manifest must be a string/],
+    ["without wires", { ...scriptedManifest, wires: [] }, /does not list any "wires"/],
+    ["of another wire", { ...scriptedManifest, wires: ["restate"] }, /supports only "native"/],
     ["without services", { ...scriptedManifest, services: [] }, /no services/],
     [
       "of too many services",
@@ -154,20 +154,20 @@ describe("a manifest", () => {
     [
       "that names a service twice",
       { ...scriptedManifest, services: [scriptedService, scriptedService] },
-      /"script" is there twice/,
+      /"script" is defined twice/,
     ],
-    ["of a service with a slash", service({ name: "a/b" }), /cannot be a service's name/],
+    ["of a service with a slash", service({ name: "a/b" }), /is not a valid service name/],
     ["of a service named like a path of ours", service({ name: "restate" }), /reserved/],
     ["of a service of unknown kind", service({ kind: "actor" }), /unknown kind "actor"/],
     [
       "of a service whose name cannot become text",
       service({ name: { toString: 1 } }),
-      /\{"toString":1\}" cannot be a service's name/,
+      /\{"toString":1\}" is not a valid service name/,
     ],
     ["of a service without handlers", service({ handlers: [] }), /no handlers/],
     ["that names a handler twice", service({ handlers: [handlers[0], handlers[0]] }), /twice/],
-    ["of a handler without a name", handler({ name: "" }), /cannot be the name of a handler/],
-    ["of a handler of the wrong kind", handler({ kind: "exclusive" }), /of a service cannot be/],
+    ["of a handler without a name", handler({ name: "" }), /is not a valid handler name/],
+    ["of a handler of the wrong kind", handler({ kind: "exclusive" }), /not valid for this service/],
     [
       "of a workflow without run",
       service({ kind: "workflow", handlers: [{ name: "go", kind: "shared" }] }),
@@ -176,9 +176,9 @@ describe("a manifest", () => {
     [
       "with a negative duration",
       handler({ inactivityTimeoutMs: -1 }),
-      /"script\/go" has inactivityTimeoutMs -1/,
+      /inactivityTimeoutMs of handler "script\/go" .*, not -1/,
     ],
-    ["with a broken duration", service({ abortTimeoutMs: 1.5 }), /"script" has abortTimeoutMs/],
+    ["with a broken duration", service({ abortTimeoutMs: 1.5 }), /abortTimeoutMs of service "script"/],
     ["with a flag that is none", handler({ lazyState: "yes" }), /lazyState/],
     ["with a policy that is none", handler({ retryPolicy: 3 }), /retryPolicy/],
     [

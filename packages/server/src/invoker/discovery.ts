@@ -114,7 +114,7 @@ async function askAsFunction(
   try {
     const answer = await askWithRetries(() => askLambda(request()));
     if (answer.status === 200) return read(answer);
-    reason = `it answered ${answer.status}`;
+    reason = `the endpoint returned status ${answer.status}`;
   } catch (error) {
     // If there was no response at all, `otherwise` would also fail.
     if (!(error instanceof HoldfastError) || error.cause !== BROKEN) throw error;
@@ -162,7 +162,7 @@ function readAnswer(url: string, answer: DiscoveryAnswer, options: DiscoveryOpti
   const { status, type, text } = answer;
   // Never quote the response body of an unknown server. The status code is enough to diagnose the problem.
   if (status !== 200) {
-    throw incompatible(url, `GET /discover answered ${status}${doubtAbout(status)}`);
+    throw incompatible(url, `GET /discover returned status ${status}${doubtAbout(status)}`);
   }
   if (type === MANIFEST_MEDIA_TYPE) {
     const { http: _, ...manifest } = parseManifest(url, text);
@@ -172,12 +172,12 @@ function readAnswer(url: string, answer: DiscoveryAnswer, options: DiscoveryOpti
     const { restateVersionMax: versionMax = PROTOCOL_VERSION_DEFAULT, isLambda = false } = options;
     return parseRestateManifest(url, text, { ...answer, versionMax, isLambda });
   }
-  throw incompatible(url, `GET /discover answered with ${shownType(type)}, expected ${MANIFEST_MEDIA_TYPE}`);
+  throw incompatible(url, `GET /discover returned ${shownType(type)}, expected ${MANIFEST_MEDIA_TYPE}`);
 }
 
 function doubtAbout(status: number): string {
-  if (status !== 401 && status !== 403) return "; is this the address of an SDK's endpoint?";
-  return ": it may answer only engines whose key it was given (identityKeys; `holdfast version --server` shows this one's), or need additional headers";
+  if (status !== 401 && status !== 403) return ". Check that this is the address of an SDK endpoint";
+  return ". The endpoint may require additional headers, or this server's key in its identityKeys (`holdfast version --server` shows the key)";
 }
 
 /** Parses and validates the manifest in an endpoint's response. */
@@ -200,18 +200,18 @@ function parseJson(url: string, text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw incompatible(url, "its answer to GET /discover is not JSON", cause);
+    throw incompatible(url, "the response to GET /discover is not valid JSON", cause);
   }
 }
 
 function parseUrl(url: string): URL {
   const parsed = URL.parse(url);
-  if (parsed === null) throw unreachable(url, "this is not a URL");
+  if (parsed === null) throw unreachable(url, "the address is not a valid URL");
   if (parsed.protocol !== "http:" && parsed.protocol !== "https:") {
-    throw unreachable(url, `the scheme "${parsed.protocol}" is not supported, only http: and https:`);
+    throw unreachable(url, `the scheme "${parsed.protocol}" is not supported; use http: or https:`);
   }
   if (parsed.username !== "" || parsed.password !== "")
-    throw unreachable(url, "a URL with credentials is not accepted; use headers");
+    throw unreachable(url, "the URL must not contain credentials; use headers instead");
   return parsed;
 }
 

@@ -50,7 +50,8 @@ export class EndpointAddresses {
     // The URL parser has already normalized alternative IPv4 notations (decimal, octal, hex).
     const hostname = url.hostname.replace(/^\[|\]$/g, "");
     const name = hostname.replace(/\.$/, "").toLowerCase();
-    if (METADATA_NAMES.has(name)) throw denied(hostname, "which is the name of a cloud's metadata service");
+    if (METADATA_NAMES.has(name))
+      throw denied(hostname, "which is the host name of a cloud metadata service");
     // Node does not call `lookup` for IP literals, so check them here.
     if (isIP(name) !== 0) {
       const refusal = this.#rules.refusalOf(name);
@@ -71,7 +72,9 @@ export class EndpointAddresses {
       if (first === undefined) {
         const [refused] = addresses;
         const reason =
-          refused === undefined ? "which has no address" : `at ${refused.address}, ${refusals[0]}`;
+          refused === undefined
+            ? "which does not resolve to an address"
+            : `at ${refused.address}, ${refusals[0]}`;
         done(denied(name, reason), []);
       } else if (options.all === true) done(null, allowed);
       else done(null, first.address, first.family);

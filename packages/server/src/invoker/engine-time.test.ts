@@ -37,8 +37,8 @@ it("a handler process is not considered unresponsive when the wall clock jumps f
 const never = () => new Promise<void>(() => {});
 
 for (const [what, hang, reason] of [
-  ["handler", never, /neither made progress nor suspended/],
-  ["step", (ctx: Context) => ctx.run("never", never), /step "never" did not end/],
+  ["handler", never, /did not make progress or suspend/],
+  ["step", (ctx: Context) => ctx.run("never", never), /step "never" did not finish/],
 ] as const) {
   it(`a hanging ${what} is aborted when its timeout expires, not when the wall clock jumps forward`, async () => {
     const attempts: number[] = [];

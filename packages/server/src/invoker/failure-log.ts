@@ -38,7 +38,7 @@ export class FailureLog implements FailureListener {
     // Lost connections are not logged, because every restart of a handler process breaks many of them.
     if (by === "engine") this.#writeReason(failure);
     if (row.status !== "paused") return;
-    const text = `paused until \`await engine.handle("${row.id}").resume()\``;
+    const text = `paused; to resume, call \`await engine.handle("${row.id}").resume()\``;
     logAbout(this.#options.log, row, { level: "error", attempt, message: text });
   }
 

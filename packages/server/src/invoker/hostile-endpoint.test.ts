@@ -77,7 +77,10 @@ describe("an invalid message pauses the session's invocation with a reason", () 
   const cases: ReadonlyArray<[name: string, send: (session: ScriptedSession) => void, reason?: RegExp]> = [
     ["a message type that does not exist", (s) => s.sendRaw(0x0222, NOTHING)],
     ["a command type that does not exist", (s) => s.sendRaw(0x04ff, NOTHING)],
-    ["a body that is no message", (s) => s.sendRaw(MessageType.Run, Uint8Array.of(0xff, 0xff, 0xff, 0xff))],
+    [
+      "a body that is not a message",
+      (s) => s.sendRaw(MessageType.Run, Uint8Array.of(0xff, 0xff, 0xff, 0xff)),
+    ],
     ["a Start of its own", (s) => s.send(s.start)],
     ["a second input", (s) => s.send({ type: MessageType.Input, headers: [], value: NOTHING })],
     [
@@ -91,9 +94,9 @@ describe("an invalid message pauses the session's invocation with a reason", () 
     ["an acknowledgement", (s) => s.send({ type: MessageType.RunAck, completionId: 1 })],
     ["a completion id that is in use", (s) => s.send(run(1), run(1)), /^protocol-violation: .*1/],
     ["a completion id of zero", (s) => s.sendRaw(MessageType.Run, encodeMessage(run(0)))],
-    ["the result of a step for something that is no step", (s) => s.send(sleep(1), proposal(1))],
+    ["a step result for a command that is not a step", (s) => s.send(sleep(1), proposal(1))],
     [
-      "a failure of a step for something that is no step",
+      "a step failure for a command that is not a step",
       (s) =>
         s.send(sleep(1), {
           type: MessageType.RunAttemptFailed,

@@ -30,7 +30,7 @@ test("a key file that other users can access is rejected, and the error includes
       (error) => {
         assert.ok(error instanceof HoldfastError);
         assert.equal(error.code, "config-invalid");
-        assert.match(`${error.message} ${error.hint}`, /others may read it .*chmod 600/);
+        assert.match(`${error.message} ${error.hint}`, /other users can access it .*chmod 600/);
         return true;
       },
     );
@@ -50,7 +50,7 @@ test("a file that contains another kind of key, or no key, is rejected without q
       () => identityKey(path),
       (error) => {
         assert.ok(error instanceof HoldfastError);
-        assert.match(error.message, /holds no Ed25519 private key/);
+        assert.match(error.message, /does not contain an Ed25519 private key/);
         assert.doesNotMatch(`${error.message} ${error.hint}`, /my-secret-text/);
         return true;
       },

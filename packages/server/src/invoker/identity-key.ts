@@ -35,15 +35,19 @@ export function identityKey(path: string): KeyObject {
   try {
     const stats = fstatSync(fd);
     if (stats.isDirectory())
-      throw refused(path, "it is a folder", "Move it away to have a new key made, or put the key there.");
+      throw refused(
+        path,
+        "it is a directory",
+        "Remove the directory to generate a new key, or replace it with the key file.",
+      );
     const { mode } = stats;
     // Windows has no permission bits.
     if (process.platform !== "win32" && (mode & GROUP_AND_OTHERS) !== 0) {
       const shown = (mode & 0o777).toString(8);
       throw refused(
         path,
-        `others may read it (mode ${shown})`,
-        `Run: chmod 600 ${path}. If others had access, make a new key.`,
+        `other users can access it (mode ${shown})`,
+        `Run: chmod 600 ${path}. If other users may have read the key, generate a new one.`,
       );
     }
     return readKey(path, readFileSync(fd, "utf8"));
@@ -62,8 +66,8 @@ function readKey(path: string, text: string): KeyObject {
   if (key?.asymmetricKeyType === "ed25519") return key;
   throw refused(
     path,
-    "it holds no Ed25519 private key in PEM form",
-    "Remove the file to have a new key made, or put it there with: openssl genpkey -algorithm ed25519",
+    "it does not contain an Ed25519 private key in PEM format",
+    "Remove the file to generate a new key, or create one with: openssl genpkey -algorithm ed25519",
   );
 }
 
@@ -87,6 +91,6 @@ function refused(path: string, reason: string, hint: string): HoldfastError {
   return new HoldfastError(
     "config-invalid",
     {},
-    { message: `The key file ${path} is not used: ${reason}`, hint },
+    { message: `Cannot use the key file ${path}: ${reason}`, hint },
   );
 }

@@ -35,7 +35,7 @@ export class InProcessWire implements Wire {
         if (body.length > this.#messageBytesMax) {
           isOver = true;
           sdk.abort("message too large");
-          const reason = `A message of ${body.length} bytes is larger than the limit session.messageBytesMax (${this.#messageBytesMax})`;
+          const reason = `A message of ${body.length} bytes exceeds the limit session.messageBytesMax (${this.#messageBytesMax})`;
           listener.onLost("message-too-large", reason, true);
           return;
         }

@@ -257,7 +257,7 @@ export class Invoker implements AttemptEffects {
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
     attempt.handsOver = wire.handsOver === true;
-    this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt began");
+    this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
     this.#attempts.set(effect.id, attempt);
     const journal = tables.journal(row, effect.start.knownEntries);
     effect.start.fence = this.#options.position();
@@ -378,7 +378,7 @@ export class Invoker implements AttemptEffects {
 
   /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
   #giveUp(attempt: AttemptSession, error: unknown): void {
-    const message = `What the handler sent was refused: ${error instanceof Error ? error.message : String(error)}`;
+    const message = `A message from the handler was rejected: ${error instanceof Error ? error.message : String(error)}`;
     this.#cutOff(attempt, message);
     // A retry would fail in the same way, because the same code would send the same message.
     this.#lose(attempt.id, attempt.attempt, {
@@ -539,8 +539,8 @@ export class Invoker implements AttemptEffects {
     const [step] = this.#openSteps(id);
     const what =
       step === undefined
-        ? "The handler neither made progress nor suspended"
-        : `The step ${JSON.stringify(step)} did not end`;
+        ? "The handler did not make progress or suspend"
+        : `The step ${JSON.stringify(step)} did not finish`;
     return `${what} within the abort timeout (${timeouts.abortTimeoutMs} ms)`;
   }
 

@@ -73,14 +73,15 @@ function checkRuntime(url: string, runtime: string): void {
 function manifestProblem(value: unknown): string | undefined {
   if (!isObject(value)) return "its manifest is not an object";
   for (const field of ["sdk", "runtime"]) {
-    if (typeof value[field] !== "string") return `its manifest has no text "${field}"`;
+    if (typeof value[field] !== "string") return `"${field}" in its manifest must be a string`;
   }
   if (value["release"] !== undefined && !isReleaseName(value["release"]))
     return `its manifest has an invalid "release": ${RELEASE_NAME_RULE}`;
-  if (!Array.isArray(value["wires"]) || value["wires"].length === 0) return 'its manifest names no "wires"';
+  if (!Array.isArray(value["wires"]) || value["wires"].length === 0)
+    return 'its manifest does not list any "wires"';
   const speaksRestate = isObject(value["restate"]) && value["wires"].includes("restate");
   if (!speaksRestate && !value["wires"].some((wire) => OWN_WIRES.has(wire))) {
-    return `it offers the wires ${shown(value["wires"])}; this version speaks "native" and "request-response"`;
+    return `it offers the transports ${shown(value["wires"])}, but this version supports only "native" and "request-response"`;
   }
   const services: unknown = value["services"];
   if (!Array.isArray(services) || services.length === 0) return "its manifest has no services";
@@ -91,7 +92,7 @@ function manifestProblem(value: unknown): string | undefined {
     const problem = serviceProblem(service);
     if (problem !== undefined) return problem;
     const { name } = service as ServiceManifest;
-    if (names.has(name)) return `service "${name}" is there twice`;
+    if (names.has(name)) return `service "${name}" is defined twice`;
     names.add(name);
   }
   return undefined;
@@ -101,7 +102,7 @@ function serviceProblem(service: unknown): string | undefined {
   if (!isObject(service)) return "a service is not an object";
   const { name, kind, handlers } = service;
   if (typeof name !== "string" || !SERVICE_NAME.test(name))
-    return `"${shown(name)}" cannot be a service's name`;
+    return `"${shown(name)}" is not a valid service name`;
   if (isReservedName(name)) return `the service name "${name}" is reserved`;
   if (kind !== "service" && kind !== "object" && kind !== "workflow") {
     return `service "${name}" has the unknown kind "${shown(kind)}"`;
@@ -114,7 +115,7 @@ function serviceProblem(service: unknown): string | undefined {
     const problem = handlerProblem(name, kind, handler);
     if (problem !== undefined) return problem;
     const handlerName = (handler as HandlerManifest).name;
-    if (names.has(handlerName)) return `handler "${name}/${handlerName}" is there twice`;
+    if (names.has(handlerName)) return `handler "${name}/${handlerName}" is defined twice`;
     names.add(handlerName);
   }
   const runs = handlers.filter((handler: HandlerManifest) => handler.kind === "run").length;
@@ -127,14 +128,14 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   if (!isObject(handler)) return `a handler of "${service}" is not an object`;
   const { name } = handler;
   if (typeof name !== "string" || !HANDLER_NAME.test(name)) {
-    return `"${shown(name)}" cannot be the name of a handler of "${service}"`;
+    return `"${shown(name)}" in service "${service}" is not a valid handler name`;
   }
   if (!HANDLER_KINDS[kind].includes(handler["kind"] as HandlerKind)) {
-    return `handler "${service}/${name}" of a ${kind} cannot be of kind "${shown(handler["kind"])}"`;
+    return `handler "${service}/${name}" has the kind "${shown(handler["kind"])}", which is not valid for this ${kind}`;
   }
   const { since = [] } = handler;
   if (!Array.isArray(since) || since.some((each) => typeof each !== "string"))
-    return `handler "${service}/${name}" has a "since" that is not a list of names`;
+    return `"since" of handler "${service}/${name}" must be a list of names`;
   const owner = `handler "${service}/${name}"`;
   return (
     tagsProblem(owner, handler["tags"]) ??
@@ -146,7 +147,7 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
 function tagsProblem(owner: string, tags: unknown): string | undefined {
   if (tags === undefined) return undefined;
   if (!isObject(tags) || Object.keys(tags).length > TAGS_MAX)
-    return `${owner} has tags that are not an object with up to ${TAGS_MAX} names`;
+    return `the tags of ${owner} must be an object with at most ${TAGS_MAX} names`;
   const isPath = (path: unknown): boolean => typeof path === "string" && parseJsonPath(path) !== undefined;
   const invalid = Object.entries(tags).find(
     ([name, path]) => !TAG_NAME.test(name) || !(path === null || isPath(path)),
@@ -158,30 +159,30 @@ function optionsProblem(owner: string, options: Json): string | undefined {
   for (const { field: name } of DURATIONS) {
     const value = options[name];
     if (value !== undefined && !(Number.isSafeInteger(value) && (value as number) >= 0)) {
-      return `${owner} has ${name} ${shown(value)}; it must be a whole number of milliseconds`;
+      return `${name} of ${owner} must be a whole number of milliseconds, not ${shown(value)}`;
     }
   }
   for (const name of FLAG_OPTIONS) {
     if (options[name] !== undefined && typeof options[name] !== "boolean")
-      return `${owner} has a ${name} that is not true or false`;
+      return `${name} of ${owner} must be true or false`;
   }
   const { versioning = "pinned" } = options;
   if (versioning !== "pinned" && versioning !== "newest")
-    return `${owner} has a versioning other than "pinned" and "newest"`;
+    return `versioning of ${owner} must be "pinned" or "newest"`;
   return retryProblem(owner, options["retryPolicy"]);
 }
 
 function retryProblem(owner: string, policy: unknown): string | undefined {
   if (policy === undefined) return undefined;
-  if (!isObject(policy)) return `${owner} has a retryPolicy that is not an object`;
+  if (!isObject(policy)) return `retryPolicy of ${owner} must be an object`;
   for (const name of ["initialIntervalMs", "maxIntervalMs", "factor", "maxAttempts"]) {
     const value = policy[name];
     if (value !== undefined && !(typeof value === "number" && Number.isFinite(value) && value >= 0)) {
-      return `${owner} has a retryPolicy.${name} that is not a number from 0`;
+      return `retryPolicy.${name} of ${owner} must be a non-negative number`;
     }
   }
   const last = policy["onMaxAttempts"];
   if (last !== undefined && last !== "pause" && last !== "kill")
-    return `${owner} has a retryPolicy.onMaxAttempts other than "pause" and "kill"`;
+    return `retryPolicy.onMaxAttempts of ${owner} must be "pause" or "kill"`;
   return undefined;
 }

@@ -302,10 +302,10 @@ export class NativeConnection {
 
   #reason(body: Uint8Array): string {
     try {
-      return decodeReason(body) || "The handler's side closed the session";
+      return decodeReason(body) || "The handler's process closed the session";
     } catch {
       // Treat a malformed reason as missing.
-      return "The handler's side closed the session";
+      return "The handler's process closed the session";
     }
   }
 
@@ -331,12 +331,12 @@ export class NativeConnection {
       this.#abandon(
         session,
         "message-too-large",
-        `A message of ${frame.skippedBytes} bytes is larger than the limit ${limit}`,
+        `A message of ${frame.skippedBytes} bytes exceeds the limit ${limit}`,
       );
       return;
     }
     if (session.allowance <= 0) {
-      this.#violate(session, new Error("More was sent than the credit that was granted allows"));
+      this.#violate(session, new Error("The handler sent more data than its flow control credit allows"));
       return;
     }
     session.hasAnswered = true;
@@ -390,13 +390,13 @@ export class NativeConnection {
 
   #closeIfIdle(): void {
     if (this.#sessions.size > 0 || this.#isClosed) return;
-    queueMicrotask(() => this.close("This connection is replaced by another"));
+    queueMicrotask(() => this.close("This connection was replaced by a new one"));
   }
 
   #ping(): void {
     if (this.#isClosed) return;
     if (this.#options.clock.elapsed() - this.#lastHeard > SILENCE_MS_MAX) {
-      this.#lost(`The handler's process has been silent for ${SILENCE_MS_MAX} ms`);
+      this.#lost(`The handler's process did not respond for ${SILENCE_MS_MAX} ms`);
       return;
     }
     this.#writer.appendPing();

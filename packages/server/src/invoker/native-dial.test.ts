@@ -22,6 +22,6 @@ it("the error for a leader that handlers reject explains what to do if its log w
       );
     });
   assert.equal(await outcomeOf(2), "opened");
-  assert.match(await outcomeOf(1), /answered 409 .* restart the handlers/);
+  assert.match(await outcomeOf(1), /returned status 409 .* restart the handlers/);
   await endpoint.close();
 });

@@ -69,7 +69,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
       request = upgradeRequest(target, addresses, signed?.headers ?? {});
     } catch (error) {
       // A header or the address is invalid.
-      queueMicrotask(() => listener.failed(`${url} cannot be reached: ${messageOf(error)}`));
+      queueMicrotask(() => listener.failed(`${url} is unreachable: ${messageOf(error)}`));
       return () => {};
     }
     const fail = (reason: string, isRefusal = false): void => {
@@ -82,7 +82,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
         sealer = sealerFor(signed, response);
       } catch (error) {
         socket.destroy();
-        fail(`${url} opened the native wire wrongly: ${messageOf(error)}`);
+        fail(`${url} sent an invalid handshake for the native transport: ${messageOf(error)}`);
         return;
       }
       // With HTTP/1.1, with or without TLS, this is always a socket.
@@ -90,11 +90,14 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
     });
     request.on("response", ({ statusCode }) => {
       const hint = hintFor(statusCode);
-      fail(`${url} answered ${statusCode} instead of opening the native wire${hint}`, hint !== "");
+      fail(
+        `${url} returned status ${statusCode} instead of upgrading to the native transport${hint}`,
+        hint !== "",
+      );
     });
-    request.on("timeout", () => fail(`${url} did not answer within ${CONNECT_TIMEOUT_MS} ms`));
+    request.on("timeout", () => fail(`${url} did not respond within ${CONNECT_TIMEOUT_MS} ms`));
     request.on("error", (error: NodeJS.ErrnoException) =>
-      fail(`${url} cannot be reached: ${connectionFault(error)}`),
+      fail(`${url} is unreachable: ${connectionFault(error)}`),
     );
     request.end();
     return () => request.destroy();
@@ -144,9 +147,9 @@ function instanceIn({ headers }: IncomingMessage): string | undefined {
 
 function hintFor(status: number | undefined): string {
   if (status === 409)
-    return ": another server leads this log, or did before a backup was restored. In that case, restart the handlers";
+    return ": another server is the leader of this log, or was before a backup was restored. If you restored a backup, restart the handlers";
   if (status !== 401) return "";
-  return ": it runs handlers only for engines whose key it was given (identityKeys); `holdfast version --server` shows this one's";
+  return ": add this server's key to the endpoint's identityKeys (`holdfast version --server` shows the key)";
 }
 
 function connectionFault(error: NodeJS.ErrnoException): string {

@@ -33,10 +33,10 @@ const NEVER: ReadonlyArray<readonly [what: string, blocks: readonly string[]]> =
   ["a reserved or broadcast address", ["240.0.0.0/4"]],
   // AWS (IPv6), Alibaba, Oracle and Azure. Other providers use link-local addresses.
   [
-    "a cloud's metadata service",
+    "a cloud metadata service",
     ["fd00:ec2::254/128", "100.100.100.200/32", "192.0.0.192/32", "168.63.129.16/32"],
   ],
-  ["an address of the tunnels 6to4 and Teredo", ["2002::/16", "2001::/32"]],
+  ["a 6to4 or Teredo tunnel address", ["2002::/16", "2001::/32"]],
   ["a site-local address", ["fec0::/10"]],
 ];
 
@@ -57,15 +57,15 @@ export function networkRules(settings: NetworkSettings): NetworkRules {
   const refusalOf = (address: string): string | undefined => {
     // A zone ("fe80::1%eth0") selects the interface and is not part of the address.
     const plain = address.split("%", 1)[0] ?? "";
-    if (isIP(plain) === 0) return "which is no address";
+    if (isIP(plain) === 0) return "which is not an IP address";
     const embedded = embeddedIpv4(plain);
     if (embedded !== undefined) return refusalOf(embedded);
     const family = familyOf(plain);
     const [what] = never.find(([, blocks]) => blocks.check(plain, family)) ?? [];
     if (what !== undefined) return `which is ${what}`;
-    if (denied.check(plain, family)) return "which deployments.deniedNetworks lists";
+    if (denied.check(plain, family)) return "which is listed in deployments.deniedNetworks";
     if (settings.allowed.length === 0 || allowed.check(plain, family)) return undefined;
-    return "which is in none of deployments.allowedNetworks";
+    return "which is not listed in deployments.allowedNetworks";
   };
   return { refusalOf };
 }
@@ -120,7 +120,7 @@ function expand(given: readonly string[], key: string): string[] {
     const bits = isIP(address) === 6 ? 128 : 32;
     const isPrefix = prefix === undefined || (/^\d{1,3}$/.test(prefix) && Number(prefix) <= bits);
     if (isIP(address) !== 0 && isPrefix && more === undefined) return [`${address}/${prefix ?? bits}`];
-    const reason = `"${text}" is neither an address, nor a block such as 10.0.0.0/8, nor "loopback" or "private"`;
+    const reason = `"${text}" is not an IP address, a CIDR block such as 10.0.0.0/8, "loopback" or "private"`;
     throw new HoldfastError("config-invalid", { key, reason });
   });
 }

@@ -22,12 +22,13 @@ export function endpointsOf(
   services: readonly Servable[],
   host?: EndpointHost,
 ): ReadonlyMap<string, HandlerEndpoint> {
-  if (!Array.isArray(services)) throw new TypeError("services takes a list of definitions, e.g. [mail].");
+  if (!Array.isArray(services))
+    throw new TypeError("services must be an array of definitions, such as [mail].");
   if (services.length === 0) return new Map();
   const [first] = services as ReadonlyArray<Partial<Servable> | undefined>;
   if (first?.[endpointOf] === undefined) {
     throw new TypeError(
-      "services[0] is not a definition: pass what service(), object() or workflow() returned.",
+      "services[0] is not a definition: pass the return value of service(), object() or workflow().",
     );
   }
   return new Map([[EMBEDDED, first[endpointOf](services, host)]]);
@@ -40,6 +41,6 @@ export function endpointsOf(
 export function embeddedFailures(log: LogSink | undefined): FailureLogOptions {
   return {
     log: log ?? ((entry) => console[entry.level](shownLine(logLine(entry)))),
-    howToServe: "Pass it to the engine in `services`, with every service that your handlers call",
+    howToServe: "Add it to the engine's `services`, which must include every service that your handlers call",
   };
 }

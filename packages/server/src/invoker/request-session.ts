@@ -73,7 +73,7 @@ export class RequestSession implements Session, ExchangeListener {
     const limitMs = this.#hasPings ? SILENCE_MS_MAX : WITHHELD_MS_MAX;
     const silentMs = this.#isPaused ? 0 : clock.elapsed() - this.#heardAt;
     if (silentMs >= limitMs) {
-      this.#lose("connection-lost", `The endpoint has been silent for ${Math.round(silentMs / 1_000)} s`);
+      this.#lose("connection-lost", `The endpoint did not respond for ${Math.round(silentMs / 1_000)} s`);
       return;
     }
     this.#stopWaiting = clock.after(limitMs - silentMs, () => this.#checkSilence());
@@ -139,15 +139,19 @@ export class RequestSession implements Session, ExchangeListener {
     const { code, reason, next } = refusal;
     if (status === 413) {
       // A retry would be just as large.
-      const size = `The request of ${this.#options.body.length} bytes, which holds the journal, is larger than the endpoint takes`;
+      const size = `The request, which contains the journal, is too large for the endpoint: ${this.#options.body.length} bytes`;
       this.#lose(
         code,
-        `${size} (413). Raise bodyBytesMax of fetchHandler, or the limit of what stands before it`,
+        `${size} (413). Increase bodyBytesMax of fetchHandler, or the body size limit of the proxy in front of it`,
       );
     } else if (status === 409) {
-      this.#lose(code, "The endpoint had this attempt already (409): something on the way repeats requests", {
-        isCounted: false,
-      });
+      this.#lose(
+        code,
+        "The endpoint already received this attempt (409): a proxy may be repeating requests",
+        {
+          isCounted: false,
+        },
+      );
     } else this.#lose(code, reason, next);
   }
 
@@ -172,7 +176,7 @@ export class RequestSession implements Session, ExchangeListener {
     }
     if (skippedBytes !== undefined) {
       const limit = `session.messageBytesMax (${this.#options.messageBytesMax})`;
-      this.#lose("message-too-large", `A message of ${skippedBytes} bytes is larger than the limit ${limit}`);
+      this.#lose("message-too-large", `A message of ${skippedBytes} bytes exceeds the limit ${limit}`);
       return;
     }
     // Copy the body. Otherwise the journal entry would keep the whole chunk in memory.
@@ -199,7 +203,9 @@ export class RequestSession implements Session, ExchangeListener {
 
   onEnd(): void {
     this.#stopWaiting();
-    const where = this.#decoder.isBetweenFrames ? "without saying how the attempt ended" : "within a message";
+    const where = this.#decoder.isBetweenFrames
+      ? "without reporting the attempt's outcome"
+      : "in the middle of a message";
     this.#lose("connection-lost", `The endpoint ended its response ${where}${this.#after()}`);
   }
 
@@ -208,8 +214,8 @@ export class RequestSession implements Session, ExchangeListener {
     if (this.#isOver) return;
     this.#isOver = true;
     const what = this.#hasHead
-      ? `The response was cut off${this.#after()}`
-      : "The endpoint cannot be reached";
+      ? `The response was interrupted${this.#after()}`
+      : "The endpoint is unreachable";
     this.#listener.onLost("connection-lost", `${what}: ${reason}`, isReached);
   }
 

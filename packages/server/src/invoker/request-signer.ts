@@ -99,7 +99,7 @@ export function authorityOf(base: URL, headers: Readonly<Record<string, string>>
 /** Derives the channel key from the signed request and both key shares. */
 function channelKey(own: KeyObject, endpointShare: string, text: string): Uint8Array {
   const share = decodeBase64Url(endpointShare);
-  if (share?.length !== SHARE_BYTES) throw new Error("the endpoint's share for the channel is malformed");
+  if (share?.length !== SHARE_BYTES) throw new Error("the endpoint's key share is malformed");
   const publicKey = createPublicKey({
     key: { kty: "OKP", crv: "X25519", x: endpointShare },
     format: "jwk",
@@ -112,6 +112,6 @@ function channelKey(own: KeyObject, endpointShare: string, text: string): Uint8A
 function rawPublicKey(key: KeyObject): Uint8Array {
   const { x } = key.export({ format: "jwk" });
   const bytes = decodeBase64Url(x ?? "");
-  if (bytes === undefined) throw new Error("this is no key of the expected kind");
+  if (bytes === undefined) throw new Error("the key has an unexpected type");
   return bytes;
 }

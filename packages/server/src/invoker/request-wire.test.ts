@@ -54,7 +54,7 @@ test("work that a handler completed before its response was cut off is not repea
   assert.deepEqual(await handle.attach(), [1, "done"]);
   assert.deepEqual(ran, ["quick", "slow", "slow"]);
   const failures = world.row(handle.invocationId).events.filter(({ kind }) => kind === "attempt-failed");
-  assert.match(failures[0]?.message ?? "", /^The response was cut off/);
+  assert.match(failures[0]?.message ?? "", /^The response was interrupted/);
 });
 
 test("a cancel does not close the request of an undo", async () => {
@@ -83,7 +83,10 @@ test("a journal that the endpoint rejects as too large pauses the invocation, an
   await using world = await SessionWorld.open(reach);
   const { invocationId } = await world.client.send(flow.go);
   await until(() => world.status(invocationId) === "paused", "the pause");
-  assert.match(world.reason(invocationId), /^endpoint-refused: The request of \d+ bytes.*bodyBytesMax/);
+  assert.match(
+    world.reason(invocationId),
+    /^endpoint-refused: The request.*too large.*\d+ bytes.*bodyBytesMax/,
+  );
 });
 
 test("an attempt that the endpoint rejects as a duplicate is retried and does not count as a failure", async () => {

@@ -46,7 +46,7 @@ export function sessionContract(name: string, reach: ReachHandlers, traits: Wire
 type CheckSession = (title: string, body: (open: Open) => Promise<void>) => void;
 
 function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
-  check("a schema that answers later runs once for each value", async (open) => {
+  check("an asynchronous schema runs once for each value", async (open) => {
     let drawn = 0;
     const schema = { "~standard": { validate: () => settle().then(() => ({ value: ++drawn })) } };
     const flow = service("flow", {
@@ -64,7 +64,7 @@ function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits):
   });
 
   check(
-    "no step uses a schema's default before it is durable, and a handler that only returns records none",
+    "a schema default is durable before a step uses it, and is not recorded if the handler only returns",
     async (open) => {
       let drawn = 0;
       const validate = () => {
@@ -98,7 +98,7 @@ function checkSchemas(check: CheckSession, { endsAtWaits = false }: WireTraits):
 }
 
 function checkReplay(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
-  check("a handler goes on after a crash of the engine with the results it already had", async (open) => {
+  check("a handler resumes with its recorded results after an engine crash", async (open) => {
     const ran: string[] = [];
     const gate = new Gate();
     const flow = service("flow", {
@@ -146,7 +146,7 @@ function checkReplay(check: CheckSession, { endsAtWaits = false }: WireTraits): 
 }
 
 function checkAcknowledgement(check: CheckSession): void {
-  check("a step's result comes back to its handler only once it is durable", async (open) => {
+  check("a handler receives a step's result only once it is durable", async (open) => {
     const gate = new Gate();
     const passed: string[] = [];
     const flow = service("flow", {
@@ -172,7 +172,7 @@ function checkAcknowledgement(check: CheckSession): void {
     assert.deepEqual(passed, ["charged"]);
   });
 
-  check("a result that was not durable when the engine crashed is made again", async (open) => {
+  check("a result that was not durable when the engine crashed is recomputed", async (open) => {
     let runs = 0;
     const gate = new Gate();
     const flow = service("flow", {
@@ -194,7 +194,7 @@ function checkAcknowledgement(check: CheckSession): void {
   });
 
   check(
-    "a handler learns nothing of what is not durable: not a callee's result, not an awakeable",
+    "a handler does not receive a call result or an awakeable result before it is durable",
     async (open) => {
       const heard: string[] = [];
       const flow = service("flow", {
@@ -222,7 +222,7 @@ function checkAcknowledgement(check: CheckSession): void {
 const QUICK: WorldOptions = { settings: { inactivityTimeoutMs: 1 } };
 
 function checkSuspension(check: CheckSession): void {
-  check("a handler that waits is suspended, leaves the memory of its process, and wakes", async (open) => {
+  check("a waiting handler is suspended, released from memory, and resumed", async (open) => {
     const memory = { begun: 0, current: 0 };
     const flow = service("flow", {
       go: async (ctx) => {
@@ -248,7 +248,7 @@ function checkSuspension(check: CheckSession): void {
     assert.equal(memory.current, 0);
   });
 
-  check("what arrives while a suspension is under way is not lost", async (open) => {
+  check("a notification that arrives while a handler is suspending is not lost", async (open) => {
     const gate = new Gate();
     const flow = service("flow", {
       go: async (ctx) => {
@@ -270,7 +270,7 @@ function checkSuspension(check: CheckSession): void {
     assert.equal(world.row(handle.invocationId).attempt, 2);
   });
 
-  check("a handler that is suspended again and again does not start without a reason", async (open) => {
+  check("a repeatedly suspended handler is not resumed unnecessarily", async (open) => {
     const flow = service("flow", {
       go: async (ctx) => {
         const { promise } = ctx.awakeable<string>();
@@ -310,7 +310,7 @@ function checkCancellation(check: CheckSession): void {
     assert.deepEqual(seen, ["signal", "cancelled"]);
   });
 
-  check("a cancel wakes what is suspended or backs off", async (open) => {
+  check("a cancel wakes an invocation that is suspended or backing off", async (open) => {
     const flow = service("flow", {
       sleep: async (ctx) => ctx.sleep("1h"),
       fail: handler({ retry: { initial: "1h", max: "1h" } }, async (ctx: Context) => {
@@ -330,7 +330,7 @@ function checkCancellation(check: CheckSession): void {
     }
   });
 
-  check("a kill and a pause abort the attempt, and nothing it still does is recorded", async (open) => {
+  check("a kill and a pause abort the attempt, and its later actions are not recorded", async (open) => {
     const gate = new Gate();
     let aborted = 0;
     const flow = service("flow", {
@@ -388,7 +388,7 @@ function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits)
     assert.equal(failures, 2);
   });
 
-  check("many results at once, more than the credit, are all recorded and all acknowledged", async (open) => {
+  check("concurrent results that exceed the credit are all recorded and acknowledged", async (open) => {
     const flow = service("flow", {
       go: async (ctx) => {
         const steps = MANY.map((i) => ctx.run(`step ${i}`, () => `${i} ${CHUNK}`));
@@ -399,7 +399,7 @@ function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits)
     assert.deepEqual(await world.client.call(flow.go), MANY);
   });
 
-  check("signals that come faster than they are read arrive in their order, each once", async (open) => {
+  check("signals sent faster than they are read arrive in order, exactly once", async (open) => {
     const gate = new Gate();
     const flow = service("flow", {
       go: async (ctx) => {
@@ -422,7 +422,7 @@ function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits)
 
 function checkLimits(check: CheckSession, { endsAtWaits = false }: WireTraits): void {
   check(
-    "a message larger than the engine takes pauses its invocation with the reason, and harms no other",
+    "an oversized message pauses its invocation with a reason, and does not affect other invocations",
     async (open) => {
       const gate = new Gate();
       const flow = service("flow", {
@@ -445,7 +445,7 @@ function checkLimits(check: CheckSession, { endsAtWaits = false }: WireTraits): 
     },
   );
 
-  check("state larger than a message reaches a handler all the same", async (open) => {
+  check("state larger than a message still reaches the handler", async (open) => {
     const box = object("box", {
       put: async (ctx, key: string) => ctx.state.set(key, key + CHUNK),
       sizes: async (ctx) => {

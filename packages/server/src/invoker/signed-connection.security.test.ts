@@ -231,14 +231,14 @@ test("a malformed key share fails the connection attempt and reports the reason"
       Buffer.from(chunk.toString("latin1").replace(/(holdfast-channel: )[^\r]*/, "$1AAAA"), "latin1"),
   });
   const { invocationId } = await world.client.send(payments.pay, 17);
-  await until(() => world.reason(invocationId).includes("share for the channel"), "the reason");
+  await until(() => world.reason(invocationId).includes("key share is malformed"), "the reason");
   assert.deepEqual(paid, []);
 });
 
 test("an untrusted engine reports the fix where the operator will see it", async (t) => {
   const endpoint = await start(t, { identityKeys: [new RequestSigner(identity, Date.now).publicKey] });
   await using world = await SessionWorld.open({ identity: generateKeyPairSync("ed25519").privateKey });
-  await assert.rejects(world.engine.discover(endpoint.url, {}), /answered 401/);
+  await assert.rejects(world.engine.discover(endpoint.url, {}), /returned status 401/);
   const manifest = {
     sdk: "test",
     runtime: "node/24.0.0",

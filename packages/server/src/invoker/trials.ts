@@ -12,7 +12,7 @@ import type { Wire } from "./wire.ts";
  * SDK times out a handler much earlier, unless the handler blocks the thread.
  */
 const ANSWER_MS_MAX = 15_000;
-const SILENT = `no answer within ${ANSWER_MS_MAX / 1_000} s. A handler may be in a loop without await: restart its process`;
+const SILENT = `no response within ${ANSWER_MS_MAX / 1_000} s. A handler may be stuck in a synchronous loop: restart its process`;
 
 /** The retry limit for rejected checks. A process rejects a replay check while it is at its attempt limit. */
 const REFUSALS_MAX = 100;
@@ -77,11 +77,13 @@ export class Trials {
   #ask(start: StartMessage, journal: readonly JournalEntry[], refusals: number): Promise<Verdict> {
     const wire = this.#wire;
     if (wire === undefined || this.#givenUp !== undefined)
-      return Promise.resolve(noAnswer(this.#givenUp ?? "its program does not run here"));
+      return Promise.resolve(
+        noAnswer(this.#givenUp ?? "the deployment's code is not running in this process"),
+      );
     return new Promise((resolve) => {
       const end = (verdict: Verdict | Promise<Verdict>): void => {
         stopTimer();
-        session.abort("the trial is over");
+        session.abort("the replay check has finished");
         resolve(verdict);
       };
       const watch = (verdictsBefore: number): (() => void) =>

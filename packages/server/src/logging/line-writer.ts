@@ -41,7 +41,7 @@ export function logTo(
       return;
     }
     if (left > 0) {
-      const message = `${left} lines were left out, because nobody read the log`;
+      const message = `Dropped ${left} log ${left === 1 ? "line" : "lines"} because the log output was not being read`;
       stream.write(
         `${shown({ ...line, level: "warn", kind: "left-out", message, fields: { count: left } })}\n`,
       );

@@ -80,6 +80,6 @@ export class Repeats {
 }
 
 function withCount(line: LogLine, count: number): LogLine {
-  const message = `${line.message} (${count} such lines within a minute, this is the newest)`;
+  const message = `${line.message} (latest of ${count} similar lines in the last minute)`;
   return { ...line, time: Date.now(), message, fields: { ...line.fields, count } };
 }

@@ -134,6 +134,6 @@ describe("the line writer", () => {
     assert.equal(stream.all, "");
     stream.writableLength = 0;
     write(line);
-    assert.match(stream.all, /^.* warn {2}3 lines were left out.*\n.* ready\n$/);
+    assert.match(stream.all, /^.* warn {2}Dropped 3 log lines.*\n.* ready\n$/);
   });
 });

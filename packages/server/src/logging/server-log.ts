@@ -47,7 +47,7 @@ export class ServerLog {
     this.write(
       "error",
       "defect",
-      `A request could not be answered: ${stack ?? message}`,
+      `Internal error while handling a request: ${stack ?? message}`,
       {},
       withoutValues(message),
     );

@@ -80,18 +80,19 @@ function readAddress(text: string): ConnectionOptions & { readonly host: string;
     /%(?![0-9a-f]{2})/i.test(text)
   )
     throw new Error(
-      "special characters of the user and the password have to be percent-encoded: @ is %40, / is %2F",
+      "special characters in the user name and password must be percent-encoded: @ is %40, / is %2F",
     );
   const [user = "", password = "", database = ""] = [url.username, url.password, url.pathname.slice(1)].map(
     decodeURIComponent,
   );
-  if (database === "") throw new Error("it names no database: mysql://user:password@host:3306/database");
+  if (database === "")
+    throw new Error("the database name is missing; expected mysql://user:password@host:3306/database");
   const host = url.hostname.replaceAll(/[[\]]/g, "");
   const ca = url.searchParams.get("ca");
   const tls = url.searchParams.get("tls") ?? (isLoopbackAddress(host) && ca === null ? "off" : "verified");
   const hasOthers = [...url.searchParams.keys()].some((name) => name !== "tls" && name !== "ca");
   if (hasOthers || !["verified", "unverified", "off"].includes(tls))
-    throw new Error("its options are tls=verified, tls=unverified, tls=off and ca=FILE");
+    throw new Error("the supported options are tls=verified, tls=unverified, tls=off and ca=FILE");
   const isVerified = tls === "verified";
   const ssl = {
     rejectUnauthorized: isVerified,
@@ -116,6 +117,8 @@ async function loadDriver(): Promise<Pick<typeof import("mysql2/promise"), "crea
   try {
     return (await import("mysql2/promise")).default;
   } catch (cause) {
-    throw Object.assign(new Error("mysql2 cannot be loaded", { cause }), { code: "ERR_MODULE_NOT_FOUND" });
+    throw Object.assign(new Error("Cannot load the mysql2 package", { cause }), {
+      code: "ERR_MODULE_NOT_FOUND",
+    });
   }
 }

@@ -27,17 +27,20 @@ export function readOutboxAddress(given: string, name: string): OutboxAddress {
   const url = given.trim();
   const dialect = SCHEMES.find(([scheme]) => scheme.test(url))?.[1];
   if (dialect === undefined)
-    throw invalidOutbox("outbox.url does not begin with postgres://, mysql:// or sqlite:");
+    throw invalidOutbox("outbox.url must start with postgres://, mysql:// or sqlite:");
   // Other tools specify the schema in the URL.
   const inUrl = dialect === "postgres" ? /[?&]schema=([^&]*)/.exec(url)?.[1] : undefined;
   const [table = "", schema = inUrl, ...more] = name.split(".").toReversed();
   if (!NAME.test(table) || !NAME.test(schema ?? "main") || more.length > 0)
     throw invalidOutbox(
-      "outbox.table takes NAME or SCHEMA.NAME, each of up to 55 small letters, digits and underscores",
+      "outbox.table must be NAME or SCHEMA.NAME, each with up to 55 lowercase letters, digits and underscores",
     );
   return { dialect, url, table, schema };
 }
 
-export function invalidOutbox(message: string, hint = "docs/guides/outbox.md has examples."): HoldfastError {
+export function invalidOutbox(
+  message: string,
+  hint = "See docs/guides/outbox.md for examples.",
+): HoldfastError {
   return new HoldfastError("config-invalid", {}, { message, hint });
 }

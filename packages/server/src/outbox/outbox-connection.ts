@@ -26,10 +26,7 @@ export async function outboxConnection({ dialect, url }: OutboxAddress): Promise
     if ((error as NodeJS.ErrnoException).code !== "ERR_MODULE_NOT_FOUND")
       throw invalidOutbox(`outbox.url cannot be used: ${reasonOf(error)}`);
     const driver = dialect === "postgres" ? "pg" : "mysql2";
-    throw invalidOutbox(
-      "The driver for the database of outbox.url is not installed",
-      `Run: npm install ${driver}`,
-    );
+    throw invalidOutbox("The database driver for outbox.url is not installed", `Run: npm install ${driver}`);
   }
 }
 
@@ -52,7 +49,7 @@ function sqliteConnection(path: string): OutboxConnection {
     async query(text) {
       if (isClosed) throw new Error("The connection is closed");
       // A mistyped path would create an empty database, and the real rows would never be processed.
-      if (db === undefined && !existsSync(path)) throw new Error(`there is no file ${path}`);
+      if (db === undefined && !existsSync(path)) throw new Error(`the file ${path} does not exist`);
       db ??= new DatabaseSync(path, { returnArrays: true });
       return db.prepare(text).all() as unknown as unknown[][];
     },

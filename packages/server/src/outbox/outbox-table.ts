@@ -272,7 +272,7 @@ export class OutboxTable {
       await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : them}`);
       // Verify the delete. Rows that remain would otherwise be started repeatedly.
       if ((await this.#connection.query(`SELECT id ${them}`)).length > 0)
-        throw new Error("DELETE leaves the rows in the table: a trigger, a rule or a policy keeps them");
+        throw new Error("DELETE did not remove the rows: a trigger, rule or policy prevents it");
     }
   }
 
@@ -380,10 +380,10 @@ function claimedBy({ engine, copies }: Claimant): string {
 
 function whole(id: string): string {
   if (/^-?\d+$/.test(id)) return id;
-  throw new Error('the column "id" has to be a whole number');
+  throw new Error('the column "id" must be an integer');
 }
 
 function literal(claim: string): string {
   if (/^[\w:-]+$/.test(claim)) return `'${claim}'`;
-  throw new Error('the column "claim" has a value that Holdfast has not written: set it to NULL');
+  throw new Error('the column "claim" contains a value that Holdfast did not write: set it to NULL');
 }

@@ -37,7 +37,7 @@ it("a row that was started but not deleted does not start again a year later, bu
   const taker = await takerOf(first);
   db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '1'), ('mail/send', '2')");
   db.exec("CREATE TRIGGER keep BEFORE DELETE ON jobs BEGIN SELECT RAISE(IGNORE); END");
-  await assert.rejects(taker.takeNew(), /DELETE leaves the rows/);
+  await assert.rejects(taker.takeNew(), /DELETE did not remove the rows/);
   await first.advance("365d");
   db.exec(
     "DROP TRIGGER keep; DELETE FROM jobs WHERE id = 2; INSERT INTO jobs (id, handler, input) VALUES (2, 'mail/send', '3')",
@@ -329,17 +329,17 @@ it("starts a row with a large integer only if the setting allows it, and then lo
   await tested.settle();
   assert.deepEqual(calls, [9007199254740993n, 2 ** 53, 2 ** 53]);
   assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0].arguments[0], /has the integer 9007199254740993/);
+  assert.match(warn.mock.calls[0].arguments[0], /contains the integer 9007199254740993/);
 });
 
 it("rejects an invalid address without revealing its password", async () => {
   for (const [url, words, table = "t"] of [
-    ["redis://u:hunter2@127.0.0.1", /does not begin with/],
-    ["mysql://u:hunter2@127.0.0.1", /names no database/],
+    ["redis://u:hunter2@127.0.0.1", /must start with/],
+    ["mysql://u:hunter2@127.0.0.1", /database name is missing/],
     ["mysql://u:hunter2/x@127.0.0.1/shop", /percent-encoded/],
     ["mysql://u:hunter2@127.0.0.1/shop?sslmode=require", /tls=verified/],
     ["postgres://u:hunter2#@127.0.0.1/shop", /percent-encoded/],
-    ["sqlite:shop.db", /outbox.table takes/, "t; DROP TABLE t"],
+    ["sqlite:shop.db", /outbox.table must be/, "t; DROP TABLE t"],
   ])
     await assert.rejects(checkOutbox({ url, table }), ({ code, message }) => {
       assert.match(message, words);

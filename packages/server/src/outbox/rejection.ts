@@ -42,7 +42,7 @@ export function missingHandler(tables: Tables, row: RowTarget): Rejection | unde
   const { service, handler } = handlerOf(row);
   if (service === "")
     return {
-      message: 'handler has to be "SERVICE/HANDLER". The key of an object or workflow goes into object_key',
+      message: 'handler must be "SERVICE/HANDLER". Put the key of an object or workflow in object_key',
     };
   try {
     findHandler(findService(tables, service), handler);

@@ -39,10 +39,10 @@ export async function startRow(
   const known = engine.tables.service(service);
   if (row.inputBytes > limits.bodyBytesMax)
     return {
-      message: `input has ${row.inputBytes} bytes, and the limit ingress.bodyBytesMax is ${limits.bodyBytesMax}`,
+      message: `input has ${row.inputBytes} bytes, which exceeds the limit ingress.bodyBytesMax of ${limits.bodyBytesMax}`,
     };
   if (known?.manifest.kind === "service" && (row.key ?? "").trim() !== "")
-    return { message: `"${service}" is a plain service, so object_key has to be NULL` };
+    return { message: `"${service}" is a plain service, so object_key must be NULL` };
   const { key, idempotencyKey, queue } = row;
   const body = Buffer.from(row.input ?? "");
   // The SDKs for other languages read 64-bit integers without rounding.

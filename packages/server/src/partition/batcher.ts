@@ -289,7 +289,9 @@ export class Batcher {
         this.#fail(new Error("Another process has taken over this partition's log"));
         return;
       case "unknown":
-        this.#fail(new Error(`Whether batch ${batch.position} was stored is unknown; recovery will read it`));
+        this.#fail(
+          new Error(`The outcome of writing batch ${batch.position} is unknown; recovery will determine it`),
+        );
         return;
     }
   }

@@ -130,7 +130,7 @@ describe("a failing store", () => {
     assert.equal(failures.left, 0);
     assert.equal(harness.warnings.length, 3);
     assert.ok(askedForRoom > 0);
-    assert.match(harness.warnings[0] ?? "", /checkpoint could not be written.*no space left/);
+    assert.match(harness.warnings[0] ?? "", /Could not write the checkpoint.*no space left/);
     assert.equal(storeMemory.appliedPosition, harness.log.tail());
     assert.deepEqual(harness.failures, []);
   });
@@ -208,7 +208,7 @@ describe("a log that cannot be trimmed", () => {
     harness.log.trimError = new Error("EPERM: unlink");
     harness.propose([harness.invoke()]);
     await harness.processor.checkpoint();
-    assert.match(harness.warnings.join(), /could not be trimmed.*EPERM/);
+    assert.match(harness.warnings.join(), /Could not trim the log.*EPERM/);
     assert.equal(harness.log.head(), 1);
     harness.log.trimError = undefined;
     harness.propose([harness.invoke()]);

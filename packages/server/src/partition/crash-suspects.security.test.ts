@@ -101,7 +101,7 @@ describe("an invocation that was running when the engine crashed", () => {
     const row = harness.processor.tables.invocations.get(body.id);
     assert.equal(row?.lastFailure?.code, "crash-loop");
     assert.match(row?.events.at(-1)?.message ?? "", /in each of the last 3 crashes/);
-    assert.match(harness.warnings.join("\n"), new RegExp(`${body.id} \\(greeter/greet\\).*is paused`));
+    assert.match(harness.warnings.join("\n"), new RegExp(`${body.id} \\(greeter/greet\\).*was paused`));
     await harness.processor.close();
   });
 

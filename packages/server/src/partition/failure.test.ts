@@ -83,7 +83,7 @@ for (const [name, verdict, reason] of verdicts) {
       await using harness = await PartitionHarness.open();
       harness.log.verdict = () => verdict;
       await assert.rejects(harness.processor.propose(harness.invoke()), (error: Error) => {
-        assert.match(error.message, /before it could tell whether this was recorded/);
+        assert.match(error.message, /before it could confirm that the request was recorded/);
         assert.match(error.message, reason);
         return true;
       });
@@ -196,7 +196,7 @@ describe("when the store is damaged", () => {
     const damage = storeDamage(
       "checkpoint.db",
       { table: "objects", key: "a" },
-      "it has changed since it was written",
+      "it does not match its checksum",
     );
     for (const listener of listeners) listener(damage);
     assert.deepEqual(harness.failures, [damage]);
@@ -205,7 +205,7 @@ describe("when the store is damaged", () => {
   });
 
   it("a commit that detects the damage is not retried, and the partition fails", async () => {
-    const damage = storeDamage("checkpoint.db", { table: "store" }, "it has changed since it was written");
+    const damage = storeDamage("checkpoint.db", { table: "store" }, "it does not match its checksum");
     const harness = await PartitionHarness.open({
       store: await storeWith({ commit: () => Promise.reject(damage) }),
     });
@@ -218,7 +218,7 @@ describe("when the store is damaged", () => {
   it("startup rejects if it finds fewer running invocations than the store counts, instead of skipping some", async () => {
     const counts: InvocationCount[] = [{ service: "greeter", handler: "greet", status: "running", count: 1 }];
     const opening = PartitionHarness.open({ store: await storeWith({ countInvocations: () => counts }) });
-    await assert.rejects(opening, /an index has 0 running ones, and there are 1/);
+    await assert.rejects(opening, /an index lists 0 running invocations, but the stored count is 1/);
   });
 });
 

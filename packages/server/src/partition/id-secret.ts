@@ -49,14 +49,14 @@ export class IdSecret {
     if (stored === undefined || stored === this.#mark || stored === this.#formerMark) return;
     const difference =
       stored === NONE
-        ? "without ids.secret, and this server has one"
-        : `with ${this.current === "" ? "an ids.secret, and this server has none" : "another ids.secret than this server has"}`;
-    const message = `The data was written ${difference}: calls with idempotency keys that were used before would run again`;
+        ? "without ids.secret, but this server has one"
+        : `with ${this.current === "" ? "an ids.secret, but this server has none" : "a different ids.secret"}`;
+    const message = `The data was written ${difference}: calls that reuse an earlier idempotency key would run again`;
     const hint =
       stored === NONE
-        ? `Remove ids.secret. To introduce it and keep the keys, also set ids.formerSecret=${NONE}.`
-        : "Set the same ids.secret as before, and as the other servers. To change it and keep the keys, give the old one as ids.formerSecret. " +
-          `If that is lost, ids.formerSecret=${LOST}${stored} forgets the keys.`;
+        ? `Remove ids.secret. To add a secret and keep existing idempotency keys, also set ids.formerSecret=${NONE}.`
+        : "Set ids.secret to its previous value, on all servers. To change it and keep existing idempotency keys, set ids.formerSecret to the old value. " +
+          `If the old value is lost, set ids.formerSecret=${LOST}${stored} to discard the keys.`;
     throw new HoldfastError("config-invalid", {}, { message, hint });
   }
 

@@ -287,7 +287,7 @@ describe("a store that cannot keep up", () => {
     }
     assert.ok(refusal instanceof HoldfastError);
     assert.equal(refusal.code, "overloaded");
-    assert.match(refusal.message, /the store cannot keep up/);
+    assert.match(refusal.message, /the checkpoint store cannot keep up/);
 
     slow.release();
     await harness.advance(5_000);

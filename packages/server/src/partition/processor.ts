@@ -141,11 +141,11 @@ export class PartitionProcessor {
       whenDurable: (position) => this.#whenDurable(position),
       onCaughtUp: () => this.#held.release(),
       onCommitFailed: (error) => {
-        options.onWarning(`The checkpoint could not be written and is tried again: ${String(error)}`);
+        options.onWarning(`Could not write the checkpoint, and will retry: ${String(error)}`);
         this.#refuseHeld();
       },
       onTrimFailed: (error) =>
-        options.onWarning(`The log could not be trimmed and stays longer than needed: ${String(error)}`),
+        options.onWarning(`Could not trim the log, so it uses more space than needed: ${String(error)}`),
       onBroken: (reason) => this.#fail(reason),
     });
     this.#held = new HeldProposals({
@@ -236,7 +236,7 @@ export class PartitionProcessor {
   #warnOfPause(id: string): void {
     const target = this.tables.invocations.get(id)?.target;
     this.#options.onWarning(
-      `${id} (${target?.service}/${target?.handler}) was running in each of the last crashes and is paused: see its events`,
+      `${id} (${target?.service}/${target?.handler}) was paused because it was running during each of the recent crashes: see its events`,
     );
   }
 
@@ -342,14 +342,14 @@ export class PartitionProcessor {
     const { pendingBytes } = this.#batcher;
     // Another server may be the leader by now and could respond immediately.
     if (log.isShared === true && this.#batcher.isSlow) {
-      const said = log.trouble ?? "it has not answered for seconds";
-      return new HoldfastError("not-ready", { reason: `the shared log takes no entries: ${said}` });
+      const said = log.trouble ?? "it has not responded for several seconds";
+      return new HoldfastError("not-ready", { reason: `the shared log is not accepting writes: ${said}` });
     }
     const reason =
       pendingBytes > pendingBytesMax
-        ? `${pendingBytes} bytes wait for the disk, and pendingBytesMax allows ${pendingBytesMax}`
+        ? `${pendingBytes} bytes are waiting to be written to disk, and the limit pendingBytesMax is ${pendingBytesMax}`
         : this.#held.isFull
-          ? "the store cannot keep up, and more than may wait for it is waiting"
+          ? "the checkpoint store cannot keep up, and the backlog of writes is full"
           : undefined;
     return reason === undefined ? this.#storeRefusal() : new HoldfastError("overloaded", { reason });
   }
@@ -358,7 +358,7 @@ export class PartitionProcessor {
   #storeRefusal(): HoldfastError | undefined {
     const { commitFailure, isBehind } = this.#checkpointer;
     if (commitFailure === undefined || !isBehind) return undefined;
-    const reason = `the checkpoint cannot be written (${commitFailure}), and as much as may wait for it is waiting`;
+    const reason = `the checkpoint cannot be written (${commitFailure}), and the backlog of writes is full`;
     return new HoldfastError("overloaded", { reason });
   }
 

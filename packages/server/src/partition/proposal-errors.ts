@@ -18,6 +18,6 @@ export function unrecordable({ kind }: RecordBody, cause: unknown): HoldfastErro
 
 /** Returns the error for records with an unknown outcome. Only the next startup shows whether they are durable. */
 export function outcomeUnknown(cause: Error): HoldfastError {
-  const message = `The engine failed before it could tell whether this was recorded: ${cause.message}`;
+  const message = `The engine failed before it could confirm that the request was recorded: ${cause.message}`;
   return new HoldfastError("outcome-unknown", {}, { cause, message });
 }

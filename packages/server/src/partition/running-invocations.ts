@@ -41,6 +41,6 @@ function checkFound(store: CheckpointStore, found: number): void {
   throw storeDamage(
     "checkpoint.db",
     { table: "invocations" },
-    `an index has ${found} running ones, and there are ${counted}`,
+    `an index lists ${found} running invocations, but the stored count is ${counted}`,
   );
 }

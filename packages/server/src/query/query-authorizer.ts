@@ -59,7 +59,7 @@ export class QueryAuthorizer {
       return this.#database.prepare(sql);
     } catch (error) {
       if (error instanceof QueryRefusal) throw error;
-      if (this.#denied !== undefined) throw invalidQuery(`it may not use ${this.#denied}`);
+      if (this.#denied !== undefined) throw invalidQuery(`it is not allowed to use ${this.#denied}`);
       throw statementFailure(error, sql);
     }
   }
@@ -88,7 +88,7 @@ export class QueryAuthorizer {
         this.#deny(`the function ${second ?? "?"}`)
       );
     }
-    return this.#deny("anything but SELECT");
+    return this.#deny("statements other than SELECT");
   }
 
   #mayRead(table: string, schema: string | null): boolean {

@@ -46,8 +46,8 @@ export class QueryProcess {
       windowsHide: true,
     });
     this.#child.on("message", (reply: QueryReply) => this.#onReply(reply));
-    this.#child.on("error", (error) => this.#ended(`it cannot be started: ${error.message}`));
-    this.#child.on("exit", (code, signal) => this.#ended(`it ended with ${signal ?? code}`));
+    this.#child.on("error", (error) => this.#ended(`it could not be started: ${error.message}`));
+    this.#child.on("exit", (code, signal) => this.#ended(`it exited with ${signal ?? `code ${code}`}`));
     this.#child.unref();
     this.#child.channel?.unref();
   }
@@ -66,7 +66,7 @@ export class QueryProcess {
     const late = setTimeout(() => this.kill(), task.limits.timeMs + GRACE_MS);
     this.#waiting = { chunks: [], resolve, reject, late };
     this.#child.send(task, (error) => {
-      if (error !== null) this.#ended(`it cannot be asked: ${error.message}`);
+      if (error !== null) this.#ended(`the query could not be sent to it: ${error.message}`);
     });
     return promise;
   }
@@ -109,7 +109,7 @@ export class QueryProcess {
     const waiting = this.#waiting;
     if (waiting === undefined) return;
     this.#settle();
-    const message = `The process that runs queries has gone: ${reason}`;
+    const message = `The query process failed: ${reason}`;
     waiting.reject(new QueryRefusal({ kind: "failed", message }));
   }
 

@@ -16,8 +16,8 @@ function programFile(): string {
     return fileURLToPath(import.meta.resolve("#query-process"));
   } catch (cause) {
     throw new Error(
-      "The server cannot run from the bundle of an application: SQL queries have a program of their own. " +
-        'Leave the package out of the bundle: esbuild --external:holdfast, in Next serverExternalPackages: ["holdfast"]',
+      "The server cannot run from an application bundle, because SQL queries run in a separate process. " +
+        'Exclude the package from the bundle: use --external:holdfast in esbuild, or serverExternalPackages: ["holdfast"] in Next.js',
       { cause },
     );
   }

@@ -21,7 +21,8 @@ const LOW_PRIORITY = 10;
 
 /** Serves queries until the parent process disconnects. */
 export function superviseQueries(): void {
-  if (process.send === undefined) throw new Error("Cannot run queries: nobody is there to ask them");
+  if (process.send === undefined)
+    throw new Error("Cannot run queries: this process must be started by a Holdfast server");
   // The engine's own priority may be lower, and only root may raise it.
   if (getPriority() < LOW_PRIORITY) setPriority(LOW_PRIORITY);
   const supervisor = new Supervisor((reply, sent) => process.send?.(reply, undefined, undefined, sent));
@@ -102,5 +103,5 @@ function failureOf(error: Error, memoryBytesMax: number): QueryFailure {
 }
 
 function memoryFailure(limit: number): QueryFailure {
-  return { kind: "limit", what: "The memory of the query", name: "query.memoryBytesMax", limit };
+  return { kind: "limit", what: "The query's memory usage", name: "query.memoryBytesMax", limit };
 }

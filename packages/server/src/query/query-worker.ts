@@ -8,7 +8,7 @@ import { runQuery } from "./run-query.ts";
 
 function main(): void {
   const port = parentPort;
-  if (port === null) throw new Error("Cannot run queries: this is not a worker");
+  if (port === null) throw new Error("Cannot run queries: not in a worker thread");
   const reply = (message: QueryReply): void => port.postMessage(message);
   // Node writes the compile cache on a normal exit, but this process is always killed.
   module.flushCompileCache?.();

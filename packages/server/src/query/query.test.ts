@@ -469,22 +469,22 @@ describe("an invalid statement", () => {
   it("gets an error with a suggested correction", async () => {
     const column = await harness.refusal("SELECT statuz FROM sys_invocation");
     assert.equal(column["error"], "query-invalid");
-    assert.match(column["message"], /there is no column "statuz"/);
+    assert.match(column["message"], /column "statuz" does not exist/);
     assert.match(column["hint"], /Did you mean "status"\?.*target_service_name/);
     const table = await harness.refusal("SELECT * FROM sys_invocations");
     assert.match(table["hint"], /Did you mean "sys_invocation"\?/);
     assert.match((await harness.refusal("SELECT FROM"))["message"], /syntax error/);
-    assert.match((await harness.refusal("SELECT ago('soon')"))["message"], /"soon" is not a length of time/);
+    assert.match((await harness.refusal("SELECT ago('soon')"))["message"], /"soon" is not a valid duration/);
     assert.equal((await harness.post({})).status, 400);
   });
 
   const mismatches: ReadonlyArray<readonly [query: string, parameters: readonly unknown[], reason: RegExp]> =
     [
-      ["SELECT ?", [], /"\?" is in it 1 time, and "parameters" has 0 values/],
-      ["SELECT ?, '?' -- ?", ["a", "b"], /"\?" is in it 1 time, and "parameters" has 2 values/],
-      ["SELECT 1 AS [what?]", [1], /"\?" is in it 0 times, and "parameters" has 1 value$/],
-      ["SELECT ?1", ["a"], /it has the parameter \?1$/],
-      ["SELECT :name", ["a"], /it has the parameter :name$/],
+      ["SELECT ?", [], /1 "\?" placeholder, but "parameters" has 0 values/],
+      ["SELECT ?, '?' -- ?", ["a", "b"], /1 "\?" placeholder, but "parameters" has 2 values/],
+      ["SELECT 1 AS [what?]", [1], /0 "\?" placeholders, but "parameters" has 1 value$/],
+      ["SELECT ?1", ["a"], /such as \?1 are not supported$/],
+      ["SELECT :name", ["a"], /such as :name are not supported$/],
     ];
   for (const [query, parameters, reason] of mismatches) {
     it(`is rejected: ${query} with ${parameters.length} parameters`, async () => {

@@ -53,7 +53,7 @@ test("an invocation can be resumed only on a deployment that supports its Restat
   assert.equal(refused.status, 400);
   assert.match(
     await refused.text(),
-    /speaks the versions 6 to 7 of Restate's protocol, and what is recorded needs 5/,
+    /supports Restate protocol versions 6 to 7, but the journal requires version 5/,
   );
   assert.equal((await patch("resume?deployment=keep")).status, 200);
 });

@@ -101,7 +101,7 @@ function boundedSend(send: (bytes: Uint8Array) => void, limits: QueryLimits): (b
   return (bytes) => {
     sent += bytes.length;
     if (sent > limits.resultBytesMax)
-      throw limitRefusal("The answer", "query.resultBytesMax", limits.resultBytesMax);
+      throw limitRefusal("The response", "query.resultBytesMax", limits.resultBytesMax);
     send(bytes);
   };
 }

@@ -64,7 +64,9 @@ export function defineHelpers(database: DatabaseSync): void {
   database.function("date_trunc", (unit, value) => {
     const truncated = TRUNCATED.get(String(unit).toLowerCase());
     if (truncated === undefined)
-      throw invalidQuery(`date_trunc knows ${[...TRUNCATED.keys()].join(", ")}, each in quotes`);
+      throw invalidQuery(
+        `the unit of date_trunc must be one of ${[...TRUNCATED.keys()].join(", ")}, in quotes`,
+      );
     const [length, rest] = truncated;
     return typeof value === "string" && value.length >= length ? value.slice(0, length) + rest : null;
   });
@@ -99,5 +101,5 @@ function durationOf(text: string): number {
 
 function noDuration(text: string): QueryRefusal {
   const shown = text.slice(0, DURATION_LENGTH_MAX);
-  return invalidQuery(`"${shown}" is not a length of time`, "Write it as '90s', '1h30m' or '10 minutes'.");
+  return invalidQuery(`"${shown}" is not a valid duration`, "Write it as '90s', '1h30m' or '10 minutes'.");
 }

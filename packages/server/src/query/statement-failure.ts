@@ -18,7 +18,7 @@ export function statementFailure(error: unknown, sql: string): QueryRefusal {
   const table = NO_TABLE.exec(message)?.[1];
   if (table !== undefined) {
     const names = views.map(({ name }) => name);
-    return invalidQuery(`there is no table "${table}"`, hint(table, names, "Tables are"));
+    return invalidQuery(`table "${table}" does not exist`, hint(table, names, "Available tables:"));
   }
   const column = NO_COLUMN.exec(message)?.[1];
   if (column === undefined) return invalidQuery(message);
@@ -26,8 +26,8 @@ export function statementFailure(error: unknown, sql: string): QueryRefusal {
   const names = [...new Set(named.flatMap(({ columns }) => columns.map(({ name }) => name)))];
   const places = named.map(({ name }) => name).join(" and ");
   return invalidQuery(
-    `there is no column "${column}"`,
-    hint(column, names, `Columns of ${places === "" ? "the views" : places} are`),
+    `column "${column}" does not exist`,
+    hint(column, names, `Columns of ${places === "" ? "the views" : places}:`),
   );
 }
 

@@ -20,13 +20,13 @@ export function readStatement(sql: string): string {
   const tokens = tokensOf(sql);
   while (isSymbol(tokens.at(-1), ";")) tokens.pop();
   if (tokens.some((token) => isSymbol(token, ";")))
-    throw invalidQuery("it is more than one statement", "Send one SELECT at a time.");
+    throw invalidQuery("it contains more than one statement", "Send one SELECT at a time.");
   const [first] = tokens;
   if (first === undefined) throw invalidQuery("it is empty");
   const shown = showStatement(tokens);
   if (shown !== undefined) return shown;
   if (!BEGINNINGS.has(first.text.toLowerCase()))
-    throw invalidQuery(`it begins with ${shortened(first.text)}, and only SELECT can be run`);
+    throw invalidQuery(`it starts with ${shortened(first.text)}, but only SELECT is supported`);
   return rewritten(sql, tokens);
 }
 
@@ -59,16 +59,16 @@ export function requireParameters(sql: string, given: number): void {
     if (isNamed) {
       const name = shortened(token.text + next.text);
       throw invalidQuery(
-        `it has the parameter ${name}`,
-        'Write "?" for each of "parameters", in their order.',
+        `named or numbered parameters such as ${name} are not supported`,
+        'Use one "?" for each value in "parameters", in order.',
       );
     }
     count += 1;
   }
   if (count === given) return;
   throw invalidQuery(
-    `"?" is in it ${counted(count, "time")}, and "parameters" has ${counted(given, "value")}`,
-    'Give one value for each "?", in their order.',
+    `it has ${counted(count, '"?" placeholder')}, but "parameters" has ${counted(given, "value")}`,
+    'Provide one value for each "?", in order.',
   );
 }
 

@@ -40,7 +40,7 @@ export function tokensOf(sql: string): Token[] {
       at += space.length;
       continue;
     }
-    if (sql.startsWith("/*", at)) throw invalidQuery("a comment that begins with /* does not end");
+    if (sql.startsWith("/*", at)) throw invalidQuery("unterminated /* comment");
     const found = quoted(sql, at) ?? plain(match(WORD), match(NUMBER), match(SYMBOL));
     tokens.push({ ...found, at });
     at += found.text.length;
@@ -62,7 +62,7 @@ function quoted(sql: string, at: number): Found | undefined {
   let end = at + 1;
   for (;;) {
     end = sql.indexOf(quote.end, end);
-    if (end === -1) throw invalidQuery(`what begins with ${sql.slice(at, at + 20)} does not end`);
+    if (end === -1) throw invalidQuery(`unterminated quoted string at ${sql.slice(at, at + 20)}`);
     if (sql[end + 1] !== quote.end) break;
     end += 2;
   }

@@ -32,7 +32,8 @@ export class Calendar {
     this.#start = parseInstant(start ?? "") ?? 0;
     this.#end = Math.min(parseInstant(end ?? "") ?? LAST_TIME, LAST_TIME);
     this.#everyMs = parseStoredDuration(every ?? "") ?? 0;
-    if (every !== undefined && this.#everyMs === 0) throw new RangeError(`"${every}" is no interval`);
+    if (every !== undefined && this.#everyMs === 0)
+      throw new RangeError(`"${every}" is not a valid interval`);
     this.#zone = new Zone(every === undefined ? zone : "UTC");
     const rules = every === undefined ? [cron].flat().flatMap(cronRules) : [];
     this.#crons = rules.map((rule) => cronTimes(rule, this.#zone));

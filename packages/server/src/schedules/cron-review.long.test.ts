@@ -76,7 +76,7 @@ test("a rejected expression names its equivalent, which is accepted without a wa
 test("an expression without an equivalent is rejected with the reason", () => {
   for (const [text, reason] of [
     ["@reboot", /cannot run at startup/],
-    ["@fortnightly", /the macros are/],
+    ["@fortnightly", /the supported macros are/],
     ["H/15 H(2-5) * * 1-5", /such as "\*\/15 2 \* \* MON-FRI".*"jitter"/],
     ["0 0 31 2,4 *", /never fires/],
     ["0 30 6 */32 * 0L", /never fires/],

@@ -62,7 +62,7 @@ export function reviewCron(expression: string): Review {
     [...faults, found.reason].filter((reason) => reason !== undefined).join("; "),
     equivalent === undefined ? undefined : `Use ${options.join(" with ")}`,
     found.advice,
-    zoneObjection === undefined ? undefined : `The zone is rejected too: ${zoneObjection}`,
+    zoneObjection === undefined ? undefined : `The time zone is also invalid: ${zoneObjection}`,
     found.warning,
   ];
   const objection = sentences.filter((sentence) => sentence !== undefined).join(". ");
@@ -96,20 +96,22 @@ function nonCronFinding(text: string): Finding | undefined {
   if (once !== undefined && parseInstant(`${once}Z`) !== undefined) {
     const [year, ...rest] = once.split(/\D/).map(Number);
     return {
-      reason: "it is a single time",
+      reason: "it specifies a single point in time",
       equivalent: { cron: `${rest.toReversed().join(" ")} * ${year}` },
     };
   }
   const macro = MACROS.get(text.toLowerCase());
   if (macro !== undefined)
-    return { reason: "Holdfast does not have this macro", equivalent: { cron: macro } };
+    return { reason: "Holdfast does not support this macro", equivalent: { cron: macro } };
   if (/^@reboot$/i.test(text))
     return {
       reason: "a schedule cannot run at startup",
       advice: "Call the handler when your program starts",
     };
   if (text.startsWith("@") && cronDefect(text) !== undefined)
-    return { reason: "the macros are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually" };
+    return {
+      reason: "the supported macros are @hourly, @daily, @midnight, @weekly, @monthly, @yearly and @annually",
+    };
   return undefined;
 }
 
@@ -120,7 +122,7 @@ function nonCronFinding(text: string): Finding | undefined {
 function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | undefined {
   const looksLikeAws = parts[2] === "?" || parts[4] === "?" || /^\d{4}/.test(parts[5] ?? "");
   if (!isWrapped && !(parts.length === 6 && looksLikeAws)) return undefined;
-  const reason = "it has the format of AWS, which starts with the minute and ends with the year";
+  const reason = "it uses the AWS format, which starts with the minute and ends with the year";
   const fields = parts.length === 6 ? cronFields(["0", ...parts]) : undefined;
   if (fields === undefined)
     return { reason: "AWS's cron(...) has six fields: minute, hour, day, month, weekday and year" };
@@ -136,9 +138,9 @@ function cronFinding(parts: readonly string[]): Finding {
   const defect = cronDefect(text);
   if (fields === undefined) {
     if (defect === undefined) return {};
-    const advice = "Write minute, hour, day, month and weekday, optionally after the second";
+    const advice = "Write minute, hour, day, month and weekday, optionally preceded by the second";
     return {
-      reason: `it needs five, six, or seven fields and has ${text === "" ? 0 : parts.length}`,
+      reason: `it needs five, six, or seven fields but has ${text === "" ? 0 : parts.length}`,
       advice,
     };
   }
@@ -194,8 +196,8 @@ function hasWeekdayNumber({ weekday }: CronFields): boolean {
 
 function quartzReason(fields: CronFields): string {
   return hasWeekdayNumber(fields)
-    ? `it has the format of Quartz. ${QUARTZ_NUMBERS}`
-    : "it has the format of Quartz, which reads it differently";
+    ? `it uses the Quartz format. ${QUARTZ_NUMBERS}`
+    : "it uses the Quartz format, in which it has a different meaning";
 }
 
 function starFinding(parts: readonly string[], fields: CronFields): Finding {

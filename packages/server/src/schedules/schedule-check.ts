@@ -35,13 +35,13 @@ export function scheduleInvalid(reason: string, field?: string): HoldfastError {
 export const scheduleName: Field<string> = (value, path) => {
   if (NAME.test(text(value, path))) return value as string;
   const reason =
-    'its name takes a letter or digit, then up to 199 of those and of "_", ".", ":", "@" and "-"';
+    'its name must start with a letter or digit, and contain at most 200 letters, digits, "_", ".", ":", "@" and "-"';
   throw scheduleInvalid(reason, path);
 };
 
 export const shortField: Field<string> = (value, path) => {
   if (text(value, path).length <= TEXT_LENGTH_MAX) return value as string;
-  throw scheduleInvalid(`"${path}" has more than ${TEXT_LENGTH_MAX} characters`, path);
+  throw scheduleInvalid(`"${path}" is longer than ${TEXT_LENGTH_MAX} characters`, path);
 };
 
 /** Validates a point in time and normalizes it to ISO 8601 in UTC. */
@@ -49,7 +49,10 @@ export const moment: Field<string> = (value, path) => {
   const given = shortField(value, path);
   const at = WITH_ZONE.test(given) ? parseInstant(given) : undefined;
   if (at !== undefined && at >= 0) return new Date(at).toISOString();
-  throw scheduleInvalid(`"${path}" takes a day or a time with its zone, such as 2030-01-31T08:00:00Z`, path);
+  throw scheduleInvalid(
+    `"${path}" must be a date, or a time with a UTC offset, such as 2030-01-31T08:00:00Z`,
+    path,
+  );
 };
 
 const duration: Field<string> = (value, path) => {
@@ -58,7 +61,7 @@ const duration: Field<string> = (value, path) => {
     ? '. For calendar months or years, use "cron", such as "@monthly"'
     : "";
   throw scheduleInvalid(
-    `"${path}" takes a duration of at least a second, such as "90s", "15m" or "1d"${advice}`,
+    `"${path}" must be a duration of at least one second, such as "90s", "15m" or "1d"${advice}`,
     path,
   );
 };
@@ -81,7 +84,7 @@ const expression: Field<string> = (value, path) => {
 const cron: Field<string | readonly string[]> = (value, path) => {
   if (!Array.isArray(value)) return expression(value, path);
   if (value.length >= 1 && value.length <= EXPRESSIONS_MAX) return list(expression)(value, path);
-  throw scheduleInvalid(`"${path}" takes 1 to ${EXPRESSIONS_MAX} expressions`, path);
+  throw scheduleInvalid(`"${path}" must have 1 to ${EXPRESSIONS_MAX} expressions`, path);
 };
 
 const zone: Field<string> = (value, path) => {
@@ -92,7 +95,7 @@ const zone: Field<string> = (value, path) => {
 
 const input: Field<unknown> = (value, path) => {
   if (Buffer.byteLength(JSON.stringify(storable(value, path))) <= INPUT_BYTES_MAX) return value;
-  throw scheduleInvalid(`its input has more than ${INPUT_BYTES_MAX} bytes`, path);
+  throw scheduleInvalid(`its input is larger than ${INPUT_BYTES_MAX} bytes`, path);
 };
 
 export const SCHEDULE_FIELDS = {
@@ -125,17 +128,20 @@ export function requireUnambiguous(
 export function checkTogether(fields: ScheduleFields, kind: HandlerKind): void {
   const { every, start, end, key = "" } = fields;
   if ((fields.cron === undefined) === (every === undefined))
-    throw scheduleInvalid('it needs either "cron" or "every"');
+    throw scheduleInvalid('exactly one of "cron" and "every" is required');
   if (every !== undefined && fields.zone !== undefined)
-    throw scheduleInvalid('an interval has no "zone". For the same time of each day, use "cron"', "zone");
+    throw scheduleInvalid(
+      '"zone" cannot be used with "every". To run at the same time each day, use "cron"',
+      "zone",
+    );
   if (start !== undefined && end !== undefined && end < start)
-    throw scheduleInvalid("its end is before its start", "end");
+    throw scheduleInvalid('"end" is before "start"', "end");
   const problem = flowProblem(fields);
   if (problem !== undefined) throw scheduleInvalid(problem, "scope");
   if (kind === "plain" && fields.key !== undefined)
-    throw scheduleInvalid('a plain service takes no "key"', "key");
+    throw scheduleInvalid('a plain service does not accept a "key"', "key");
   if (kind !== "plain" && kind !== "run" && key === "")
-    throw scheduleInvalid('its handler needs a "key"', "key");
+    throw scheduleInvalid('its handler requires a "key"', "key");
 }
 
 /** Returns the problem with the schedules in a handler's manifest, or undefined if they are valid. */
@@ -150,11 +156,11 @@ export function declaredProblem(
   const declared: Field<void> = (value) => {
     const { name, ...fields } = readFields(value, { name: scheduleName, ...SCHEDULE_FIELDS });
     // `readFields` would drop null options, but the state machine uses the manifest unchanged.
-    if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("an option is null");
+    if (Object.values(value ?? {}).includes(null)) throw scheduleInvalid("options must not be null");
     checkTogether(fields, kind);
     const whole = declaredScheduleName(service, handler, name);
     if (names.has(whole))
-      throw scheduleInvalid(`two have the name "${whole}". Give each a "name" of its own`);
+      throw scheduleInvalid(`two schedules are named "${whole}". Give each a unique "name"`);
     names.add(whole);
   };
   try {

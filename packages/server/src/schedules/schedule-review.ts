@@ -124,7 +124,7 @@ export function scheduleWarnings(fields: ScheduleFields): string[] {
 function keptMeaning(field: ReviewedField, value: string): string {
   const length = formatDuration(parseStoredDuration(value) ?? 0);
   const words = field === "zone" ? undefined : field === "cron" ? wordsOf(value) : length;
-  return `Until you change it, it keeps its meaning${words === undefined ? "" : `: ${words}`}.`;
+  return `Until you change it, it keeps its current meaning${words === undefined ? "" : `: ${words}`}.`;
 }
 
 /** Prefixes a warning with the schedule's name, for use in a log. */

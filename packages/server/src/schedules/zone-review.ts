@@ -33,13 +33,15 @@ export function reviewZone(name: string): Review {
   const [place, offset] = PLACES.get(name.toUpperCase()) ?? [];
   if (place !== undefined)
     return {
-      objection: `an abbreviation may mean several time zones. Use a place such as "${place}" to follow daylight saving time, or "${offset}" for a fixed offset`,
+      objection: `an abbreviation can refer to several time zones. Use a name such as "${place}" to follow daylight saving time, or "${offset}" for a fixed offset`,
     };
   if (ABBREVIATION.test(name))
-    return { objection: 'an abbreviation may mean several time zones. Use a place such as "Europe/London"' };
+    return {
+      objection: 'an abbreviation can refer to several time zones. Use a name such as "Europe/London"',
+    };
   if (!isZone(name))
     return {
-      objection: `"${shortText(name, SHOWN_LENGTH)}" is not a time zone. Use a place such as "Europe/Berlin", an offset such as "+02:00", or "UTC"`,
+      objection: `"${shortText(name, SHOWN_LENGTH)}" is not a time zone. Use a name such as "Europe/Berlin", an offset such as "+02:00", or "UTC"`,
     };
   const [, sign, hours = ""] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(name) ?? [];
   if (sign === undefined) return {};

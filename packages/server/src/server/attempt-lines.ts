@@ -47,13 +47,15 @@ export function attemptLines(log: ServerLog): FailureListener {
 
 function what({ attempt, step, executions }: AttemptFailure, reason: string): string {
   const name = JSON.stringify(bounded(step));
-  if (executions !== undefined) return `step ${name} failed, execution ${executions}`;
+  if (executions !== undefined) return `step ${name} failed on execution ${executions}`;
   // Messages from Holdfast's SDK already start with the step name.
   return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
 }
 
 function next({ invocation: { id, status }, nextTryMs }: AttemptFailure): string {
   if (nextTryMs !== undefined)
-    return nextTryMs <= 0 ? "it is tried again at once" : `next try in ${formatDuration(nextTryMs, 1)}`;
-  return status === "paused" ? `paused until holdfast invocations resume ${id}` : "the invocation has ended";
+    return nextTryMs <= 0 ? "retrying immediately" : `retrying in ${formatDuration(nextTryMs, 1)}`;
+  return status === "paused"
+    ? `paused. To resume, run: holdfast invocations resume ${id}`
+    : "the invocation will not be retried";
 }

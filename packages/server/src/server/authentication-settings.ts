@@ -48,10 +48,14 @@ function jwtVerifier(
     clockSkewMs: values["ingress.jwt.clockSkew"],
   };
   if (rules.issuer === "")
-    throw invalidSetting("ingress.jwt.issuer", "ingress.auth is jwt, so it must be set");
+    throw invalidSetting("ingress.jwt.issuer", "it is required when ingress.auth is jwt");
   if (rules.audiences.length === 0)
-    throw invalidSetting("ingress.jwt.audiences", "ingress.auth is jwt, so there must be one");
-  if (rules.algorithms.length === 0) throw invalidSetting("ingress.jwt.algorithms", "there must be one");
+    throw invalidSetting(
+      "ingress.jwt.audiences",
+      "at least one audience is required when ingress.auth is jwt",
+    );
+  if (rules.algorithms.length === 0)
+    throw invalidSetting("ingress.jwt.algorithms", "at least one algorithm is required");
   const { onWarning, onRefused } = told;
   const keys = new KeySet({ fetchKeys: () => fetchJson(url), elapsed: () => clock.elapsed(), onWarning });
   return new JwtVerifier(rules, keys, () => clock.now(), onRefused);
@@ -62,14 +66,15 @@ function keysUrl(text: string): URL {
   const key = "ingress.jwt.jwksUrl";
   const url = URL.parse(text);
   if (url === null)
-    throw invalidSetting(key, "ingress.auth is jwt, so it must be the address of the issuer's keys");
-  if (url.username !== "" || url.password !== "") throw invalidSetting(key, "it takes no user or password");
+    throw invalidSetting(key, "it must be the URL of the issuer's key set when ingress.auth is jwt");
+  if (url.username !== "" || url.password !== "")
+    throw invalidSetting(key, "it must not contain a user name or password");
   if (url.protocol === "https:" || (url.protocol === "http:" && isLoopbackAddress(url.hostname))) return url;
-  throw invalidSetting(key, "it must begin with https://");
+  throw invalidSetting(key, "it must start with https://");
 }
 
 function algorithm(name: string): JwtAlgorithm {
   const known = jwtAlgorithm(name);
   if (known !== undefined) return known;
-  throw invalidSetting("ingress.jwt.algorithms", `"${name}" is none of ${jwtAlgorithms.join(", ")}`);
+  throw invalidSetting("ingress.jwt.algorithms", `"${name}" is not one of ${jwtAlgorithms.join(", ")}`);
 }

@@ -42,7 +42,7 @@ function assertReport(report) {
   const [group] = report.groups;
   assert.match(
     checkSentence(group),
-    /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` first\.$/,
+    /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` before `migrate`\.$/,
   );
   assert.equal(group.invocations.length, 10);
   assert.deepEqual(new Set(ran), new Set(["migrate"]));
@@ -190,5 +190,5 @@ it("an SDK without replay checks finds no entries in a check's Start message and
   assert.deepEqual(decodeMessage(MessageType.Start, new Uint8Array(bytes)), start);
   // Change the field number to one that no SDK recognizes.
   bytes[bytes.indexOf(Buffer.from([0xe0, 0x08, 7])) + 1] = 0x7f;
-  assert.throws(() => decodeMessage(MessageType.Start, bytes), /announces no journal entries/);
+  assert.throws(() => decodeMessage(MessageType.Start, bytes), /declares no journal entries/);
 });

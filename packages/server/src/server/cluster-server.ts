@@ -122,7 +122,7 @@ async function openLog(url: string, directory: string, log: ServerLog): Promise<
     } catch (error) {
       await entries?.close();
       if (!(error instanceof LogUnreachableError) || performance.now() > until) throw error;
-      if (!isTold) log.warn(`${error.message}. It is tried again for some seconds`);
+      if (!isTold) log.warn(`${error.message}. Retrying for up to ${PATIENCE_MS / 1_000} seconds`);
       isTold = true;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
@@ -230,7 +230,7 @@ class ClusterServer implements ClusterAccess {
         made.#silent = leader;
         if (leader === undefined) return;
         prepared.log.warn(
-          `Requests to this server wait: ${outOfReach(leader)}. If it runs, its cluster.host has to be an address that the others reach`,
+          `Requests to this server are waiting: ${outOfReach(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
         );
       },
     });
@@ -305,7 +305,7 @@ class ClusterServer implements ClusterAccess {
   }
 
   get engine(): Engine {
-    if (this.#engine === undefined) throw new Error("The server has not read its data yet");
+    if (this.#engine === undefined) throw new Error("The server has not loaded its data yet");
     return this.#engine;
   }
 
@@ -528,9 +528,9 @@ function healthOf(
   if (role === "leading" && engine !== undefined) return engine.health();
   const refusal =
     trouble !== undefined
-      ? `the shared log cannot be reached: ${trouble}`
+      ? `the shared log is unreachable: ${trouble}`
       : leader === undefined
-        ? "no server of the cluster leads"
+        ? "the cluster has no leader"
         : silent && outOfReach(silent);
   return { status: "ok", ...(refusal === undefined ? {} : { refusal }) };
 }

@@ -85,7 +85,7 @@ test("a host or origin that no request can match is accepted with a warning", ()
   });
   assert.equal(warnings.length, 2);
   assert.match(warnings[0], /"ingress\.hosts" to "\*\.test", which no request can match/);
-  assert.match(warnings[1], /Write it like "https:\/\/app\.example\.com"/);
+  assert.match(warnings[1], /Use the form "https:\/\/app\.example\.com"/);
 });
 
 test("a duration without a unit is read as milliseconds, with a warning that names the unit", (t) => {
@@ -94,7 +94,10 @@ test("a duration without a unit is read as milliseconds, with a warning that nam
   assert.equal(values["retention.workflow"], 5);
   assert.equal(values["retention.journal"], 30);
   assert.equal(warnings.length, 2);
-  assert.match(warnings[1], /HOLDFAST_RETENTION_JOURNAL .* 30 milliseconds\. Write the unit: "30ms", "30s"/);
+  assert.match(
+    warnings[1],
+    /HOLDFAST_RETENTION_JOURNAL .* 30 milliseconds\. Add a unit, such as "30ms" or "30s"/,
+  );
   const clear = { HOLDFAST_RETENTION_JOURNAL: "30d", HOLDFAST_RETENTION_WORKFLOW: "0" };
   assert.deepEqual(loadConfig({ environment: clear, arguments: { "retention.interval": 100 } }).warnings, []);
 });
@@ -113,7 +116,7 @@ test("a trailing newline after a token or a choice is dropped, and a file may st
 test("an unknown setting is an error that suggests the closest match", (t) => {
   const file = configFile(t, { ingress: { bodyByteMax: 5 } });
   const inFile = refusal({ file });
-  assert.match(inFile.message, /holdfast\.json sets "ingress\.bodyByteMax", which is no setting/);
+  assert.match(inFile.message, /holdfast\.json sets the unknown setting "ingress\.bodyByteMax"/);
   assert.match(inFile.hint, /ingress\.bodyBytesMax/);
   const inEnvironment = refusal({ environment: { HOLDFAST_INGRES_PORT: "1" } });
   assert.match(inEnvironment.message, /HOLDFAST_INGRES_PORT/);
@@ -123,11 +126,11 @@ test("an unknown setting is an error that suggests the closest match", (t) => {
 for (const [what, key, value, expected] of [
   ["text for a number", "ingress.port", "eighty", /expected a number from 0 to 65535/],
   ["a port beyond the last", "ingress.port", 65_536, /expected a number from 0 to 65535/],
-  ["a negative size", "ingress.bodyBytesMax", -1, /expected bytes from 1/],
-  ["a duration nobody can read", "retention.journal", "soon", /expected a duration such as "10m"/],
-  ["a word that is no choice", "retry.onMaxAttempts", "explode", /expected one of pause, kill/],
-  ["a number for text", "data", 5, /expected text/],
-  ["an object for a list", "ingress.corsOrigins", {}, /expected a list of texts/],
+  ["a negative size", "ingress.bodyBytesMax", -1, /a number of bytes \(minimum 1/],
+  ["an invalid duration", "retention.journal", "soon", /expected a duration such as "10m"/],
+  ["an unknown enum value", "retry.onMaxAttempts", "explode", /expected one of pause, kill/],
+  ["a number for text", "data", 5, /expected a string/],
+  ["an object for a list", "ingress.corsOrigins", {}, /expected a list of strings/],
 ] as const) {
   test(`${what} is rejected with the key, the value and what was expected`, () => {
     const { message } = refusal({ arguments: { [key]: value } });
@@ -142,8 +145,8 @@ test("the error for a missing or non-JSON file includes the path and the reason"
     refusal({ file: "/nowhere/holdfast.json" }).message,
     /\/nowhere\/holdfast\.json cannot be read/,
   );
-  assert.match(refusal({ file: configFile(t, "{") }).message, /is not JSON/);
-  assert.match(refusal({ file: configFile(t, []) }).message, /must hold a JSON object/);
+  assert.match(refusal({ file: configFile(t, "{") }).message, /is not valid JSON/);
+  assert.match(refusal({ file: configFile(t, []) }).message, /must contain a JSON object/);
 });
 
 test("a file that is nested too deeply is rejected like any other invalid file", (t) => {
@@ -201,11 +204,11 @@ test("another program's variable is ignored with a warning, but a misspelled var
   for (const word of ["URL", "PORT", "VERSION", "IDENTITY_KEY", "ADMIN", "ENV_HOME"]) {
     const { warnings } = loadConfig({ environment: { [`HOLDFAST_${word}`]: "a secret" } });
     assert.equal(warnings.length, 1, word);
-    assert.match(warnings[0], new RegExp(`HOLDFAST_${word} is no setting, and is ignored`));
+    assert.match(warnings[0], new RegExp(`HOLDFAST_${word} is not a known setting and is ignored`));
     assert.doesNotMatch(warnings[0], /a secret/);
   }
   const { warnings } = loadConfig({ environment: { HOLDFAST_DATA_DIR: "/data", HOLDFAST_TOKEN: "t" } });
-  assert.match(warnings.join(), /^[^,]+DATA_DIR[^,]+, and is ignored\. Did you mean HOLDFAST_DATA\?$/);
+  assert.match(warnings.join(), /^[^,]+DATA_DIR[^,]+ and is ignored\. Did you mean HOLDFAST_DATA\?$/);
   for (const [word, meant] of [
     ["DAAT", "DATA"],
     ["LOG_URI", "LOG_URL"],

@@ -99,7 +99,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
       if (sources[key] === "default") take("environment", `the environment variable ${name}`, key, raw);
     }
     if (passedOver.length > 0)
-      warnings.push(`ignored, because this server has no equivalent: ${passedOver.join(", ")}`);
+      warnings.push(`ignoring variables that have no equivalent in this server: ${passedOver.join(", ")}`);
   }
   checkAlertSettings(values as Config, warnings);
   return { values: values as Config, sources: sources as LoadedConfig["sources"], warnings };
@@ -131,7 +131,7 @@ function settingFor(key: string, where: string): Setting {
   if (Object.hasOwn(settings, key)) return settings[key as SettingKey];
   const suggestion = closestName(key, Object.keys(settings));
   throw invalid(
-    `${where} sets "${key}", which is no setting`,
+    `${where} sets the unknown setting "${key}"`,
     suggestion === undefined
       ? "See docs/reference/configuration.md for all settings."
       : `Did you mean "${suggestion}"?`,
@@ -153,10 +153,10 @@ function readFile(path: string): Array<[string, unknown]> {
   try {
     value = JSON.parse(text);
   } catch (cause) {
-    throw invalid(`${path} is not JSON: ${cause instanceof Error ? cause.message : String(cause)}`);
+    throw invalid(`${path} is not valid JSON: ${cause instanceof Error ? cause.message : String(cause)}`);
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw invalid(`${path} must hold a JSON object`);
+    throw invalid(`${path} must contain a JSON object`);
   return flatten(value, "");
 }
 
@@ -196,21 +196,21 @@ function environmentValues(
 function warningOfUnknown(name: string, known: readonly string[]): string {
   const word = name.slice(PREFIX.length);
   const words = known.map((each) => each.slice(PREFIX.length));
-  const text = `the environment variable ${name} is no setting`;
+  const text = `the environment variable ${name} is not a known setting`;
   const misspelt = closestName(word, words, word.length < LONG_NAME_LENGTH ? 1 : 2);
   if (misspelt !== undefined) throw invalid(text, `Did you mean ${PREFIX}${misspelt}?`);
   const similar = words.find((each) => word.startsWith(`${each}_`)) ?? closestName(word, words);
-  return `${text}, and is ignored${similar === undefined ? "" : `. Did you mean ${PREFIX}${similar}?`}`;
+  return `${text} and is ignored${similar === undefined ? "" : `. Did you mean ${PREFIX}${similar}?`}`;
 }
 
 function readValue(setting: Setting, key: string, raw: unknown, where: string): unknown {
   const expected = (what: string): HoldfastError =>
     invalid(
-      `${where} sets "${key}" to ${setting.isSecret === true ? "a value" : JSON.stringify(raw)}; expected ${what}`,
+      `${where} sets "${key}" to ${setting.isSecret === true ? "an invalid value" : JSON.stringify(raw)}; expected ${what}`,
     );
   switch (setting.type) {
     case "text":
-      if (typeof raw !== "string") throw expected("text");
+      if (typeof raw !== "string") throw expected("a string");
       // A value that was read from a file, such as a token, often ends with a newline.
       return raw.replace(/[\r\n]+$/, "");
     case "choice": {
@@ -221,7 +221,7 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
     }
     case "list": {
       const list = itemsOf(raw);
-      if (list === undefined) throw expected("a list of texts");
+      if (list === undefined) throw expected("a list of strings");
       const read = READERS[setting.of ?? "text"];
       return list.map((item) => read(item) ?? item);
     }
@@ -259,14 +259,14 @@ function doubtIn(setting: Setting, raw: unknown): string | undefined {
   if (setting.type === "number" && setting.unit === "ms") {
     const number = typeof raw === "string" && /^\s*\d/.test(raw) ? Number(raw) : raw;
     if (typeof number !== "number" || !(number > 0)) return undefined;
-    return `${number}, which is ${number} milliseconds. Write the unit: "${number}ms", "${number}s"`;
+    return `${number}, which means ${number} milliseconds. Add a unit, such as "${number}ms" or "${number}s"`;
   }
   if (setting.type !== "list" || setting.of === undefined) return undefined;
   const read = READERS[setting.of];
   const unread = itemsOf(raw)?.find((item) => read(item) === undefined);
   if (unread === undefined) return undefined;
   const example = setting.of === "host" ? "api.example.com" : "https://app.example.com";
-  return `${JSON.stringify(unread)}, which no request can match. Write it like "${example}"`;
+  return `${JSON.stringify(unread)}, which no request can match. Use the form "${example}"`;
 }
 
 function readNumber(setting: NumberSetting, raw: unknown): number | undefined {
@@ -291,8 +291,8 @@ function parseSize(setting: NumberSetting, text: string): number | undefined {
 }
 
 function describeNumber({ unit, min, max }: NumberSetting): string {
-  if (unit === "ms") return `a duration such as "10m", or milliseconds from ${min}`;
-  if (unit === "bytes") return `bytes from ${min}, or a size such as "10MiB"`;
+  if (unit === "ms") return `a duration such as "10m", or a number of milliseconds (minimum ${min})`;
+  if (unit === "bytes") return `a size such as "10MiB", or a number of bytes (minimum ${min})`;
   return `a number from ${min} to ${max}`;
 }
 

@@ -37,7 +37,7 @@ describe("the connection limits of a process", () => {
     assert.deepEqual(connectionsOf(fitted), [18, 6]);
     assert.equal(
       warning,
-      "this process may have 96 files open, so ingress.connectionsMax is 18 and admin.connectionsMax is 6: raise ulimit -n for more",
+      "the open file limit of this process is 96, so ingress.connectionsMax is 18 and admin.connectionsMax is 6: increase ulimit -n to allow more connections",
     );
   });
 

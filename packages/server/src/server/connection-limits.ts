@@ -55,7 +55,7 @@ export function fitConnections(config: LoadedConfig, filesMax: number | undefine
   const numbers = Object.entries(fitted).map(([key, value]) => `${key} is ${value}`);
   return {
     config: { ...config, values: { ...config.values, ...fitted } },
-    warning: `this process may have ${filesMax} files open, so ${numbers.join(" and ")}: raise ulimit -n for more`,
+    warning: `the open file limit of this process is ${filesMax}, so ${numbers.join(" and ")}: increase ulimit -n to allow more connections`,
   };
 }
 

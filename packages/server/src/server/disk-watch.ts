@@ -56,7 +56,7 @@ function nearlyFull(directory: string, { totalBytes, freeBytes, usedBytes }: Dis
   return {
     code: "disk-nearly-full",
     message:
-      `The disk with ${directory} has ${shownBytes(freeBytes)} of ${shownBytes(totalBytes)} free, and the data takes ` +
-      `${shownBytes(usedBytes)}. When it is full, nothing new is accepted: free some space, or shorten retention.journal`,
+      `The disk that contains ${directory} has ${shownBytes(freeBytes)} of ${shownBytes(totalBytes)} free, and Holdfast uses ` +
+      `${shownBytes(usedBytes)}. When the disk is full, new calls are rejected: free some space, or shorten retention.journal`,
   };
 }

@@ -69,7 +69,7 @@ export function engineOptions(
 
 /** Logs an engine failure and exits, or calls `onFailed` if it is set. Nothing may be acknowledged after this point. */
 export function endFailed({ onFailed }: ServerOptions, log: ServerLog, reason: Error): void {
-  log.write("error", "failed", `The engine has failed and stops: ${reason.message}`);
+  log.write("error", "failed", `The engine has failed and is stopping: ${reason.message}`);
   log.close();
   if (onFailed === undefined) process.exit(EXIT_SOFTWARE_ERROR);
   onFailed(reason);

@@ -47,7 +47,10 @@ function shopIn(data) {
 test("a server starts only with the secret that its data was written with", async (t) => {
   const { charge, charged } = shopIn(temporaryDirectory(t));
   await charge("red", "", "a");
-  await assert.rejects(charge("blue", "", "a"), { code: "config-invalid", message: /another ids\.secret/ });
+  await assert.rejects(charge("blue", "", "a"), {
+    code: "config-invalid",
+    message: /a different ids\.secret/,
+  });
   await assert.rejects(charge("", "", "a"), { message: /this server has none/ });
   await assert.rejects(charge("blue", "green", "a"), { code: "config-invalid" });
   await charge("red", "", "a");

@@ -34,5 +34,5 @@ test("connections, waiting callers and the disk budget are reported before they 
   assert.deepEqual(waitingCallersProblem(89, 100), []);
   assert.match(waitingCallersProblem(90, 100)[0]?.message ?? "", /ingress\.waitingCallsMax/);
   assert.deepEqual(budgetProblem(17 * GIB, 20 * GIB), []);
-  assert.match(budgetProblem(18 * GIB, 20 * GIB)[0]?.message ?? "", /18 GiB of 20 GiB.*diskBudgetBytes/);
+  assert.match(budgetProblem(18 * GIB, 20 * GIB)[0]?.message ?? "", /18 GiB of the 20 GiB.*diskBudgetBytes/);
 });

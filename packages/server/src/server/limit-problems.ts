@@ -23,7 +23,7 @@ export function connectionProblem({
   return [
     {
       code: `${source}-connections-nearly-used`,
-      message: `${connections} connections to the ${source} port are open. More than ${connectionsMax} are refused: raise ${setting}`,
+      message: `${connections} connections to the ${source} port are open. Connections beyond ${connectionsMax} are rejected: increase ${setting}`,
     },
   ];
 }
@@ -31,8 +31,8 @@ export function connectionProblem({
 export function waitingCallersProblem(waiting: number, max: number): readonly Problem[] {
   if (waiting < max * NEARLY) return [];
   const message =
-    `${waiting} callers wait for results. More than ${max} are refused: raise ingress.waitingCallsMax, or send what takes ` +
-    "long and attach to it later";
+    `${waiting} callers are waiting for results. Calls beyond ${max} are rejected: increase ingress.waitingCallsMax, or start ` +
+    "long-running calls with send and attach to them later";
   return [{ code: "waiting-callers-nearly-used", message }];
 }
 
@@ -42,8 +42,8 @@ export function budgetProblem(completedBytes: number, budgetBytes: number): read
     {
       code: "disk-budget-nearly-used",
       message:
-        `Completed invocations take ${shownBytes(completedBytes)} of ${shownBytes(budgetBytes)}. Beyond that the oldest are ` +
-        "removed before their retention is over: raise retention.diskBudgetBytes, or shorten retention.journal",
+        `Completed invocations use ${shownBytes(completedBytes)} of the ${shownBytes(budgetBytes)} budget. Above the budget, the oldest are ` +
+        "removed before their retention period ends: increase retention.diskBudgetBytes, or shorten retention.journal",
     },
   ];
 }

@@ -72,7 +72,7 @@ export class Listeners implements ServerState {
 
   #at(source: Source): Listener {
     const listener = this.#open.get(source);
-    if (listener === undefined) throw new Error("The server does not listen");
+    if (listener === undefined) throw new Error("The server is not listening");
     return listener;
   }
 
@@ -83,7 +83,7 @@ export class Listeners implements ServerState {
 
   whyNotReady(): string | undefined {
     if (this.closing.aborted) return "it is shutting down";
-    return this.engine === undefined ? "it reads its data" : this.engine.health().refusal;
+    return this.engine === undefined ? "it is loading its data" : this.engine.health().refusal;
   }
 
   async #listen(source: Source, values: Config, tls: ListenerTls): Promise<Listener> {

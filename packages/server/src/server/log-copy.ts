@@ -70,7 +70,7 @@ export async function copyToShared({ directory, url, onNotice }: CopyOptions): P
 async function requireEmpty(entries: EntryStore): Promise<void> {
   const { first, last } = await entries.range();
   if (last >= first || (await entries.files.list()).length > 0)
-    throw invalid("There is a log at this address already", "Choose another schema or name in the address.");
+    throw invalid("A log already exists at this address", "Use a different schema or name in the address.");
 }
 
 /**
@@ -85,7 +85,7 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   const lock = await lockDirectory(directory);
   opened.defer(() => lock.release());
   const log = await SharedLog.open({ store: entries, writer: `copy ${directory}`, edition: EDITION });
-  if (log.tail() < log.head()) throw invalid("There is no log at this address");
+  if (log.tail() < log.head()) throw invalid("No log exists at this address");
   const place = replicaDirectory(directory, onNotice);
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
@@ -94,7 +94,7 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   for (let tries = 0; !hasMoved(log); tries++) {
     for (const batch of await log.next()) engine.follow(batch);
     if (tries > TRIES)
-      throw new Error("The servers write faster than this can read: try again with less load");
+      throw new Error("The servers are writing faster than the copy can read: retry when the load is lower");
     if (!hasMoved(log) && (await log.lead())) await log.move(directory);
   }
   engine.follow({ position: log.tail(), payload: new Uint8Array(0) });

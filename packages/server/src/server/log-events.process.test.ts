@@ -83,7 +83,7 @@ it("logs a failed step that its handler retries", async () => {
   await post(`${server.ingressUrl}/shop/ben/mail/send`, {});
   const { message, fields } = await logged("step-failed");
   assert.deepEqual([fields["step"], fields["executions"], fields["nextTryMs"]], ["send", 1, 30_000]);
-  assert.match(message, /step "send" failed, execution 1: no answer; next try in 30s$/);
+  assert.match(message, /step "send" failed on execution 1: no answer; retrying in 30s$/);
 });
 
 it("logs an operator's action, how many invocations it affected, and the client address", async () => {
@@ -93,7 +93,7 @@ it("logs an operator's action, how many invocations it affected, and the client 
   await post(`${server.adminUrl}/invocations/bulk`, { action: "cancel", filter });
   const { fields, message } = await logged("operator", "cancel");
   assert.deepEqual([fields["done"], fields["refused"], fields["from"]], [3, 0, "127.0.0.1"]);
-  assert.match(message, /^An operator at 127\.0\.0\.1: cancel of many invocations: 3 changed/);
+  assert.match(message, /^An operator at 127\.0\.0\.1: bulk cancel: 3 changed/);
   await post(`${server.adminUrl}/query`, { query: "SELECT 1" });
   await post(`${server.adminUrl}/invocations/inv_1nothing/cancel`, {});
   const refused = await logged("operator", "POST /invocations/inv_1nothing/cancel");

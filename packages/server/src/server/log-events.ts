@@ -26,9 +26,9 @@ export function logStarted(
   const found =
     records + continued === 0
       ? ""
-      : `. It read ${records} records that the checkpoint did not have, and continued ${continued} running invocations`;
+      : `. Replayed ${records} ${records === 1 ? "record" : "records"} since the last checkpoint and resumed ${continued} running ${continued === 1 ? "invocation" : "invocations"}`;
   const message =
-    `Holdfast ${version} is ready${wasCrash === true ? " after a crash" : ""}, in ${formatDuration(ms, 1)}: ` +
+    `Holdfast ${version} is ready${wasCrash === true ? " after a crash" : ""} (started in ${formatDuration(ms, 1)}): ` +
     `ingress ${ingressUrl}, admin ${adminUrl}${found}`;
   log.write("info", "started", message, { version, pid: process.pid, ...facts, ms });
 }
@@ -46,8 +46,10 @@ export function roleLines(log: ServerLog): (state: MemberState) => void {
     wasTroubled = trouble !== undefined;
     if (now === known && !isOver) return;
     known = now;
-    const who = isLeading ? "This server leads now" : `${leader.name} leads now, and this server follows`;
-    const message = isOver ? `The shared log can be reached again. ${who}` : who;
+    const who = isLeading
+      ? "This server is now the leader"
+      : `${leader.name} is now the leader, and this server is a follower`;
+    const message = isOver ? `The shared log is reachable again. ${who}` : who;
     log.write("info", "cluster", message, { role, leader: leader.name, epoch }, NO_REPEATS);
   };
 }
@@ -56,7 +58,7 @@ export function logStopping(log: ServerLog): void {
   log.write(
     "info",
     "stopping",
-    "Stopping: requests under way get a second, and what was accepted becomes durable",
+    "Stopping: waiting up to a second for in-flight requests, and flushing accepted work",
   );
 }
 
@@ -72,22 +74,28 @@ export function logProblem(log: ServerLog, problem: Problem, lastedMs: number | 
   if (lastedMs === undefined)
     log.write(code === "failed" ? "error" : "warn", "problem", message, fields, group);
   else
-    log.write("info", "problem-over", `Over after ${formatDuration(lastedMs, 1)}: ${message}`, fields, group);
+    log.write(
+      "info",
+      "problem-over",
+      `Resolved after ${formatDuration(lastedMs, 1)}: ${message}`,
+      fields,
+      group,
+    );
 }
 
 export function logOperator(log: ServerLog, did: OperatorAction): void {
   const { name, role, from, action, target, invocationId, outcome, reason } = did;
   const { filter, done, refused, leftOut } = did;
   const person = name === undefined ? "An operator" : `${name} (${role})`;
-  const who = from === undefined ? "The server's own process" : `${person} at ${from}`;
+  const who = from === undefined ? "The server process" : `${person} at ${from}`;
   const one = [action, target, invocationId === undefined ? undefined : `(${invocationId})`];
   const what =
     filter === undefined
       ? one.filter((part) => part !== undefined).join(" ")
-      : `${action} of many invocations: ${done} changed, ${refused} refused, ${leftOut} left out, selected by ${filter}`;
+      : `bulk ${action}: ${done} changed, ${refused} rejected, ${leftOut} skipped, selected by ${filter}`;
   const isDone = outcome === "done";
   // Collapse rejected actions, which any client can repeat at will. Log each completed action, because every id matters.
   const group = isDone || filter !== undefined ? NO_REPEATS : `${from} ${outcome}`;
-  const why = reason === undefined ? "" : `, because: ${reason}`;
+  const why = reason === undefined ? "" : `, reason: ${reason}`;
   log.write("info", "operator", `${who}: ${what}${isDone ? "" : ` (${outcome})`}${why}`, did, group);
 }

@@ -5,8 +5,8 @@ import { requireSafeNode } from "./node-version.ts";
 
 describe("the server's Node version", () => {
   const rows: ReadonlyArray<readonly [version: string, refusal: RegExp | undefined]> = [
-    ["20.20.2", /needs Node 24/],
-    ["22.22.2", /needs Node 24/],
+    ["20.20.2", /Node 24 or newer is required/],
+    ["22.22.2", /Node 24 or newer is required/],
     ["24.0.0", /CVE-2026-21710/],
     ["24.12.0", /CVE-2026-21710/],
     ["24.14.0", /CVE-2026-21710/],

@@ -14,11 +14,11 @@ type Mended = {
 const HOLES: readonly Mended[] = [
   {
     since: ["24.13.0", "25.3.0"],
-    what: "CVE-2025-59466: a stack overflow on a caller's input ends the process although it is caught",
+    what: "CVE-2025-59466: a stack overflow caused by a caller's input crashes the process even if it is caught",
   },
   {
     since: ["24.14.1", "25.8.2"],
-    what: "CVE-2026-21710: a request with a header called __proto__ can end the process",
+    what: "CVE-2026-21710: a request with a header named __proto__ can crash the process",
   },
 ];
 /** The oldest supported release line. Older ones lack features that the server needs and receive no fixes. */
@@ -27,12 +27,12 @@ const MAJOR_MIN = 24;
 /** Throws `runtime-unsupported` for a version that is vulnerable or too old, such as "24.13.1". */
 export function requireSafeNode(version: string): void {
   const [major = 0] = numbersOf(version);
-  if (major < MAJOR_MIN) throw unsupported(version, `it needs Node ${MAJOR_MIN} or newer`);
+  if (major < MAJOR_MIN) throw unsupported(version, `Node ${MAJOR_MIN} or newer is required`);
   // A pre-release or custom build is treated as the version in its name.
   const hole = HOLES.findLast(({ since }) =>
     since.some((fixed) => numbersOf(fixed)[0] === major && isBefore(version, fixed)),
   );
-  if (hole !== undefined) throw unsupported(version, `that has a known hole (${hole.what})`);
+  if (hole !== undefined) throw unsupported(version, `this version has a known vulnerability (${hole.what})`);
 }
 
 function isBefore(version: string, other: string): boolean {
@@ -52,7 +52,7 @@ function unsupported(version: string, reason: string): HoldfastError {
     { runtime: `node/${version}` },
     {
       message: `The server does not run on Node ${version}: ${reason}`,
-      hint: "Use the newest version of its release line, or the Node that comes with the package.",
+      hint: "Upgrade to the latest release of this Node major version, or use the Node that is bundled with the package.",
     },
   );
 }

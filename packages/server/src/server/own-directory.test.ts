@@ -38,7 +38,7 @@ it("a copy of one shared log cannot be used with another", () => {
   requireCopyOf("one", folder.path);
   assert.throws(() => requireCopyOf("two", folder.path), {
     code: "config-invalid",
-    message: /another shared log/,
+    message: /a different shared log/,
   });
   requireCopyOf("one", folder.path);
 });

@@ -61,7 +61,7 @@ export function requireCopyOf(logId: string, directory: string): void {
   const path = join(directory, LOG_FILE);
   if (!existsSync(path)) writeFileSync(path, logId, { mode: FILE_MODE });
   if (readFileSync(path, "utf8") === logId) return;
-  const message = `${directory} has a copy of another shared log than the one at this address`;
+  const message = `${directory} contains a copy of a different shared log than the one at this address`;
   const hint = "Check the address, or choose another directory with --data.";
   throw new HoldfastError("config-invalid", {}, { message, hint });
 }

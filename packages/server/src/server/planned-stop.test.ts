@@ -96,8 +96,8 @@ for (const name of ["steps", "undos"] as const) {
     for (const outlasts of [false, true]) {
       it(
         outlasts
-          ? "go on without their server, and the next one gets the result"
-          : "end before their server does",
+          ? "continue after their server stops, and the next server receives the result"
+          : "complete before their server stops",
         async (t) => {
           using directory = new TemporaryDirectory();
           const { gate, ran, handlers, services } = shop();
@@ -168,6 +168,6 @@ describe("a closing engine", () => {
     await until(() => signals.length === 1);
     await engine.close();
     assert.equal(signals[0]?.aborted, true);
-    await assert.rejects(open(directory.path, [], "soon"), /drainTimeout takes a duration/);
+    await assert.rejects(open(directory.path, [], "soon"), /drainTimeout must be a duration/);
   });
 });

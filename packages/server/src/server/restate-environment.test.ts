@@ -91,7 +91,7 @@ describe("variables of Restate's test harnesses", () => {
     assert.equal(warnings.length, 1);
     assert.match(
       warnings[0] ?? "",
-      /this server has no equivalent: RESTATE_LOG_FILTER, RESTATE_CLUSTER_NAME$/,
+      /no equivalent in this server: RESTATE_LOG_FILTER, RESTATE_CLUSTER_NAME$/,
     );
   });
 

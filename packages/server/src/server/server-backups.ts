@@ -39,7 +39,8 @@ export class ServerBackups {
 
   /** Creates a backup. Rejects while another is in progress, because its reader may have stalled and waiting would not help. */
   async make(): Promise<PackedBackup> {
-    if (this.#isMaking) throw new HoldfastError("backup-unavailable", { reason: "another one is under way" });
+    if (this.#isMaking)
+      throw new HoldfastError("backup-unavailable", { reason: "another backup is in progress" });
     this.#isMaking = true;
     try {
       // A key that is stored elsewhere is not part of the data directory, so it is not backed up.

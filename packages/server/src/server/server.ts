@@ -136,14 +136,16 @@ export function checkOpenAdmin(
   const hasToken = values["admin.token"] !== "" || values["admin.tokens"].length > 0;
   if (isLoopbackAddress(host) || hasToken) return;
   if (values["admin.open"] === "on") {
-    onWarning(`everyone who reaches ${host}:${port} may register code and read everything: admin.open is on`);
+    onWarning(
+      `admin.open is on: anyone who can reach ${host}:${port} can register deployments and read all data`,
+    );
     return;
   }
   throw new HoldfastError(
     "config-invalid",
     {},
     {
-      message: `admin.host is ${host}, which others can reach, and admin.token is empty`,
+      message: `admin.host is ${host}, which other machines can reach, but admin.token is not set`,
       hint,
     },
   );
@@ -152,5 +154,5 @@ export function checkOpenAdmin(
 function warnOfOpenIngress(values: Config, onWarning: (message: string) => void): void {
   const { "ingress.host": host, "ingress.port": port } = values;
   if (!isLoopbackAddress(host))
-    onWarning(`everyone who reaches ${host}:${port} may call every public handler: ingress.auth is off`);
+    onWarning(`ingress.auth is off: anyone who can reach ${host}:${port} can call every public handler`);
 }

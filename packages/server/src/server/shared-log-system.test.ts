@@ -9,7 +9,7 @@ test("a rejection by the log's backend comes with a suggested fix", () => {
   for (const [reason, hint] of [
     ["permission denied for database holdfast", /GRANT CREATE/],
     ["self-signed certificate in certificate chain", /sslrootcert=FILE/],
-    ["Hostname/IP does not match certificate's altnames", /a name that is in/],
+    ["Hostname/IP does not match certificate's altnames", /must match the server's certificate/],
     ['password authentication failed for user "holdfast"', /the password/],
   ] as const)
     assert.match(hintOn(reason), hint, reason);
@@ -19,6 +19,6 @@ test("an address with an unknown scheme is rejected without being shown", async 
   for (const address of ["me:secret@db/holdfast", "mysql://me:secret@db/holdfast", "./data"])
     await assert.rejects(
       openEntries(address),
-      ({ message }: HoldfastError) => message === "log.url does not begin with postgres:// or nats://",
+      ({ message }: HoldfastError) => message === "log.url must start with postgres:// or nats://",
     );
 });

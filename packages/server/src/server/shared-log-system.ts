@@ -32,19 +32,22 @@ export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
 }
 
+/** The name of the error that Holdfast's own backend packages throw for a temporary failure. */
+const UNAVAILABLE = "LogUnavailableError";
+
 /** Matches driver errors for a backend that does not respond, is still starting or has no leader. */
 const NO_ANSWER =
-  /ECONN|ETIMEDOUT|EHOST|ENET|ENOTFOUND|EAI_AGAIN|EPIPE|57P0|Timeout|timed? ?out|not answered|refused|terminated|closed|standby|no responders|unavailable/i;
+  /ECONN|ETIMEDOUT|EHOST|ENET|ENOTFOUND|EAI_AGAIN|EPIPE|57P0|Timeout|timed? ?out|refused|terminated|closed|standby|no responders|unavailable/i;
 
 /** Suggested fixes, selected by the backend's error message. */
 const HINTS: ReadonlyArray<readonly [RegExp, string]> = [
   [
     /permission denied|must be owner/i,
-    "The user creates a schema with tables, and has to own them: GRANT CREATE ON DATABASE name TO user.",
+    "The database user must be able to create and own a schema and its tables: GRANT CREATE ON DATABASE name TO user.",
   ],
   [
     /certificate|altnames/i,
-    "The address needs a name that is in the server's certificate. If an authority of your own has signed that, add its certificate: " +
+    "The host name in the address must match the server's certificate. If a private CA signed the certificate, add the CA's certificate: " +
       "sslrootcert=FILE for PostgreSQL, ca=FILE for NATS.",
   ],
 ];
@@ -61,7 +64,7 @@ export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> 
     return await asking;
   } catch (error) {
     const reason = reasonOf(error);
-    throw new LogUnreachableError(`The shared log does not answer: ${reason}`, { cause: error });
+    throw new LogUnreachableError(`The shared log did not respond: ${reason}`, { cause: error });
   }
 }
 
@@ -72,8 +75,8 @@ export async function openEntries(address: string): Promise<EntryStore> {
   if (system === undefined) {
     const known = SYSTEMS.map(({ schemes }) => `${schemes[0]}//`).join(" or ");
     throw invalid(
-      `log.url does not begin with ${known}`,
-      "docs/operations/high-availability.md has examples.",
+      `log.url must start with ${known}`,
+      "See docs/operations/high-availability.md for examples.",
     );
   }
   try {
@@ -85,8 +88,9 @@ export async function openEntries(address: string): Promise<EntryStore> {
     }
     if (error instanceof HoldfastError) throw error;
     const reason = reasonOf(error);
-    if (NO_ANSWER.test(`${(error as NodeJS.ErrnoException).code} ${(error as Error).name} ${reason}`))
-      throw new LogUnreachableError(`The shared log in ${system.name} cannot be reached: ${reason}`, {
+    const { code, name } = error as NodeJS.ErrnoException;
+    if (name === UNAVAILABLE || NO_ANSWER.test(`${code} ${name} ${reason}`))
+      throw new LogUnreachableError(`The shared log in ${system.name} is unreachable: ${reason}`, {
         cause: error,
       });
     throw invalid(`The shared log in ${system.name} cannot be opened: ${reason}`, hintOn(reason));

@@ -42,7 +42,7 @@ describe("the admin API", () => {
     it(`on "${host}" with ${token === "" ? "no token" : "a token"}: ${expected}`, async () => {
       const starting = start({ "admin.host": host, "admin.token": token });
       if (expected === "refused") {
-        await assert.rejects(starting, { code: "config-invalid", message: /admin\.token is empty/ });
+        await assert.rejects(starting, { code: "config-invalid", message: /admin\.token is not set/ });
         return;
       }
       const { server } = await starting;
@@ -55,7 +55,7 @@ describe("the admin API", () => {
   it("is open to the network without a token if admin.open is on, and logs a warning", async () => {
     const { server, warnings } = await start({ "admin.host": "0.0.0.0", "admin.open": "on" });
     assert.equal((await send(`${server.adminUrl}/health`, { method: "GET" })).status, 200);
-    assert.match(warnings.join("\n"), /everyone who reaches .* may register code .* admin\.open is on/);
+    assert.match(warnings.join("\n"), /admin\.open is on: anyone who can reach .* can register deployments/);
     await server.close();
   });
 

@@ -18,7 +18,7 @@ test("without an endpoint there is no exporter", () => {
 
 test("an invalid endpoint, or one that contains credentials, is rejected at startup", () => {
   for (const endpoint of ["collector:4317", "ftp://collector", "otlp+ftp://collector", "not a url"])
-    assert.throws(() => open(endpoint), /tracing\.endpoint.*must begin with/, endpoint);
+    assert.throws(() => open(endpoint), /tracing\.endpoint.*must start with/, endpoint);
   assert.throws(() => open("http://user:secret@collector:4317"), /tracing\.headers/);
 });
 
@@ -26,7 +26,8 @@ test("an invalid header is rejected without being quoted", () => {
   for (const header of ["hunter2", "a b=hunter2", "a=hunter2\nb", "=hunter2"]) {
     assert.throws(
       () => open("http://collector:4317", ["x-ok=1", header]),
-      (error: Error) => /number 2 is not NAME=VALUE/.test(error.message) && !/hunter2/.test(error.message),
+      (error: Error) =>
+        /entry 2 does not have the form NAME=VALUE/.test(error.message) && !/hunter2/.test(error.message),
       header,
     );
   }

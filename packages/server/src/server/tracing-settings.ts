@@ -31,12 +31,12 @@ function senderTo(endpoint: string, headers: Readonly<Record<string, string>>): 
   if (url === null || !["http:", "https:"].includes(url.protocol))
     throw invalidSetting(
       "tracing.endpoint",
-      "it must begin with http://, https://, otlp+http:// or otlp+https://",
+      "it must start with http://, https://, otlp+http:// or otlp+https://",
     );
   if (url.username !== "" || url.password !== "")
     throw invalidSetting(
       "tracing.endpoint",
-      "it is shown to operators: credentials belong into tracing.headers",
+      "it must not contain credentials, because operators can see it; use tracing.headers instead",
     );
   if (url.pathname !== "/") return new HttpSender(url, headers);
   if (!OVER_HTTP.test(endpoint)) return new GrpcSender(url, headers);
@@ -55,7 +55,7 @@ function headersOf(entries: readonly string[]): Readonly<Record<string, string>>
         validateHeaderValue(name, value);
       } catch {
         // Do not quote the entry, because it may be a secret without a header name.
-        throw invalidSetting("tracing.headers", `number ${index + 1} is not NAME=VALUE`);
+        throw invalidSetting("tracing.headers", `entry ${index + 1} does not have the form NAME=VALUE`);
       }
       return [name, value];
     }),

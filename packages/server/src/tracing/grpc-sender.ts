@@ -84,8 +84,8 @@ function framed(message: Uint8Array): Uint8Array {
 
 function refusal(answer: IncomingHttpHeaders): string {
   const status = answer["grpc-status"];
-  if (status !== undefined) return `answered gRPC status ${String(status)}`;
+  if (status !== undefined) return `returned gRPC status ${String(status)}`;
   return answer[":status"] === undefined
-    ? "did not answer"
-    : `answered ${answer[":status"]}, which is no gRPC`;
+    ? "did not respond"
+    : `returned HTTP status ${answer[":status"]} instead of a gRPC response`;
 }

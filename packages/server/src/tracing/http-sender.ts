@@ -36,7 +36,7 @@ export class HttpSender implements SpanSender {
         response.resume();
         response.on("end", () => {
           if (statusCode >= 200 && statusCode < 300) resolve();
-          else reject(new Error(`${this.#url.host} answered ${statusCode}`));
+          else reject(new Error(`${this.#url.host} returned status ${statusCode}`));
         });
       });
       request.end(body);

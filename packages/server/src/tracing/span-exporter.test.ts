@@ -100,10 +100,10 @@ test("a failing collector is tried once per second, and a warning is logged once
     assert.equal(harness.batches.length, second + 1);
     harness.pass(1_000);
   }
-  assert.deepEqual(harness.warnings, ["500 spans for tracing.endpoint were lost: not now"]);
+  assert.deepEqual(harness.warnings, ["Dropped 500 spans for tracing.endpoint: not now"]);
   harness.pass(60_000);
   await harness.answer("not now");
-  assert.deepEqual(harness.warnings.slice(1), ["1500 spans for tracing.endpoint were lost: not now"]);
+  assert.deepEqual(harness.warnings.slice(1), ["Dropped 1500 spans for tracing.endpoint: not now"]);
 });
 
 test("spans beyond the queue limit are dropped and counted", async () => {
@@ -114,5 +114,5 @@ test("spans beyond the queue limit are dropped and counted", async () => {
   for (let batch = 0; batch <= WAITING_MAX / BATCH_MAX; batch++) await harness.answer();
   await closing;
   assert.equal(harness.batches.flat().length, BATCH_MAX + WAITING_MAX);
-  assert.match(harness.warnings[1] ?? "", /^6 spans /);
+  assert.equal(harness.warnings[1], "Dropped 6 spans for tracing.endpoint: the collector cannot keep up");
 });

@@ -44,7 +44,10 @@ export class SpanExporter implements SpanSink {
   readonly #end = new AbortController();
   /** The number of spans lost since the last warning. */
   #lost = 0;
+  /** The reason for the most recent loss. */
   #reason = "";
+  /** The error of the last request, or undefined if that request succeeded. */
+  #failure: string | undefined;
   #toldAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: SpanExporterOptions) {
@@ -53,7 +56,7 @@ export class SpanExporter implements SpanSink {
 
   add(span: Span): void {
     if (this.#waiting.length >= WAITING_MAX) {
-      this.#lose(1, this.#reason || "there are more than the collector takes");
+      this.#lose(1, this.#failure ?? "the collector cannot keep up");
       return;
     }
     this.#waiting.push(span);
@@ -83,11 +86,11 @@ export class SpanExporter implements SpanSink {
     const signal = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), this.#end.signal]);
     try {
       await this.#options.sender.send(encodeSpans(this.#options.service, batch), signal);
-      this.#reason = "";
+      this.#failure = undefined;
       return true;
     } catch (error) {
-      const reason = reasonOf(error);
-      this.#lose(batch.length, signal.aborted ? "there was no answer in time" : reason);
+      this.#failure = signal.aborted ? "the request timed out" : reasonOf(error) || "the request failed";
+      this.#lose(batch.length, this.#failure);
       return false;
     }
   }
@@ -100,7 +103,9 @@ export class SpanExporter implements SpanSink {
 
   #tell(): void {
     this.#toldAt = this.#options.clock.elapsed();
-    this.#options.onWarning(`${this.#lost} spans for tracing.endpoint were lost: ${this.#reason}`);
+    this.#options.onWarning(
+      `Dropped ${this.#lost} ${this.#lost === 1 ? "span" : "spans"} for tracing.endpoint: ${this.#reason}`,
+    );
     this.#lost = 0;
   }
 
@@ -118,6 +123,7 @@ export class SpanExporter implements SpanSink {
     this.#end.abort();
     await rest;
     this.#options.sender.close();
+    if (this.#waiting.length > 0) this.#reason = this.#failure ?? "the shutdown timeout expired";
     this.#lost += this.#waiting.length;
     this.#waiting = [];
     if (this.#lost > 0) this.#tell();

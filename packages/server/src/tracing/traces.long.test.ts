@@ -214,7 +214,7 @@ describe("a collector", { concurrency: true }, () => {
       await server.close();
       assert.ok(collector.requests.length > 0);
       assert.equal(warnings.length, 1);
-      assert.match(warnings[0] ?? "", /^3 spans for tracing\.endpoint were lost: /);
+      assert.match(warnings[0] ?? "", /^Dropped 3 spans for tracing\.endpoint: /);
     });
   }
 

@@ -148,7 +148,7 @@ export class Deploys extends PlainHost {
     // A cancelled invocation that mismatches its journal completes instead of failing its attempt. Only the SDK's log
     // reports why.
     const log = ({ invocationId, message }: LogEntry): void => {
-      if (message.startsWith("cancelled, so this failure is not retried"))
+      if (message.startsWith("not retrying, because the invocation was cancelled"))
         this.#stops.set(invocationId, message);
     };
     this.#endpoints.set(name, inProcessEndpoint(services, { log, callSites: false }, environment));

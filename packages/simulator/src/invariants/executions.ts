@@ -23,7 +23,7 @@ import type { EventOf, WorldEvent } from "./world-event.ts";
 /** The name prefix of an undo step. The name of the step that it undoes follows. */
 const UNDO = "undo ";
 /** The reason that the SDK gives for stopping an execution whose result no attempt has requested for 15 minutes. */
-const FORGOTTEN = "no attempt has asked for the result of this execution";
+const FORGOTTEN = "no attempt requested the result of this execution";
 /** The error code of an attempt that ended because the handler or one of its steps threw. */
 const THROWN: ReadonlySet<number> = new Set([500, 690]);
 /** A tolerance for rounding errors, because virtual time is fractional and its sums are inexact. */

@@ -67,15 +67,15 @@ export const clusterMutants: readonly Mutant[] = [
     name: "lost-end-not-noticed",
     breaks: "A server whose log has become shorter waits for entries that will not come.",
     file: LOG,
-    find: "    if (last < this.tail()) throw damaged(this.tail(), `it ends at ${last} now`);",
-    replace: "    if (last < 0) throw damaged(this.tail(), `it ends at ${last} now`);",
+    find: "    if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);",
+    replace: "    if (last < 0) throw damaged(this.tail(), `it now ends at ${last}`);",
   },
   {
     name: "store-of-another-history",
     breaks: "A server goes on from its own checkpoint, although the log has another history.",
     file: LOG,
     find: `    if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw damaged(position, "it has another history than the checkpoint");
+      throw damaged(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);`,
     replace: "    this.#marks.set(position, entry?.previous ?? this.#end.mark);",
   },

@@ -162,9 +162,9 @@ function endingOfRun(node: RunNode, place: string): Ending {
   if (plan === "terminal") return { failure: refusal(place) };
   if (plan === "large") return { value: ms };
   if (plan !== "exhausted") return { value: place };
-  const often = times === 1 ? "once" : `${times} times`;
+  const attempts = times === 1 ? "1 attempt" : `${times} attempts`;
   return {
-    failure: `step ${JSON.stringify(stepName(node, place).toWellFormed())} failed ${often}, at last with: Error: ${fault(place)}`,
+    failure: `step ${JSON.stringify(stepName(node, place).toWellFormed())} failed after ${attempts}: Error: ${fault(place)}`,
   };
 }
 

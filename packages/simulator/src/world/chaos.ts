@@ -1,4 +1,4 @@
-/** Injects the faults of a plan, and removes all of them when the world is healed. */
+/** Injects the faults of a plan, and removes all of them when `heal` is called. */
 
 import { type InjectedFault } from "../../../storage/src/log/testing/fault-disk.ts";
 import type { Random } from "../random.ts";

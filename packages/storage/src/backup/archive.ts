@@ -95,7 +95,7 @@ async function* pack(
       sent += piece.length;
       yield piece;
     }
-    if (sent !== file.bytes) throw new Error(`${file.name} has ${sent} bytes and not ${file.bytes}`);
+    if (sent !== file.bytes) throw new Error(`${file.name} has ${sent} bytes, expected ${file.bytes}`);
     yield new Uint8Array(tarPadding(sent));
     hashes += hashLine(hash?.digest("hex") ?? file.sha256?.() ?? "", file.name);
   }
@@ -129,7 +129,7 @@ export async function unpackBackup(
   const reader = new Reader(stream);
   const hashes = new Map<string, string>();
   const head = await entryOf(reader);
-  if (head?.name !== MANIFEST_FILE) throw new BackupDamagedError("It is not a backup of Holdfast");
+  if (head?.name !== MANIFEST_FILE) throw new BackupDamagedError("The file is not a Holdfast backup");
   const text = await textOf(reader, head, hashes);
   const manifest = manifestOf(text);
   sink.onManifest(manifest);
@@ -143,7 +143,7 @@ export async function unpackBackup(
     // An unexpected name could escape the target directory.
     if (!NAMES.test(entry.name) || hashes.has(entry.name))
       throw new BackupDamagedError(
-        `The backup is damaged: ${JSON.stringify(entry.name)} does not belong into it`,
+        `The backup is damaged: it contains the unexpected file ${JSON.stringify(entry.name)}`,
       );
     const write = sink.onFile(entry);
     const hash = createHash("sha256");
@@ -158,7 +158,7 @@ export async function unpackBackup(
 
 async function entryOf(reader: Reader): Promise<TarEntry | undefined> {
   const entry = readTarHeader(await reader.take(TAR_BLOCK_BYTES));
-  if (entry === undefined) throw new BackupDamagedError("It is not a backup of Holdfast, or it is damaged");
+  if (entry === undefined) throw new BackupDamagedError("The file is not a Holdfast backup, or is damaged");
   return entry === "end" ? undefined : entry;
 }
 
@@ -193,12 +193,12 @@ function manifestOf(text: string): BackupManifest {
   try {
     manifest = JSON.parse(text) as Partial<BackupManifest> | null;
   } catch {
-    throw new BackupDamagedError(`The backup is damaged: ${MANIFEST_FILE} is not JSON`);
+    throw new BackupDamagedError(`The backup is damaged: ${MANIFEST_FILE} is not valid JSON`);
   }
   const { format, version, time, position, bytes } = manifest ?? {};
   if (typeof format === "number" && format > BACKUP_FORMAT) {
     throw new BackupVersionError(
-      `The backup is of format ${format}, which this version of Holdfast does not know. Use ${String(version)}, which made it, or a newer one`,
+      `The backup uses format ${format}, which this version of Holdfast does not support. Use version ${String(version)}, which created it, or a newer one`,
     );
   }
   const isWhole =
@@ -227,7 +227,7 @@ class Reader {
     while (missing > 0) {
       if (this.#rest.length === 0) {
         const next = await this.#pieces.next();
-        if (next.done === true) throw new BackupDamagedError("The backup is cut short: its end is missing");
+        if (next.done === true) throw new BackupDamagedError("The backup is truncated");
         this.#rest = next.value;
       }
       const piece = this.#rest.subarray(0, missing);

@@ -155,7 +155,9 @@ export function requireSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
   const free = bavail * bsize;
   if (blocks > 0 && free < bytes)
-    throw new Error(`Cannot write into ${directory}: that takes ${bytes} bytes, and ${free} are free`);
+    throw new Error(
+      `Not enough space in ${directory}: ${bytes} bytes are required, but only ${free} are free`,
+    );
 }
 
 /** Returns a function that writes to a new file. Calling it with undefined syncs and closes the file. */

@@ -26,7 +26,7 @@ export class DirectoryDamagedError extends Error {
  */
 export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
   const log = join(directory, "log");
-  if (!existsSync(log)) throw new Error(`There is no Holdfast data in ${directory}: it has no log/`);
+  if (!existsSync(log)) throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
   // Fail early if a server is running: the inspection would read the whole directory first.
   await (await lockDirectory(directory)).release();
   const { store, log: inspected, problems } = await inspectDataDirectory(directory);

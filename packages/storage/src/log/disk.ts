@@ -43,7 +43,7 @@ export function pwriteAll(file: DiskFile, bytes: Uint8Array, offset: number): vo
   while (done < bytes.length) {
     const written = file.pwrite(done === 0 ? bytes : bytes.subarray(done), offset + done);
     if (written <= 0)
-      throw new Error(`Cannot write to a file: ${written} bytes were taken at offset ${offset + done}`);
+      throw new Error(`Cannot write to a file: ${written} bytes were written at offset ${offset + done}`);
     done += written;
   }
 }

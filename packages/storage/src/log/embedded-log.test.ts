@@ -178,7 +178,7 @@ describe("the embedded log", () => {
   it("rejects a segment size that cannot hold a frame", async () => {
     await assert.rejects(
       EmbeddedLog.open({ dir: "/log", segmentBytes: 512, disk: newDisk() }),
-      /at least 1536/,
+      /minimum size is 1536/,
     );
   });
 });
@@ -223,7 +223,7 @@ describe("the embedded log's thread", () => {
     await assert.rejects(EmbeddedLog.open({ dir, minimumTail: 2 }), (error) => {
       assert.ok(error instanceof LogCorruptError);
       assert.equal(error.report.position, 2);
-      assert.match(error.message, /checkpoint reflects the log up to position 2/);
+      assert.match(error.message, /checkpoint covers the log up to position 2/);
       return true;
     });
     await using again = await EmbeddedLog.open({ dir, minimumTail: 1 });

@@ -162,7 +162,9 @@ export class EmbeddedLog implements PartitionLog {
 
   trim(upTo: number): Promise<void> {
     if (upTo > this.#tail) {
-      return Promise.reject(new Error(`Cannot trim the log up to ${upTo}: only ${this.#tail} is durable`));
+      return Promise.reject(
+        new Error(`Cannot trim the log up to ${upTo}: it is durable only up to ${this.#tail}`),
+      );
     }
     return this.#request({ kind: "trim", upTo });
   }
@@ -211,12 +213,12 @@ export class EmbeddedLog implements PartitionLog {
     const { position, payload } = batch;
     if (position !== this.#next || expectedTail !== position - 1) {
       return new Error(
-        `Cannot append position ${position} behind ${expectedTail} to the log: the next position is ${this.#next}`,
+        `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${this.#next}`,
       );
     }
     if (payload.length > PAYLOAD_BYTES_MAX) {
       return new Error(
-        `Cannot append ${payload.length} bytes to the log: a batch has at most ${PAYLOAD_BYTES_MAX}`,
+        `Cannot append ${payload.length} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
       );
     }
     return undefined;
@@ -361,7 +363,7 @@ function createLink(options: EmbeddedLogOptions, onReply: (reply: WriterReply) =
   const segmentBytes = alignUp(options.segmentBytes ?? SEGMENT_BYTES_DEFAULT);
   if (segmentBytes < SEGMENT_BYTES_MIN) {
     throw new Error(
-      `Cannot make log segments of ${segmentBytes} bytes: at least ${SEGMENT_BYTES_MIN} are needed`,
+      `Cannot create log segments of ${segmentBytes} bytes: the minimum size is ${SEGMENT_BYTES_MIN}`,
     );
   }
   if (disk === undefined)

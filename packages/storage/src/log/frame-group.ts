@@ -40,7 +40,7 @@ export function packGroup(batches: readonly LogBatch[], reuse?: Uint8Array): Fra
 /** Merges groups that wait for the same sync, so that they need only one write. */
 export function mergeGroups(groups: readonly FrameGroup[]): FrameGroup {
   const [first] = groups;
-  if (first === undefined) throw new Error("Cannot merge no groups");
+  if (first === undefined) throw new Error("Cannot merge an empty list of groups");
   if (groups.length === 1) return first;
 
   const payloadBytes = groups.flatMap((group) => group.payloadBytes);

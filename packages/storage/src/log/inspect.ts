@@ -106,7 +106,7 @@ function describeSegment({ fileName, contents }: SurveyedSegment): InspectedSegm
     case "damaged":
       return { ...unread, damage: contents.reason };
     case "unsupported":
-      return { ...unread, damage: `it is of format ${contents.version}` };
+      return { ...unread, damage: `it uses the unsupported format ${contents.version}` };
     case "scanned": {
       const { header, scan } = contents;
       const { epoch, capacity: bytes } = header;

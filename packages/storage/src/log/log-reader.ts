@@ -92,6 +92,6 @@ function readHeader(file: DiskFile, path: string, crc32: Crc32, from: number): S
 }
 
 function damaged(file: string, offset: number, position: number): Error {
-  const witness = "it was read or written since this process opened the log";
+  const witness = "this process read or wrote it after opening the log";
   return corrupt("a batch cannot be read", { file, offset, position, witness });
 }

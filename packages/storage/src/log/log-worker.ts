@@ -26,7 +26,7 @@ const GIVE_BACK_AFTER_MS = 60_000;
 
 function main(): void {
   const port = parentPort;
-  if (port === null) throw new Error("Cannot run the log's thread: this is not a worker");
+  if (port === null) throw new Error("Cannot run the log writer: not in a worker thread");
 
   const options = workerData as WorkerOptions;
   const disk = new NodeDisk();
@@ -95,7 +95,7 @@ class Requests {
   #nextAppend(): WriterRequest {
     if (this.#early.length === 0) this.#receive();
     const append = this.#early.shift();
-    if (append === undefined) throw new Error("Cannot take an append that was announced and not sent");
+    if (append === undefined) throw new Error("An append was announced but never sent");
     return append;
   }
 

@@ -246,7 +246,7 @@ export class LogWriter {
     // 2. Give the file its header and name. Everything before its first position is durable, because groups never span
     //    segments.
     const spare = reused ?? this.#spare;
-    if (spare === undefined) throw new Error("Cannot start a segment: no file was made for it");
+    if (spare === undefined) throw new Error("Cannot start a segment: no file was created for it");
     const firstPosition = this.#tail + 1;
     const { header: current } = this.#active;
     // If the current segment has no batch, the new one supersedes it, and the next open removes it.
@@ -353,8 +353,8 @@ export class LogWriter {
   #fail(what: string, cause: unknown): LogFailedError {
     const reason = cause instanceof Error ? cause.message : String(cause);
     this.#failure = new LogFailedError(
-      `The log in ${this.#options.directory} failed (${what}: ${reason}). What was not acknowledged may or may not be ` +
-        "stored: the process has to end, and the next start finds out",
+      `The log in ${this.#options.directory} failed (${what}: ${reason}). Unacknowledged writes may or may not be ` +
+        "stored. The process must exit, and recovery at the next start will determine their outcome",
       { cause },
     );
     return this.#failure;

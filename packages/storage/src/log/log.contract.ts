@@ -51,7 +51,7 @@ export function logContract(
 type Check = (title: string, body: (storage: LogUnderTest) => Promise<void>) => void;
 
 function checkAppend(check: Check): void {
-  check("a new log has nothing in it, and is in its first epoch", async (storage) => {
+  check("a new log is empty and starts in epoch 1", async (storage) => {
     const log = await storage.open();
     assert.equal(log.epoch, 1);
     assert.equal(log.head(), 1);
@@ -59,7 +59,7 @@ function checkAppend(check: Check): void {
     await log.close();
   });
 
-  check("a batch counts from the moment its append resolves, not before", async (storage) => {
+  check("a batch becomes visible only when its append resolves", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     const append = log.append(batchOf(start + 1, 100), start);
@@ -98,7 +98,7 @@ function checkAppend(check: Check): void {
     await log.close();
   });
 
-  check("a batch that is not the next one is refused and changes nothing", async (storage) => {
+  check("an out-of-order batch is rejected and changes nothing", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     const next = new RegExp(`next position is ${start + 2}`);
@@ -130,7 +130,7 @@ function checkAppend(check: Check): void {
     await log.close();
   });
 
-  check("a closed log refuses appends, after it has carried out those before", async (storage) => {
+  check("closing a log completes pending appends and rejects new ones", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     const append = log.append(batchOf(start + 1, 10), start);
@@ -141,7 +141,7 @@ function checkAppend(check: Check): void {
 }
 
 function checkRead(check: Check): void {
-  check("a read begins where it is told to and ends at the tail it found", async (storage) => {
+  check("a read starts at the given position and stops at the tail as of its start", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     await appendMany(log, 10);
@@ -157,7 +157,7 @@ function checkRead(check: Check): void {
     await log.close();
   });
 
-  check("what a reader does to a payload does not reach the log", async (storage) => {
+  check("modifying a returned payload does not change the log", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     await log.append(batchOf(start + 1, 50), start);
@@ -184,7 +184,7 @@ function checkReopen(check: Check): void {
     });
   }
 
-  check("a log that is opened often without appends stays as it is", async (storage) => {
+  check("reopening a log repeatedly without appends preserves its batches", async (storage) => {
     const first = await storage.open();
     const batches = await appendMany(first, 3);
     await storage.crash(first);
@@ -197,7 +197,7 @@ function checkReopen(check: Check): void {
 }
 
 function checkTrim(check: Check): void {
-  check("trimmed batches are gone or still whole, and all later ones stay", async (storage) => {
+  check("a trim leaves no partial batches and keeps all later batches", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     const batches = await appendMany(log, 60);
@@ -210,7 +210,7 @@ function checkTrim(check: Check): void {
     await log.close();
   });
 
-  check("reading behind the trim point fails by name", async (storage) => {
+  check("reading before the trim point throws LogTrimmedError", async (storage) => {
     const log = await storage.open();
     await trimUntilGone(log);
     const head = log.head();
@@ -222,7 +222,7 @@ function checkTrim(check: Check): void {
     await log.close();
   });
 
-  check("positions never restart, whatever was trimmed", async (storage) => {
+  check("positions never restart after a trim", async (storage) => {
     const log = await storage.open();
     await trimUntilGone(log);
     const [tail, head] = [log.tail(), log.head()];
@@ -237,17 +237,17 @@ function checkTrim(check: Check): void {
     await reopened.close();
   });
 
-  check("what is not durable cannot be trimmed", async (storage) => {
+  check("batches that are not durable cannot be trimmed", async (storage) => {
     const log = await storage.open();
     const start = log.tail();
     const batches = await appendMany(log, 2);
-    await assert.rejects(log.trim(start + 3), new RegExp(`only ${start + 2} is durable`));
+    await assert.rejects(log.trim(start + 3), new RegExp(`durable only up to ${start + 2}`));
     await log.trim(0);
     assert.deepEqual(await readAll(log, start + 1), batches);
     await log.close();
   });
 
-  check("appends made around a trim are all stored", async (storage) => {
+  check("appends concurrent with a trim are all stored", async (storage) => {
     const log = await storage.open();
     await appendMany(log, 60);
     const tail = log.tail();
@@ -275,7 +275,7 @@ function checkFull(check: Check): void {
     assert.deepEqual(filled(await readAll(reopened, 1)), batches);
     await reopened.close();
   };
-  check("on a full disk an append ends full and nothing of it is stored", nothingStored);
+  check("on a full disk, an append returns 'full' and stores nothing", nothingStored);
 
   const retried = async (storage: LogUnderTest): Promise<void> => {
     const log = await storage.open();
@@ -295,7 +295,7 @@ function checkFull(check: Check): void {
     assert.deepEqual((await readAll(log, tail + 1)).at(-1), batchOf(tail + 37, 9000));
     await log.close();
   };
-  check("whatever is behind a full append ends full, and the same appends succeed later", retried);
+  check("appends queued after a 'full' result also return 'full', and succeed on retry", retried);
 }
 
 /** Returns a batch whose payload depends on its position, so that mixed-up batches are detected. */

@@ -77,7 +77,7 @@ export class LogTrimmedError extends Error {
   override readonly name = "LogTrimmedError";
   readonly head: number;
   constructor(from: number, head: number) {
-    super(`Cannot read the log from position ${from}: it was trimmed and now begins at ${head}`);
+    super(`Cannot read the log from position ${from}: it was trimmed and now starts at ${head}`);
     this.head = head;
   }
 }

@@ -65,7 +65,7 @@ export class MemoryLog implements PartitionLog {
     if (position !== this.#next || expectedTail !== position - 1) {
       return Promise.reject(
         new Error(
-          `Cannot append position ${position} behind ${expectedTail} to the log: the next position is ${this.#next}`,
+          `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${this.#next}`,
         ),
       );
     }
@@ -90,7 +90,9 @@ export class MemoryLog implements PartitionLog {
 
   trim(upTo: number): Promise<void> {
     if (upTo > this.tail()) {
-      return Promise.reject(new Error(`Cannot trim the log up to ${upTo}: only ${this.tail()} is durable`));
+      return Promise.reject(
+        new Error(`Cannot trim the log up to ${upTo}: it is durable only up to ${this.tail()}`),
+      );
     }
     const count = Math.max(0, upTo + 1 - this.head());
     for (const payload of this.#memory.payloads.splice(0, count)) this.#memory.usedBytes -= payload.length;

@@ -18,16 +18,16 @@ const MOUNTS_FILE = "/proc/self/mounts";
 
 /** File systems on which a successful sync may not make data durable, each with the reason. */
 const DOUBTFUL_FILE_SYSTEMS: Readonly<Record<string, string>> = {
-  tmpfs: "it is memory and is empty after a restart of the machine",
-  ramfs: "it is memory and is empty after a restart of the machine",
-  overlay: "it belongs to a container and goes with it; mount a volume there",
-  nfs: "a server on the network decides when data is durable, and its locks may be lost",
-  nfs4: "a server on the network decides when data is durable, and its locks may be lost",
-  cifs: "a server on the network decides when data is durable, and its locks may be lost",
-  smb3: "a server on the network decides when data is durable, and its locks may be lost",
-  "9p": "it passes through to another system, which decides when data is durable",
-  virtiofs: "it passes through to another system, which decides when data is durable",
-  "fuse.sshfs": "a server on the network decides when data is durable, and its locks may be lost",
+  tmpfs: "it is stored in memory and is lost when the machine restarts",
+  ramfs: "it is stored in memory and is lost when the machine restarts",
+  overlay: "it is deleted together with its container; mount a volume there",
+  nfs: "durability depends on a network server, and file locks may be lost",
+  nfs4: "durability depends on a network server, and file locks may be lost",
+  cifs: "durability depends on a network server, and file locks may be lost",
+  smb3: "durability depends on a network server, and file locks may be lost",
+  "9p": "durability depends on the host system that shares it",
+  virtiofs: "durability depends on the host system that shares it",
+  "fuse.sshfs": "durability depends on a network server, and file locks may be lost",
 };
 
 export type DiskProbe = {
@@ -56,8 +56,8 @@ export function probeDisk(options: ProbeOptions): DiskProbe {
   const warnings: string[] = [];
   if (p50Micros < SUSPICIOUS_MICROS) {
     warnings.push(
-      `A sync in ${dir} takes ${Math.round(p50Micros)} µs. No drive is that fast: after a power cut, what was ` +
-        "acknowledged may be gone",
+      `A sync in ${dir} takes ${Math.round(p50Micros)} µs, which is too fast for a real disk: acknowledged writes ` +
+        "may be lost in a power failure",
     );
   }
   const fileSystem = fileSystemOf(dir, options.mounts ?? readMounts());

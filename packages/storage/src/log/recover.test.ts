@@ -108,9 +108,9 @@ describe("recovery", () => {
       const contents = disk.contents(path);
       disk.unlink(path);
       if (index === 0) {
-        assert.match(corruption(() => recover(disk, 0)).message, /the log begins at position/);
+        assert.match(corruption(() => recover(disk, 0)).message, /the log starts at position/);
       } else if (index === names.length - 1) {
-        assert.match(corruption(() => recover(disk, sizes.size)).message, /the checkpoint reflects/);
+        assert.match(corruption(() => recover(disk, sizes.size)).message, /the checkpoint covers/);
       } else {
         const { report, message } = corruption(() => recover(disk));
         assert.match(message, /segment number \d+ is missing/);
@@ -157,7 +157,7 @@ describe("recovery", () => {
       file: onlyFile(disk),
       offset: 1024,
       position: 2,
-      witness: "the frame of position 4 at offset 2048 says that 3 was durable before it",
+      witness: "the frame for position 4 at offset 2048 records that position 3 was already durable",
     });
   });
 
@@ -171,7 +171,10 @@ describe("recovery", () => {
     disk.corrupt(onlyFile(disk), 1024 + 64, 1);
     writer.seal();
     disk.corrupt(onlyFile(disk), 1024 + 64, 1);
-    assert.match(corruption(() => recover(disk)).report.witness, /offset 1536 says that 2 was durable/);
+    assert.match(
+      corruption(() => recover(disk)).report.witness,
+      /offset 1536 records that position 2 was already durable/,
+    );
   });
 
   it("an unreadable batch that was rewritten on open is damage, even without a later frame", () => {
@@ -183,14 +186,14 @@ describe("recovery", () => {
     disk.corrupt(onlyFile(disk), 512 + 64, 1);
     const { report } = corruption(() => recover(disk));
     assert.equal(report.position, 1);
-    assert.match(report.witness, /header of the file says that 1 was durable/);
+    assert.match(report.witness, /file header records that position 1 was durable/);
   });
 
   it("a truncated segment file is damage, even if only zeros were cut off", () => {
     const { disk, options } = newLab(2, SEGMENT_BYTES);
     appendTo(LogWriter.open(options), 10);
     disk.place(onlyFile(disk), disk.contents(onlyFile(disk)).slice(0, -1));
-    assert.match(corruption(() => recover(disk)).message, /2559 bytes but was made with 2560/);
+    assert.match(corruption(() => recover(disk)).message, /2559 bytes but was created with 2560/);
   });
 
   it("a frame from an older file or epoch is ignored, even if it otherwise matches", () => {
@@ -238,7 +241,7 @@ describe("recovery", () => {
     assert.equal(recover(disk, 1).tail, 1);
     const { report, message } = corruption(() => recover(disk, 2));
     assert.equal(report.position, 2);
-    assert.match(message, /checkpoint reflects the log up to position 2/);
+    assert.match(message, /checkpoint covers the log up to position 2/);
     assert.match(message, /Nothing was changed/);
     assert.match(message, /holdfast doctor/);
   });
@@ -254,7 +257,7 @@ describe("recovery", () => {
     const head = recover(disk).segments[0]?.header.firstPosition ?? 0;
     assert.ok(head > 1 && head <= 10);
     assert.equal(recover(disk, head - 1).tail, 12);
-    assert.match(corruption(() => recover(disk, head - 2)).message, new RegExp(`begins at position ${head}`));
+    assert.match(corruption(() => recover(disk, head - 2)).message, new RegExp(`starts at position ${head}`));
   });
 
   it("a segment of an unknown version stops recovery with an error that names the file", () => {

@@ -109,7 +109,7 @@ function surveySegment(
   try {
     file = disk.open(join(directory, fileName), "read");
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return { kind: "damaged", reason: "it is gone" };
+    if (errorCode(error) === "ENOENT") return { kind: "damaged", reason: "it no longer exists" };
     throw error;
   }
   try {
@@ -123,10 +123,13 @@ function surveySegment(
     const { header } = result;
     const name = parseSegmentFileName(fileName);
     if (name?.sequence !== header.sequence || name.firstPosition !== header.firstPosition) {
-      return { kind: "damaged", reason: "its header is that of another file" };
+      return { kind: "damaged", reason: "its header belongs to another file" };
     }
     if (file.size() < header.capacity) {
-      return { kind: "damaged", reason: `it has ${file.size()} bytes but was made with ${header.capacity}` };
+      return {
+        kind: "damaged",
+        reason: `it has ${file.size()} bytes but was created with ${header.capacity}`,
+      };
     }
     return { kind: "scanned", header, scan: scanSegment(file, header, crc32) };
   } catch (error) {
@@ -193,7 +196,7 @@ function requireScanned(segment: SurveyedSegment, directory: string): Scanned {
       file: join(directory, fileName),
       offset: 0,
       position: name?.firstPosition ?? 0,
-      witness: "a segment file gets its name only when its header is durable",
+      witness: "a segment file is named only after its header is durable",
     });
   }
   return { fileName, header: contents.header, scan: contents.scan };
@@ -231,15 +234,15 @@ function requireChain(kept: readonly Scanned[], directory: string): void {
         file,
         offset: endOffset,
         position: lastPosition + 1,
-        witness: `${next.fileName} names it as the segment before`,
+        witness: `${next.fileName} lists it as the previous segment`,
       });
     }
     if (!reached || next.header.epoch < segment.header.epoch) {
-      throw corrupt(reached ? "the epochs of the segments go backwards" : "a batch cannot be read", {
+      throw corrupt(reached ? "the segment epochs are out of order" : "a batch cannot be read", {
         file,
         offset: endOffset,
         position: lastPosition + 1,
-        witness: `${next.fileName} was made when everything before position ${next.header.firstPosition} was durable`,
+        witness: `${next.fileName} was created when everything before position ${next.header.firstPosition} was durable`,
       });
     }
   }
@@ -250,11 +253,11 @@ function requireHead(kept: readonly Scanned[], directory: string, minimumTail: n
   const first = kept[0];
   const head = first?.header.firstPosition ?? 1;
   if (first === undefined ? minimumTail === 0 : head <= minimumTail + 1) return;
-  throw corrupt(first === undefined ? "there are no segment files" : `the log begins at position ${head}`, {
+  throw corrupt(first === undefined ? "there are no segment files" : `the log starts at position ${head}`, {
     file: first === undefined ? directory : join(directory, first.fileName),
     offset: 0,
     position: first === undefined ? 1 : minimumTail + 1,
-    witness: `the checkpoint reflects the log up to position ${minimumTail} and needs what follows`,
+    witness: `the checkpoint covers the log up to position ${minimumTail} and requires all later positions`,
   });
 }
 
@@ -266,15 +269,15 @@ function requireTail(last: Scanned, directory: string, minimumTail: number | und
   const report = { file, offset: endOffset, position: lastPosition + 1 };
   if (laterFrame !== undefined && laterFrame.durable > lastPosition) {
     const { position, offset, durable } = laterFrame;
-    const witness = `the frame of position ${position} at offset ${offset} says that ${durable} was durable before it`;
+    const witness = `the frame for position ${position} at offset ${offset} records that position ${durable} was already durable`;
     throw corrupt("a batch cannot be read", { ...report, witness });
   }
   if (last.header.durable > lastPosition) {
-    const witness = `the header of the file says that ${last.header.durable} was durable when it was made`;
+    const witness = `the file header records that position ${last.header.durable} was durable when the file was created`;
     throw corrupt("a batch cannot be read", { ...report, witness });
   }
   if (minimumTail !== undefined && minimumTail > lastPosition) {
-    const witness = `the checkpoint reflects the log up to position ${minimumTail}`;
+    const witness = `the checkpoint covers the log up to position ${minimumTail}`;
     throw corrupt("a batch cannot be read", { ...report, witness });
   }
 }
@@ -292,7 +295,7 @@ function requireWitnessed(last: Scanned | undefined, directory: string, witness:
 
 function unsupported(file: string, version: number): LogVersionError {
   return new LogVersionError(
-    `Cannot open the log: ${file} is of format ${version}, which this version of Holdfast does not know. ` +
+    `Cannot open the log: ${file} uses format ${version}, which this version of Holdfast does not support. ` +
       "Use the version that wrote it, or a newer one",
   );
 }
@@ -300,9 +303,9 @@ function unsupported(file: string, version: number): LogVersionError {
 export function corrupt(what: string, report: LogCorruptionReport): LogCorruptError {
   const { file, offset, position, witness } = report;
   return new LogCorruptError(
-    `The log is damaged at position ${position}: ${what} (${file}, offset ${offset}). It had been durable: ${witness}. ` +
-      "Nothing was changed. Keep a copy of the directory, run `holdfast doctor` on it, and restore it from a backup. Files that were " +
-      "copied from a running server are always damaged: `holdfast backup` makes copies that are whole",
+    `The log is damaged at position ${position}: ${what} (${file}, offset ${offset}). This data was previously durable: ${witness}. ` +
+      "Nothing was changed. Keep a copy of the directory, run `holdfast doctor` on it, and restore it from a backup. Files " +
+      "copied from a running server are inconsistent: use `holdfast backup` to create consistent copies",
     report,
   );
 }

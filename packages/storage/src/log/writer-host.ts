@@ -123,7 +123,7 @@ export class WriterHost {
         this.#writer.close();
         return;
       case "append":
-        throw new Error("Cannot handle an append alone");
+        throw new Error("Cannot handle an append outside of a group");
     }
   }
 

@@ -64,11 +64,11 @@ export class ThreadLink implements WriterLink {
       onReply(reply);
     });
     this.#worker.on("error", (cause) => {
-      const error = new LogFailedError(`The log's thread failed: ${String(cause)}`, { cause });
+      const error = new LogFailedError(`The log writer thread failed: ${String(cause)}`, { cause });
       onReply({ kind: "failed", failure: describeFailure(error) });
     });
     this.#worker.on("exit", () => {
-      const error = new LogFailedError("The log's thread has ended");
+      const error = new LogFailedError("The log writer thread has exited");
       onReply({ kind: "failed", failure: describeFailure(error) });
     });
   }

@@ -75,7 +75,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(await positionsFrom(store, 1), [1, 2, 3]);
     });
 
-    check("of several writers of one entry, exactly one wins", async (system, store) => {
+    check("exactly one concurrent writer of an entry succeeds", async (system, store) => {
       const stores = await Promise.all(Array.from({ length: CONTENDERS }, () => system.open()));
       for (let position = 1; position <= ROUNDS; position++) {
         const puts = stores.map((each, index) => each.put(position, bytesOf(index + 1)));
@@ -88,7 +88,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       for (const each of stores) await each.close();
     });
 
-    check("entries of all sizes are read back byte for byte, from any place on", async (_system, store) => {
+    check("entries of all sizes are read back byte for byte from any position", async (_system, store) => {
       const sizes = [1, 0, 200, 70_000, 1_500_000, 3];
       for (const [index, size] of sizes.entries()) await store.put(index + 1, bytesOf(size));
       for (const from of [1, 4, 6]) {
@@ -106,7 +106,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(await store.read(sizes.length + 1), []);
     });
 
-    check("what is trimmed is gone for everybody, and is never stored again", async (system, store) => {
+    check("trimmed entries are gone for all clients and cannot be rewritten", async (system, store) => {
       for (let position = 1; position <= 20; position++) await store.put(position, bytesOf(position));
       await store.trim(12);
       assert.deepEqual(await store.range(), { first: 13, last: 20 });
@@ -123,7 +123,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       await other.close();
     });
 
-    check("a log may begin where another one has ended", async (system, store) => {
+    check("a log can start where another log ended", async (system, store) => {
       await store.beginAt(1_000_001);
       assert.deepEqual(await store.range(), { first: 1_000_001, last: 1_000_000 });
       const other = await system.open();
@@ -148,7 +148,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       await other.close();
     });
 
-    check("a file is there when it is complete, for everybody", async (system, store) => {
+    check("a file is visible to all clients only once it is complete", async (system, store) => {
       const other = await system.open();
       const pieces = [bytesOf(3_000_000), bytesOf(10), bytesOf(700_000)];
       const cut = async function* (): AsyncGenerator<Uint8Array> {

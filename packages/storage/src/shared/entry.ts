@@ -80,13 +80,17 @@ export function decodeEntry(stored: Uint8Array, position: number): Entry & { rea
   const markAt = bytes.length - MARK_BYTES;
   const isEntry = markAt >= HEADER_BYTES && bytes.readUInt32BE(0) >>> 8 === MAGIC >>> 8;
   if (isEntry && bytes[3] !== (MAGIC & 0xff))
-    throw new LogVersionError(`Entry ${position} of the shared log has format ${bytes[3]}, which is newer`);
+    throw new LogVersionError(
+      `Entry ${position} of the shared log uses format ${bytes[3]}, which requires a newer version of Holdfast`,
+    );
   const mark = isEntry ? bytes.toString("latin1", markAt) : "";
   if (!isEntry || mark !== markOf(bytes.subarray(0, markAt)) || bytes.readDoubleBE(16) !== position)
-    throw damaged(position, "its bytes have changed");
+    throw damaged(position, "the entry does not match its checksum");
   const kind = ENTRY_KINDS[bytes[4] ?? 0];
   if (kind === undefined)
-    throw new LogVersionError(`Entry ${position} of the shared log is of a kind that is newer`);
+    throw new LogVersionError(
+      `Entry ${position} of the shared log is of a kind that requires a newer version of Holdfast`,
+    );
   const payloadAt = HEADER_BYTES + (bytes[5] ?? 0);
   return {
     kind,

@@ -180,19 +180,19 @@ test("lost, changed or replaced entries in the backend are detected", async () =
   await assert.rejects(follower.lead(), LogCorruptError);
   await assert.rejects(late.continues(4, log.markOf(4)), /position 5: an entry is missing/);
   const restarted = await openLog(lost, "three");
-  await assert.rejects(restarted.continues(6, mark), /a checkpoint is newer/);
+  await assert.rejects(restarted.continues(6, mark), /before the position of a checkpoint/);
   // Another server continues from the truncated log.
   await restarted.lead();
   for (let count = 0; count < 5; count++) await append(restarted);
-  await assert.rejects(follower.next(), /does not continue the entry before/);
-  await assert.rejects(restarted.continues(6, mark), /another history/);
+  await assert.rejects(follower.next(), /does not follow from the previous entry/);
+  await assert.rejects(restarted.continues(6, mark), /history does not match/);
 
   const [, third] = [2, 3].map((position) => lost.entries.get(position) as Uint8Array);
   third[60] = (third[60] ?? 0) ^ 1;
-  await assert.rejects(readAll(restarted, 1), /position 3: its bytes have changed/);
+  await assert.rejects(readAll(restarted, 1), /position 3: the entry does not match its checksum/);
 
   lost.entries.clear();
-  await assert.rejects(openLog(lost), /it had entries, and has none now/);
+  await assert.rejects(openLog(lost), /it previously had entries, but is now empty/);
 });
 
 test("a damaged replica is skipped if another one is intact", async () => {
@@ -242,7 +242,7 @@ test("a log whose first leader died immediately does not start over when its ent
   await assert.rejects(dying.lead(), /was lost/);
   await leading(memory, "two");
   memory.entries.clear();
-  await assert.rejects(openLog(memory, "three"), /it had entries, and has none now/);
+  await assert.rejects(openLog(memory, "three"), /it previously had entries, but is now empty/);
 });
 
 test("only the leader trims, and it keeps the entries that other servers still need", async () => {

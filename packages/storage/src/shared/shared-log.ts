@@ -124,7 +124,7 @@ export class SharedLog implements PartitionLog {
       if (entry === undefined) throw damaged(last, "the newest entry cannot be read");
       return new SharedLog(options, first, endOf(entry));
     }
-    if (isUsed) throw damaged(first, "it had entries, and has none now");
+    if (isUsed) throw damaged(first, "it previously had entries, but is now empty");
     return new SharedLog(options, first, {
       kind: "end",
       epoch: 0,
@@ -197,7 +197,7 @@ export class SharedLog implements PartitionLog {
     // Other servers may have appended entries and taken the checkpoint since this log was opened.
     while (position > this.tail()) {
       if ((await this.next()).length === 0)
-        throw damaged(position, `it ends at ${this.tail()}, and a checkpoint is newer`);
+        throw damaged(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
     }
     const isEnd = position === this.tail();
     const [entry] = isEnd ? [] : await readWhole(this.#store, position + 1);
@@ -206,7 +206,7 @@ export class SharedLog implements PartitionLog {
       return false;
     }
     if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw damaged(position, "it has another history than the checkpoint");
+      throw damaged(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);
     return true;
   }
@@ -255,7 +255,7 @@ export class SharedLog implements PartitionLog {
     const newest = entries.find(({ edition }) => edition > this.#options.edition);
     if (newest !== undefined) {
       throw new LogVersionError(
-        `The shared log has records of a newer Holdfast from position ${newest.position} on. Upgrade this server`,
+        `The shared log contains records from a newer version of Holdfast, starting at position ${newest.position}. Upgrade this server`,
       );
     }
     if (entries.length > 0) return entries;
@@ -280,7 +280,7 @@ export class SharedLog implements PartitionLog {
     this.#putAt = this.#now();
     const outcome = await this.#store.put(begin.end.position, begin.bytes);
     if (outcome !== "stored") {
-      if (outcome === "full") throw new Error("It is full");
+      if (outcome === "full") throw new Error("The shared log is full");
       if (outcome === "refused") await this.#requireTail();
       return false;
     }
@@ -305,7 +305,7 @@ export class SharedLog implements PartitionLog {
     if (position !== next || expectedTail !== position - 1) {
       return Promise.reject(
         new Error(
-          `Cannot append position ${position} behind ${expectedTail} to the log: the next position is ${next}`,
+          `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${next}`,
         ),
       );
     }
@@ -423,7 +423,7 @@ export class SharedLog implements PartitionLog {
   async #find({ position, end }: Append): Promise<"ok" | "fenced" | "absent"> {
     const { first, last } = await this.#store.range();
     if (last < position) {
-      if (last < position - 1) throw damaged(position - 1, `it ends at ${last} now`);
+      if (last < position - 1) throw damaged(position - 1, `it now ends at ${last}`);
       return "absent";
     }
     const [newest] = await readWhole(this.#store, last);
@@ -431,17 +431,20 @@ export class SharedLog implements PartitionLog {
     if (!isLed || first > position) return "fenced";
     const [stored] = await readWhole(this.#store, position);
     if (stored?.mark !== end.mark)
-      throw damaged(position, "it has an entry of this server that it did not write");
+      throw damaged(
+        position,
+        "it contains an entry that is attributed to this server, but that this server did not write",
+      );
     const [before] = position > first ? await readWhole(this.#store, position - 1) : [];
     if (before !== undefined && before.mark !== stored.previous)
-      throw damaged(position, "it does not continue the entry before");
+      throw damaged(position, "the entry does not follow from the previous entry");
     return "ok";
   }
 
   /** Fails if the log has lost entries that this process has seen. */
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
-    if (last < this.tail()) throw damaged(this.tail(), `it ends at ${last} now`);
+    if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);
   }
 
   #advance(end: LogEnd): void {
@@ -452,7 +455,7 @@ export class SharedLog implements PartitionLog {
   /** Only the leader removes entries. On a follower, this just drops the marks that are no longer needed. */
   async trim(upTo: number): Promise<void> {
     if (upTo > this.tail())
-      throw new Error(`Cannot trim the log up to ${upTo}: only ${this.tail()} is durable`);
+      throw new Error(`Cannot trim the log up to ${upTo}: it is durable only up to ${this.tail()}`);
     for (const position of this.#marks.keys()) if (position < upTo) this.#marks.delete(position);
     const last = Math.min(upTo, this.#options.trimMax?.() ?? upTo, this.tail() - 1);
     if (!this.#isLeading || last < this.#first) return;
@@ -517,7 +520,7 @@ function checked(
     if (position !== from + entries.length) throw damaged(from + entries.length, "an entry is missing");
     const entry = decodeEntry(bytes, position);
     if (previous !== undefined && entry.previous !== previous)
-      throw damaged(position, "it does not continue the entry before");
+      throw damaged(position, "the entry does not follow from the previous entry");
     entries.push(entry);
     previous = entry.mark;
   }

@@ -37,5 +37,5 @@ export function columnsOf(row: Row): InvocationColumns {
 /** Returns a stored value in the form in which it was written. node:sqlite gives every blob its own buffer. */
 export function blobOf(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return givenForm(value);
-  throw new UnreadableValueError(`its value is ${value === null ? "missing" : typeof value}`);
+  throw new UnreadableValueError(`its value is ${value === null ? "missing" : `of type ${typeof value}`}`);
 }

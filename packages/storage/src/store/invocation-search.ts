@@ -207,12 +207,12 @@ export class InvocationSearch {
 
   #hit(query: IndexQuery, found: Candidate): InvocationHit {
     const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.number = ?`).get(found.number);
-    if (row === undefined) throw this.#damage(found.id, "an index has it, and the table has not");
+    if (row === undefined) throw this.#damage(found.id, "it is in an index, but not in the table");
     const hit = { id: found.id, columns: this.#checked(found.id, row).columns };
     const place = placeOf(query.order, hit.id, hit.columns);
     if (place !== undefined && comparePlaces(query.order, place, found) === 0 && matches(query, hit))
       return { ...hit, columns: present(hit.columns, query.reachable) };
-    throw this.#damage(found.id, "it is not what an index says");
+    throw this.#damage(found.id, "it does not match its index entry");
   }
 
   #checked(
@@ -222,7 +222,7 @@ export class InvocationSearch {
     const columns = columnsOf(row);
     const value = blobOf(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };
-    throw this.#damage(id, "it has changed since it was written");
+    throw this.#damage(id, "it does not match its checksum");
   }
 
   #damage(key: string, what: string): Error {

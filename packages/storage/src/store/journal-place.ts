@@ -13,7 +13,7 @@ export function chunkName(key: string): ChunkName {
   const first = Number(key.slice(at + 1));
   if (at > 0 && first >= 0 && first < 2 ** PLACE_BITS && Number.isSafeInteger(first))
     return { id: key.slice(0, at), first };
-  throw new Error(`Not the key of a journal's chunk: ${key}`);
+  throw new Error(`Invalid journal chunk key: ${key}`);
 }
 
 /**

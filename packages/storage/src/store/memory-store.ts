@@ -187,10 +187,10 @@ export class MemoryStore implements CheckpointStore {
   #refusal(writes: Iterable<RowWrite>, appliedPosition: number): Error | undefined {
     if (this.#closed) return new Error("Cannot commit to the store: it is closed");
     if (this.#committing !== undefined)
-      return new Error("Cannot commit to the store: another commit is under way");
+      return new Error("Cannot commit to the store: another commit is in progress");
     if (appliedPosition < this.#memory.appliedPosition) {
       return new Error(
-        `Cannot commit position ${appliedPosition} to the store: it already reflects ${this.#memory.appliedPosition}`,
+        `Cannot commit position ${appliedPosition} to the store: it is already at position ${this.#memory.appliedPosition}`,
       );
     }
     const incomplete = [...writes].find(

@@ -44,13 +44,13 @@ export class SearchThread {
 
   async failures(query: FailureQuery): Promise<FoundFailures> {
     const reply = await this.#ask({ kind: "failures", query });
-    if (reply.kind !== "failures") throw this.#failure(`it answered "${reply.kind}"`);
+    if (reply.kind !== "failures") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.found;
   }
 
   async countByTag(query: TagQuery): Promise<TagCounts> {
     const reply = await this.#ask({ kind: "tag", query });
-    if (reply.kind !== "tag") throw this.#failure(`it answered "${reply.kind}"`);
+    if (reply.kind !== "tag") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.counts;
   }
 
@@ -90,7 +90,7 @@ export class SearchThread {
       else first?.reject(new StoreCorruptError(reply.message, reply.damage));
     });
     worker.on("error", (error) => this.#onEnded(running, `its thread failed: ${String(error)}`));
-    worker.on("exit", () => this.#onEnded(running, "its thread has ended"));
+    worker.on("exit", () => this.#onEnded(running, "its thread has exited"));
     return running;
   }
 

@@ -89,15 +89,14 @@ class Searcher {
 
   #currentState(): StoreState {
     this.#state ??= stateOf(this.#statement(SELECT_STATE).all());
-    if (this.#state === undefined)
-      throw new UnreadableValueError("its counts have changed since they were written");
+    if (this.#state === undefined) throw new UnreadableValueError("its counts do not match their checksum");
     return this.#state;
   }
 }
 
 function main({ path }: SearchWorkerOptions): void {
   const port = parentPort;
-  if (port === null) throw new Error("Cannot run the store's searches: this is not a worker");
+  if (port === null) throw new Error("Cannot run store searches: not in a worker thread");
   // Do not lower this thread's priority. It could be preempted while holding a SQLite or allocator lock, and the engine
   // would wait for it.
   let searcher: Searcher | undefined;

@@ -134,8 +134,11 @@ describe("the SQLite store", () => {
 
   it("rejects a chunk whose invocation does not exist", async () => {
     await using store = await SqliteStore.open({ dir });
-    await assert.rejects(store.commit([put("journal", "inv_1/000000000", "x")], 1), /no such invocation/);
-    await assert.rejects(store.commit([put("journal", "inv_1", "x")], 1), /Not the key of a journal's chunk/);
+    await assert.rejects(
+      store.commit([put("journal", "inv_1/000000000", "x")], 1),
+      /the invocation does not exist/,
+    );
+    await assert.rejects(store.commit([put("journal", "inv_1", "x")], 1), /Invalid journal chunk key/);
     await store.commit([put("journal", "inv_1/000000000", "x"), row("inv_1", {})], 1);
   });
 

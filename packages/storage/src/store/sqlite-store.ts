@@ -146,7 +146,11 @@ export class SqliteStore implements CheckpointStore {
       const id = String(row["id"]);
       const value = this.#search.get(id);
       if (value === undefined)
-        throw storeDamage(this.#path, { table: "invocations", key: id }, "it is not found again");
+        throw storeDamage(
+          this.#path,
+          { table: "invocations", key: id },
+          "a scan returns it, but a lookup does not",
+        );
       return [id, value] as const;
     });
   }
@@ -225,7 +229,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   async copy(): Promise<StoreFileCopy> {
-    if (this.#isCopying) throw this.#noCopy("another copy is under way");
+    if (this.#isCopying) throw this.#noCopy("another copy is in progress");
     this.#isCopying = true;
     try {
       this.#file ??= openSync(this.#path, "r");
@@ -264,7 +268,7 @@ export class SqliteStore implements CheckpointStore {
       thread.release();
     };
     const next = async (): Promise<Uint8Array | string> => {
-      if (this.#closed || !isOpen) throw this.#noCopy("it was closed meanwhile");
+      if (this.#closed || !isOpen) throw this.#noCopy("it was closed during the copy");
       return thread.copyNext();
     };
     let hash = "";
@@ -294,10 +298,10 @@ export class SqliteStore implements CheckpointStore {
   #refusal(appliedPosition: number): Error | undefined {
     if (this.#closed) return new Error("Cannot commit to the store: it is closed");
     if (this.#committing !== undefined)
-      return new Error("Cannot commit to the store: another commit is under way");
+      return new Error("Cannot commit to the store: another commit is in progress");
     if (appliedPosition < this.#appliedPosition) {
       return new Error(
-        `Cannot commit position ${appliedPosition} to the store: it already reflects ${this.#appliedPosition}`,
+        `Cannot commit position ${appliedPosition} to the store: it is already at position ${this.#appliedPosition}`,
       );
     }
     return undefined;
@@ -342,7 +346,7 @@ export class SqliteStore implements CheckpointStore {
   #currentState(): StoreState {
     this.#state ??= stateOf(this.#statement(SELECT_STATE).all());
     if (this.#state === undefined)
-      throw storeDamage(this.#path, { table: "store" }, "it has changed since it was written");
+      throw storeDamage(this.#path, { table: "store" }, "it does not match its checksum");
     return this.#state;
   }
 

@@ -110,10 +110,10 @@ test("only one copy runs at a time, and a closed store cannot be copied", async 
   const { store } = await open(t);
   await store.commit(rows(1, [1]), 1);
   const first = await store.copy();
-  await assert.rejects(store.copy(), /another copy is under way/);
+  await assert.rejects(store.copy(), /another copy is in progress/);
   first.close();
   const second = await store.copy();
   await store.close();
-  await assert.rejects(second.contents.next(), /closed meanwhile/);
-  await assert.rejects(store.copy(), /under way|it is closed/);
+  await assert.rejects(second.contents.next(), /closed during the copy/);
+  await assert.rejects(store.copy(), /in progress|it is closed/);
 });

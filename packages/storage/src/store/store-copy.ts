@@ -141,7 +141,8 @@ function readWhole(file: number, into: Uint8Array, position: number): void {
   let length = 0;
   while (length < into.length) {
     const read = readSync(file, into, length, into.length - length, position + length);
-    if (read === 0) throw new Error(`A file of the store ends at ${position + length}, before the copy does`);
+    if (read === 0)
+      throw new Error(`Unexpected end of a store file at offset ${position + length} during the copy`);
     length += read;
   }
 }

@@ -103,6 +103,6 @@ export class StoreRows implements RowSource {
   }
 
   #damage(table: string, key: string): Error {
-    return storeDamage(this.#path, { table, key }, "it has changed since it was written");
+    return storeDamage(this.#path, { table, key }, "it does not match its checksum");
   }
 }

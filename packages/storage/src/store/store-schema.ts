@@ -59,7 +59,7 @@ export function requireFormat(database: DatabaseSync, path: string): StoreFormat
   );
   if (format !== undefined) return format;
   throw new StoreFormatError(
-    `Cannot open the store ${path}: it is of format ${version}, which this version of Holdfast does not know. ` +
+    `Cannot open the store ${path}: it uses format ${version}, which this version of Holdfast does not support. ` +
       "Use the version that wrote it, or a newer one",
   );
 }

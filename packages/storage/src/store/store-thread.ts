@@ -32,7 +32,7 @@ export class StoreThread {
     });
     this.#worker.on("message", (reply: StoreReply) => this.#onReply(reply));
     this.#worker.on("error", (error) => this.#onEnded(`its thread failed: ${String(error)}`));
-    this.#worker.on("exit", () => this.#onEnded("its thread has ended"));
+    this.#worker.on("exit", () => this.#onEnded("its thread has exited"));
   }
 
   /** True if the thread itself has failed. The next commit then starts a new one. */
@@ -96,7 +96,7 @@ export class StoreThread {
   }
 
   #ask(request: StoreRequest, what: string): Promise<StoreReply> {
-    if (this.#hasEnded) return Promise.reject(this.#failure(what, "its thread has ended"));
+    if (this.#hasEnded) return Promise.reject(this.#failure(what, "its thread has exited"));
     const { promise, resolve, reject } = Promise.withResolvers<StoreReply>();
     this.#waiting.push({ resolve, reject, what });
     this.#post(request);

@@ -46,7 +46,7 @@ describe("a store of format 3", () => {
     for (const { status, result } of counts) assert.equal(result, status === "completed" ? "success" : "");
     const longest = store.findInvocations({ order: "longest", limit: 10_000 });
     assert.equal(longest.length, 301 * 2);
-    assert.match(notices.join("\n"), /of format 3.*\n.*of format 7 now/);
+    assert.match(notices.join("\n"), /from format 3.*\nUpgraded .* to format 7/);
     assert.ok(readdirSync(dir).every((name) => !name.includes("upgrade")));
   });
 
@@ -91,7 +91,9 @@ describe("a store of format 3", () => {
         SqliteStore.open({ dir, fileBytesMax: 200_000 }),
         (error) =>
           error instanceof StoreUpgradeError &&
-          /from format 3 to format 7: the disk is full. That takes about \d+ MiB/.test(error.message),
+          /from format 3 to format 7: the disk is full. The upgrade requires about \d+ MiB/.test(
+            error.message,
+          ),
       ),
     );
     await (await SqliteStore.open({ dir })).close();
@@ -100,7 +102,7 @@ describe("a store of format 3", () => {
   it("is left unchanged while another connection reads it", async () => {
     const reader = new DatabaseSync(file, { readOnly: true });
     reader.exec("BEGIN; SELECT * FROM store");
-    await assert.rejects(SqliteStore.open({ dir }), /another process reads it/);
+    await assert.rejects(SqliteStore.open({ dir }), /another process is reading it/);
     reader.close();
     await (await SqliteStore.open({ dir })).close();
   });
@@ -146,7 +148,7 @@ for (const format of [5, 6])
       await (await SqliteStore.open(options)).close();
       assert.equal(formatOf(file), 7);
       assert.deepEqual({ ino: statSync(file).ino, pages: readFileSync(file).subarray(100) }, before);
-      assert.deepEqual(notices, [`${file} is of format 7 now. Older versions of Holdfast cannot open it`]);
+      assert.deepEqual(notices, [`Upgraded ${file} to format 7. Older versions of Holdfast cannot open it`]);
     });
 
     it("has the new number on disk as soon as it is open, even while another connection reads it", async () => {

@@ -64,7 +64,7 @@ export async function upgradeStore(
   const { path, fileBytesMax, onNotice = () => undefined } = options;
   const next = `${path}.upgrade`;
   const bytes = statSync(path).size;
-  const failure = `Cannot bring the store ${path} from format ${format.version} to format ${STORE_VERSION}`;
+  const failure = `Cannot upgrade the store ${path} from format ${format.version} to format ${STORE_VERSION}`;
   try {
     removeFile(next);
     requireAlone(old, failure);
@@ -73,7 +73,7 @@ export async function upgradeStore(
     try {
       sortIn(made, dirname(path));
       onNotice(
-        `${path} is of format ${format.version}. It is copied into format ${STORE_VERSION}, which takes ${mebibytes(bytes)}`,
+        `Upgrading ${path} from format ${format.version} to format ${STORE_VERSION}, which requires ${mebibytes(bytes)} of free space`,
       );
       if (fileBytesMax !== undefined) limitSize(made, fileBytesMax);
       await new Copy(old, made, { path, format, onNotice }).run();
@@ -91,7 +91,7 @@ export async function upgradeStore(
     const error = asDamage(cause, path, { table: "(pages)" });
     if (error instanceof StoreCorruptError || error instanceof StoreUpgradeError) throw error;
     throw new StoreUpgradeError(
-      `${failure}: ${isFull(error) ? `the disk is full. That takes ${mebibytes(bytes)} beside the old store` : messageOf(error)}`,
+      `${failure}: ${isFull(error) ? `the disk is full. The upgrade requires ${mebibytes(bytes)} of free space` : messageOf(error)}`,
       { cause: error },
     );
   } finally {
@@ -101,7 +101,7 @@ export async function upgradeStore(
 }
 
 export function upgradedNotice(path: string): string {
-  return `${path} is of format ${STORE_VERSION} now. Older versions of Holdfast cannot open it`;
+  return `Upgraded ${path} to format ${STORE_VERSION}. Older versions of Holdfast cannot open it`;
 }
 
 /**
@@ -125,7 +125,7 @@ function requireAlone(old: DatabaseSync, failure: string): void {
   } catch (error) {
     if (isFull(error)) throw error;
   }
-  throw new StoreUpgradeError(`${failure}: another process reads it`);
+  throw new StoreUpgradeError(`${failure}: another process is reading it`);
 }
 
 type CopyOptions = {
@@ -216,13 +216,14 @@ class Copy {
     for (const each of counts) add(each, -1);
     const [wrong] = [...left].filter(([, count]) => count !== 0);
     if (wrong === undefined && completedBytes === this.#completedBytes) return;
-    const what = wrong === undefined ? "their sizes" : `of ${wrong[0]}, ${wrong[1]} too many`;
-    throw this.#damage({ table: "invocations", what: `its rows are not those that were counted: ${what}` });
+    const what =
+      wrong === undefined ? "the total size differs" : `the count for ${wrong[0]} differs by ${wrong[1]}`;
+    throw this.#damage({ table: "invocations", what: `its rows do not match the stored counts: ${what}` });
   }
 
   async #copyJournals(): Promise<void> {
     const insert = this.#made.prepare("INSERT INTO journal VALUES (?, ?, ?)");
-    await this.#each(SELECT_CHUNKS, "parts of journals", (row) => {
+    await this.#each(SELECT_CHUNKS, "journal chunks", (row) => {
       const what = chunkDamage(row);
       if (what !== undefined) throw this.#damage({ table: "journal", key: chunkOf(row), what });
       insertRow(insert, row, "place", "value", "checksum");
@@ -257,7 +258,7 @@ class Copy {
       await new Promise((resolve) => setImmediate(resolve));
       if (performance.now() - this.#toldAt < PROGRESS_MS) continue;
       this.#toldAt = performance.now();
-      this.#options.onNotice(`${this.#options.path}: ${this.#rows.toLocaleString("en")} ${what} are copied`);
+      this.#options.onNotice(`${this.#options.path}: copied ${this.#rows.toLocaleString("en")} ${what}`);
     }
   }
 

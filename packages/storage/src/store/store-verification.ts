@@ -15,7 +15,7 @@ import { keyOf, selectKey } from "./stored-key.ts";
 
 export type FoundDamage = { readonly table: string; readonly key?: string; readonly what: string };
 
-export const CHANGED = "it has changed since it was written";
+export const CHANGED = "it does not match its checksum";
 const SELECT_SCHEMA = "SELECT type, name, tbl_name, sql FROM sqlite_schema ORDER BY type, name";
 /** Selects all journal chunks in order, with the ids of their invocations. */
 export const SELECT_CHUNKS = `
@@ -48,7 +48,7 @@ export function schemaDamage(database: DatabaseSync, format: StoreFormat): Found
   try {
     blank.exec(format.schema);
     if (schemaOf(database) === schemaOf(blank)) return undefined;
-    return { table: "sqlite_schema", what: `it is not that of format ${format.version}` };
+    return { table: "sqlite_schema", what: `it does not match the schema of format ${format.version}` };
   } finally {
     blank.close();
   }
@@ -96,7 +96,7 @@ export function isInvocationIntact(row: Row): boolean {
 /** Describes the damage in a row of `SELECT_CHUNKS`, or returns undefined if the row is intact. */
 export function chunkDamage(row: Row): string | undefined {
   const id = String(row["id"]);
-  if (row["id"] === null) return "it belongs to no invocation";
+  if (row["id"] === null) return "it does not belong to any invocation";
   const checksum = chunkChecksum(id, Number(row["first"]), blobOf(row["value"]));
   return row["checksum"] === checksum ? undefined : CHANGED;
 }

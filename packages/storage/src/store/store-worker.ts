@@ -42,7 +42,7 @@ export type StoreWorkerOptions = { readonly path: string; readonly fileBytesMax:
 
 function main(options: StoreWorkerOptions): void {
   const port = parentPort;
-  if (port === null) throw new Error("Cannot run the store's thread: this is not a worker");
+  if (port === null) throw new Error("Cannot run the store writer: not in a worker thread");
 
   let writer: StoreWriter | undefined;
   /** Set when the commit in progress can no longer succeed. */

@@ -216,7 +216,7 @@ export class StoreWriter {
 
   /** Returns the next block of the copy, or the hash of the whole copy at the end. */
   copyNext(): Uint8Array<ArrayBuffer> | string {
-    if (this.#copy === undefined) throw new Error("there is no copy under way");
+    if (this.#copy === undefined) throw new Error("no copy is in progress");
     return this.#copy.next() ?? this.#copy.sha256();
   }
 
@@ -278,7 +278,7 @@ export class StoreWriter {
 
   #damage(table: string, key?: string): Error {
     const place = { table, ...(key === undefined ? {} : { key }) };
-    return storeDamage(this.#path, place, "it has changed since it was written");
+    return storeDamage(this.#path, place, "it does not match its checksum");
   }
 
   #writeRow(table: KeyValueTable, { key, value }: RowWrite): void {
@@ -315,7 +315,7 @@ export class StoreWriter {
     this.#chunks.delete(id);
     for (const { first, value, checksum } of chunks) {
       if (this.#run(INSERT_CHUNK_BY_ID, first, value, checksum, id) === 0)
-        throw new Error(`Cannot store a chunk of the journal of ${id}: there is no such invocation`);
+        throw new Error(`Cannot store a journal chunk for ${id}: the invocation does not exist`);
     }
   }
 
@@ -349,7 +349,7 @@ export class StoreWriter {
     let number = Number(inserted.lastInsertRowid);
     if (Number(inserted.changes) === 0) {
       const old = this.#counted(id, groups);
-      if (old === undefined) throw new Error(`Cannot find the row of invocation ${id} again`);
+      if (old === undefined) throw new Error(`Cannot find the existing row of invocation ${id}`);
       this.#count(old, -1);
       this.#run(UPDATE_INVOCATION, ...fields, old.number);
       number = old.number;

@@ -53,7 +53,7 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("rows of every table are read back byte for byte, also after reopening", async (place) => {
+  check("rows of every table are read back byte for byte, even after reopening", async (place) => {
     const tables: StoreTable[] = ["objects", "inbox", "promises", "timers", "deployments", "meta"];
     const store = await place.open();
     const writes = tables.flatMap((table, index): RowWrite[] => [
@@ -75,7 +75,7 @@ function checkRows(check: Check): void {
     await reopened.close();
   });
 
-  check("a later write of a row wins and a deleted row is gone", async (place) => {
+  check("the last write to a row wins, and a delete removes the row", async (place) => {
     const store = await place.open();
     await store.commit([put("objects", "a", "1"), put("objects", "b", "1"), put("objects", "a", "2")], 1);
     assert.deepEqual(store.get("objects", "a"), bytes("2"));
@@ -91,7 +91,7 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("chunks of journals belong to their invocations", async (place) => {
+  check("journal chunks are stored per invocation", async (place) => {
     const store = await place.open();
     const chunk = (id: string, first: number, value?: string): RowWrite => ({
       table: "journal",
@@ -151,7 +151,7 @@ function checkRows(check: Check): void {
     await store.close();
   });
 
-  check("bytes that were read stay as they are, and changing them changes nothing", async (place) => {
+  check("returned bytes are stable, and modifying them does not change the store", async (place) => {
     const store = await place.open();
     await store.commit([put("objects", "a", "first"), put("objects", "b", "second")], 1);
     const first = store.get("objects", "a");
@@ -175,7 +175,7 @@ function checkRows(check: Check): void {
 }
 
 function checkCommits(check: Check): void {
-  check("a commit takes the caller's bytes and leaves them usable", async (place) => {
+  check("a commit copies the caller's bytes and leaves them usable", async (place) => {
     const store = await place.open();
     const buffer = new Uint8Array(100).fill(5);
     await store.commit([{ table: "objects", key: "a", value: buffer.subarray(10, 20) }], 1);
@@ -215,7 +215,7 @@ function checkCommits(check: Check): void {
     await store.close();
   });
 
-  check("a commit without rows moves the position", async (place) => {
+  check("a commit without rows advances the position", async (place) => {
     const store = await place.open();
     await store.commit([], 12);
     assert.equal(store.appliedPosition(), 12);
@@ -225,14 +225,14 @@ function checkCommits(check: Check): void {
     await reopened.close();
   });
 
-  check("a commit that cannot be carried out is refused and leaves the store as it was", async (place) => {
+  check("an invalid commit is rejected and leaves the store unchanged", async (place) => {
     const store = await place.open();
     await store.commit([put("objects", "a", "1")], 5);
     const incomplete: RowWrite = { table: "invocations", key: "inv_1", value: bytes("x") };
     await assert.rejects(store.commit([put("objects", "a", "2"), incomplete], 6), /columns are missing/);
-    await assert.rejects(store.commit([put("objects", "a", "2")], 4), /already reflects 5/);
+    await assert.rejects(store.commit([put("objects", "a", "2")], 4), /already at position 5/);
     const underWay = store.commit([put("objects", "b", "1")], 6);
-    await assert.rejects(store.commit([put("objects", "a", "2")], 7), /another commit is under way/);
+    await assert.rejects(store.commit([put("objects", "a", "2")], 7), /another commit is in progress/);
     await underWay;
     assert.deepEqual(store.get("objects", "a"), bytes("1"));
     assert.equal(store.appliedPosition(), 6);
@@ -244,7 +244,7 @@ function checkCommits(check: Check): void {
 }
 
 function checkSearch(check: Check): void {
-  check("a search answers combinations of filters as a plain loop over the rows does", async (place) => {
+  check("searches with combined filters match a linear scan of the rows", async (place) => {
     const store = await place.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
@@ -271,7 +271,7 @@ function checkSearch(check: Check): void {
     await store.close();
   });
 
-  check("counts answer combinations of filters as a plain loop over the rows does", async (place) => {
+  check("counts with combined filters match a linear scan of the rows", async (place) => {
     const store = await place.open();
     const rows = sampleRows();
     await store.commit(rows, 1);
@@ -295,7 +295,7 @@ function checkSearch(check: Check): void {
   });
 
   for (const order of ORDERS) {
-    check(`pages in the order ${order} meet every row once`, async (place) => {
+    check(`pagination in ${order} order returns every row once`, async (place) => {
       const store = await place.open();
       const rows = sampleRows();
       await store.commit(rows, 1);
@@ -316,7 +316,7 @@ function checkSearch(check: Check): void {
 }
 
 function checkCounts(check: Check): void {
-  check("counts and the sum of completed bytes follow every change of the rows", async (place) => {
+  check("counts and total completed bytes reflect every row change", async (place) => {
     const store = await place.open();
     const model = new Map<string, InvocationColumns>();
     const random = seededRandom(11);

@@ -103,7 +103,7 @@ describe("a stored value", () => {
         assert.ok(Buffer.from(givenForm(changed)).equals(value), `byte ${index}`);
         continue;
       }
-      assert.deepEqual(found, [{ table: "objects", key: "a", what: "it has changed since it was written" }]);
+      assert.deepEqual(found, [{ table: "objects", key: "a", what: "it does not match its checksum" }]);
       await using store = await SqliteStore.open({ dir, checkedBytesMax: 0 });
       assert.throws(() => store.get("objects", "a"), StoreCorruptError);
     }

@@ -63,7 +63,7 @@ export function givenForm(stored: Uint8Array): Uint8Array {
   if (stored[0] !== MARK || stored.length < HEADER_BYTES) return stored;
   if (!hasZstandard()) {
     throw new Error(
-      `Node ${process.versions.node} cannot read compressed values, which a newer one has written. Use Node 22.15 or newer`,
+      `Node ${process.versions.node} cannot read compressed values written by a newer Node version. Use Node 22.15 or newer`,
     );
   }
   const length = new DataView(stored.buffer, stored.byteOffset).getUint32(1, true);

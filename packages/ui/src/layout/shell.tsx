@@ -36,7 +36,7 @@ export function Shell({ name, place, pages, status, account, children }: ShellPr
   return (
     <>
       <button class="skip" onClick={() => document.querySelector("h1")?.focus()}>
-        To the content
+        Skip to content
       </button>
       <header>
         <b>{name}</b>

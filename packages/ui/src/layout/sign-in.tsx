@@ -24,13 +24,13 @@ export function SignIn({ heading, label, children, check, onToken }: SignInProps
     event.preventDefault();
     const token = fieldOf(event, "token");
     if (token === "") {
-      setProblem("Enter the token.");
+      setProblem("Enter a token.");
       return;
     }
     setIsAsking(true);
     try {
       if (await check(token)) onToken(token);
-      else setProblem("The server does not know this token.");
+      else setProblem("This token is not valid.");
     } catch (error) {
       setProblem(errorText(error));
     } finally {
@@ -42,7 +42,7 @@ export function SignIn({ heading, label, children, check, onToken }: SignInProps
     <main class="sign-in">
       <form onSubmit={(event) => void submit(event)}>
         <h1>{heading}</h1>
-        <p class="lead">{children} This tab keeps it until you close it.</p>
+        <p class="lead">{children} The token is stored in this browser tab until you close the tab.</p>
         <label for="token">{label}</label>
         <input
           id="token"

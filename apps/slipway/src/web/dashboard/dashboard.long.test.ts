@@ -72,7 +72,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Roll back…" }).click();
     const question = page.getByRole("dialog", { name: "Lead visitors to #1?" });
     await question.getByText("shop.localhost").waitFor();
-    await question.getByLabel(/^Why/).fill("prices were wrong");
+    await question.getByLabel(/^Reason/).fill("prices were wrong");
     const yes = question.getByRole("button", { name: "Roll back" });
     await yes.evaluate((button: HTMLElement) => {
       for (let click = 0; click < 200; click++) button.click();

@@ -6,22 +6,24 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const handOver: Command = defineCommand({
   description:
-    "For maintenance of the machine that leads. No request fails, and work continues behind its last recorded step. Which of the " +
-    "others takes over is not decided before.",
+    "Use this before maintenance on the leader's machine. No requests fail, and invocations resume after their last recorded step. " +
+    "You cannot choose which follower takes over.",
   args: [],
   options: changeOptions,
-  examples: [{ line: "holdfast cluster hand-over", help: "wait until another server leads, and say which" }],
+  examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
   async run({ options, out, environment }) {
     const { admin } = connectTo(options, environment);
     const [before] = (await admin.cluster()).servers;
-    out.progress(`${shownLine(before?.name ?? "")} hands over…`);
+    out.progress(`Transferring leadership from ${shownLine(before?.name ?? "")}…`);
     const info = await admin.handOver();
     out.endProgress();
     const [leading] = info.servers;
     const hasMoved = leading?.name !== before?.name;
     const name = shownLine(leading?.name ?? "");
     out.result(info, () =>
-      out.print(hasMoved ? `${name} leads now` : `${name} leads again: no other server has taken over`),
+      out.print(
+        hasMoved ? `${name} is now the leader` : `${name} is still the leader: no other server took over`,
+      ),
     );
     return hasMoved ? ExitCode.ok : ExitCode.failed;
   },

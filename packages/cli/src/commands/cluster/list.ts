@@ -7,15 +7,15 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const list: Command = defineCommand({
   description:
-    "Any server of the cluster can be asked. BEHIND counts the entries of the shared log that a server had not read when it last " +
-    "reported, which it does every second. One that has not reported for five seconds is not listed.",
+    "You can query any server in the cluster. BEHIND is the number of shared log entries that a server had not read at its last " +
+    "report. Servers report every second. A server that has not reported for five seconds is not listed.",
   args: [],
   options: connectionOptions,
   examples: [
-    { line: "holdfast cluster list", help: "who leads, and who could take over" },
+    { line: "holdfast cluster list", help: "show the leader and its followers" },
     {
       line: "holdfast cluster list --json | jq -r '.servers[0].name'",
-      help: "for scripts: the name of the server that leads",
+      help: "for scripts: print the name of the leader",
     },
   ],
   async run({ options, out, environment }) {
@@ -35,16 +35,12 @@ function show({ servers, epoch, position, checkpointPosition }: ClusterInfo, out
   ]);
   out.print();
   out.fields([
-    ["Epoch", `${epoch}: how many times a server has begun to lead`],
+    ["Epoch", `${epoch} (increases each time a server becomes the leader)`],
     ["Log", `${position} entries`],
-    [
-      "Checkpoint",
-      checkpointPosition === 0
-        ? "none that all servers can read yet"
-        : `covers ${checkpointPosition} of them`,
-    ],
+    ["Checkpoint", checkpointPosition === 0 ? "no shared checkpoint yet" : `at entry ${checkpointPosition}`],
   ]);
   for (const { name, unfit } of servers)
-    if (unfit !== undefined) out.note(shownLine(`${name} cannot lead well: ${unfit}.`));
-  if (servers.length === 1) out.note("No other server follows: nobody takes over when this one dies.");
+    if (unfit !== undefined) out.note(shownLine(`${name} is unfit to be the leader: ${unfit}.`));
+  if (servers.length === 1)
+    out.note("The cluster has no followers. No server can take over if the leader fails.");
 }

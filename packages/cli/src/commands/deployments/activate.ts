@@ -4,15 +4,15 @@ import { showChanges } from "../../shared/deployment-view.ts";
 
 export const activate: Command = defineCommand({
   description:
-    "New calls of its services go to this deployment again, for example because the newer one is broken. What runs stays where it " +
-    'is, unless it fits and its handler has versioning "newest" there. The handlers have to be reachable. services rollback moves what runs too.',
-  args: [{ name: "deployment", help: "id, or its first characters (dp_1…)" }],
+    "Routes new calls back to this deployment, for example because a newer one is broken. The deployment must be reachable. In-flight invocations " +
+    'move only if they are compatible and their handler has versioning "newest" in this deployment. To move the others too, use services rollback.',
+  args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
   options: {
-    breaking: { type: "boolean", help: "allow handlers to disappear that only the newer deployment has" },
-    "dry-run": { type: "boolean", help: "show what would change, and change nothing" },
+    breaking: { type: "boolean", help: "allow removing handlers that exist only in the newer deployment" },
+    "dry-run": { type: "boolean", help: "show the changes without applying them" },
     ...changeOptions,
   },
-  examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "back to an earlier version" }],
+  examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "switch back to an earlier version" }],
   async run({ args, options, out, environment }) {
     const response = await connectTo(options, environment).admin.deployments.activate(args[0] ?? "", {
       ...(options.breaking ? { breaking: true } : {}),
@@ -20,7 +20,7 @@ export const activate: Command = defineCommand({
     });
     out.result(response, () => {
       const { deployment, dryRun, changes } = response;
-      out.print(`New calls ${dryRun ? "would go" : "go"} to ${deployment?.id ?? args[0]}`);
+      out.print(`New calls ${dryRun ? "would be" : "are now"} routed to ${deployment?.id ?? args[0]}`);
       showChanges(changes, out);
     });
   },

@@ -3,12 +3,12 @@ import { connectTo } from "../../shared/connect-to.ts";
 import { showDeployment } from "../../shared/deployment-view.ts";
 
 export const describe: Command = defineCommand({
-  args: [{ name: "deployment", help: "id, or its first characters (dp_1…)" }],
+  args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
   options: connectionOptions,
   examples: [
     {
       line: "holdfast deployments describe dp_1cPQ",
-      help: "its services, and the number of invocations that still use it",
+      help: "show its services and the number of invocations that still use it",
     },
   ],
   async run({ args, options, out, environment }) {

@@ -12,23 +12,22 @@ export const list: Command = defineCommand({
   args: [],
   options: connectionOptions,
   examples: [
-    { line: "holdfast deployments list", help: "all deployments" },
+    { line: "holdfast deployments list", help: "list all deployments" },
     {
       line: `holdfast deployments list --json | jq -r '.[] | select(.status == "drained") | .id'`,
-      help: "those that can be removed",
+      help: "list the deployments that can be removed",
     },
   ],
   async run({ options, out, environment }) {
     const deployments = await connectTo(options, environment).admin.deployments.list();
-    const none =
-      "There are no deployments. Register one: holdfast deployments register http://localhost:9080";
+    const none = "No deployments found. To register one: holdfast deployments register http://localhost:9080";
     const columns: ReadonlyArray<ItemColumn<DeploymentInfo>> = [
       ["ID", ({ id }) => id],
       ["STATUS", statusCell],
       ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
       ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
       ...(deployments.some(({ release }) => release !== undefined) ? [RELEASE_COLUMN] : []),
-      ["URL", ({ url }) => url ?? "(in the server)", "shrinks"],
+      ["URL", ({ url }) => url ?? "(in-process)", "shrinks"],
       [
         "SERVICES",
         ({ services }) => services.map((each) => `${each.name} r${each.revision}`).join(", "),
@@ -39,7 +38,9 @@ export const list: Command = defineCommand({
       out.list(deployments, columns, none);
       for (const { id, status, activeInvocations: open } of deployments)
         if (status === "draining")
-          out.note(`${id} drains: ${open} open ${open === 1 ? "invocation needs" : "invocations need"} it.`);
+          out.note(
+            `${id} is draining: ${open} in-flight ${open === 1 ? "invocation still uses" : "invocations still use"} it.`,
+          );
     });
   },
 });

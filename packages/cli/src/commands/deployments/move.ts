@@ -5,23 +5,25 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const move: Command = defineCommand({
   description:
-    "For invocations that cannot go on at the old address. The same handlers have to be served at the new one: another version of " +
-    "them is registered as a deployment of its own.",
+    "Use this when invocations cannot continue at the old URL. The new URL must serve the same handlers. " +
+    "Register a different version as a separate deployment instead.",
   args: [
-    { name: "deployment", help: "id, or its first characters (dp_1…)" },
-    { name: "url", help: "the new address" },
+    { name: "deployment", help: "deployment ID or ID prefix (dp_1…)" },
+    { name: "url", help: "the new URL" },
   ],
   options: {
-    "dry-run": { type: "boolean", help: "only check what is served there" },
+    "dry-run": { type: "boolean", help: "check the new URL without changing the deployment" },
     ...changeOptions,
   },
-  examples: [{ line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "to another host" }],
+  examples: [
+    { line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "move to another host" },
+  ],
   async run({ args, options, out, environment }) {
     const { deployments } = connectTo(options, environment).admin;
     const isTrial = options["dry-run"];
     const moved = await deployments.move(args[0] ?? "", args[1] ?? "", isTrial ? { dryRun: true } : {});
     out.result(moved, () =>
-      out.print(`${moved.id} ${isTrial ? "can be" : "is now"} reached at ${shownLine(moved.url ?? "")}`),
+      out.print(`${moved.id} ${isTrial ? "can be moved" : "moved"} to ${shownLine(moved.url ?? "")}`),
     );
   },
 });

@@ -8,41 +8,41 @@ import { readHeaders, readPairs } from "../../shared/read-option.ts";
 import { registerChecked } from "../../shared/registration-check.ts";
 
 const CODE_NOTE =
-  "The server compares handlers and their options, not code. If the code at this address is new, it is in use already, also for " +
-  "invocations under way. To keep those on the old code, give each version an address of its own.";
+  "The server compares handlers and their options, not code. Any new code at this URL is already in use, including by " +
+  "in-flight invocations. To keep them on the old code, give each version its own URL.";
 
 export const register: Command = defineCommand({
   description:
-    "Asks the address which services it serves, and replays the open invocations against that code. New invocations of these services " +
-    'go there. Open ones stay on their deployment, unless they fit and their handler has versioning "newest". Registering the same ' +
-    "address again changes nothing, so a start script can do it each time. To go back to an older deployment, activate it.",
-  args: [{ name: "url", help: "address at which the SDK's serve() listens, e.g. http://localhost:9080" }],
+    "Discovers the services at the URL and replays in-flight invocations against their code. New invocations of these services are routed " +
+    'to the URL. In-flight invocations stay on their deployment, unless they are compatible and their handler has versioning "newest". Registering the same ' +
+    "URL again has no effect, so it is safe in a startup script. To return to an older deployment, use deployments activate.",
+  args: [{ name: "url", help: "URL on which the SDK's serve() listens, e.g. http://localhost:9080" }],
   options: {
     release: { type: "string", value: "NAME", help: "name of the release, such as a version or Git commit" },
-    force: { type: "boolean", short: "f", help: "replace what is registered for this address" },
-    breaking: { type: "boolean", help: "allow handlers to disappear, and services to change their kind" },
-    "dry-run": { type: "boolean", help: "show what would change, and change nothing" },
+    force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
+    breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
+    "dry-run": { type: "boolean", help: "show the changes without applying them" },
     header: {
       type: "string",
       value: "NAME:VALUE",
       multiple: true,
-      help: "send this header with every request to the address",
+      help: "send this header with every request to the deployment",
     },
     metadata: {
       type: "string",
       value: "NAME=VALUE",
       multiple: true,
-      help: "store this with the deployment",
+      help: "metadata to store with the deployment",
     },
-    "no-check": { type: "boolean", help: "do not replay the open invocations against this code first" },
+    "no-check": { type: "boolean", help: "skip the replay check of in-flight invocations" },
     ...changeOptions,
   },
   examples: [
-    { line: "holdfast deployments register http://localhost:9080", help: "a service on this machine" },
-    { line: "holdfast deployments register http://shop-v43:9080 --dry-run", help: "what would change?" },
+    { line: "holdfast deployments register http://localhost:9080", help: "register a local service" },
+    { line: "holdfast deployments register http://shop-v43:9080 --dry-run", help: "preview the changes" },
     {
       line: "holdfast deployments register https://shop-v43.internal --release v43",
-      help: "a separate address for each version",
+      help: "use a separate URL for each version",
     },
   ],
   async run({ args, options, out, environment }) {

@@ -7,17 +7,24 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const remove: Command = defineCommand({
   description:
-    "Refused (exit code 4) while new calls go to the deployment, or invocations are bound to it. With --force, such calls are " +
-    "refused from then on, and such invocations pause when they next need it: resume them on another deployment.",
-  args: [{ name: "deployment", help: "id, or its first characters (dp_1…)" }],
+    "Fails with exit code 4 if the deployment receives new calls or has pinned invocations. With --force, new calls are " +
+    "rejected, and pinned invocations pause at their next attempt. Resume them on another deployment.",
+  args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
   options: {
-    force: { type: "boolean", short: "f", help: "remove it even if it is in use; asks first" },
+    force: {
+      type: "boolean",
+      short: "f",
+      help: "remove the deployment even if it is in use, after confirmation",
+    },
     ...confirmOption,
     ...changeOptions,
   },
   examples: [
-    { line: "holdfast deployments remove dp_1cPQ", help: "one that is drained" },
-    { line: "holdfast deployments remove dp_1cPQ --force -y", help: "one that will never come back" },
+    { line: "holdfast deployments remove dp_1cPQ", help: "remove a drained deployment" },
+    {
+      line: "holdfast deployments remove dp_1cPQ --force -y",
+      help: "remove a deployment that is permanently offline",
+    },
   ],
   async run({ args, options, out, environment }) {
     const { deployments } = connectTo(options, environment).admin;
@@ -25,7 +32,7 @@ export const remove: Command = defineCommand({
     // Scripts need --yes if invocations are still bound to the deployment. If it only serves new calls, --force is enough.
     const asks = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
     const inUse = asks ? await removeUnforced(deployments, id) : undefined;
-    if (inUse !== undefined && !(await out.confirm(`${shownLine(inUse)}. Remove it now?`)))
+    if (inUse !== undefined && !(await out.confirm(`${shownLine(inUse)}. Remove it anyway?`)))
       return ExitCode.failed;
     if (!asks || inUse !== undefined) await deployments.remove(id, options.force ? { force: true } : {});
     out.result({ id, removed: true, invocationsLeft: activeInvocations }, () => out.print(`${id} removed`));

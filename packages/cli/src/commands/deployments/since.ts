@@ -6,15 +6,15 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const since: Command = defineCommand({
   description:
-    "Replays the open invocations against the newest code, and counts those for which a name is false. When none is left, delete " +
-    "the call and keep its new branch. A name outside of a handler's own text is listed only while an open invocation has reached it.",
+    "Replays in-flight invocations against the newest code, and counts those for which each ctx.since call returns false. When the count is zero, delete " +
+    "the call and keep the new branch. A call outside the handler's own function is listed only if an in-flight invocation has reached it.",
   args: [],
   options: connectionOptions,
   examples: [
-    { line: "holdfast deployments since", help: "which can be deleted?" },
+    { line: "holdfast deployments since", help: "list all names and their status" },
     {
       line: "holdfast deployments since --json | jq -r '.[] | select(.neededBy + .cannotTell == 0) | .name'",
-      help: "only those",
+      help: "list only the names that can be deleted",
     },
   ],
   async run({ options, out, environment }) {
@@ -26,9 +26,9 @@ export const since: Command = defineCommand({
           ["NAME", ({ name }) => name],
           ["STATE", stateCell],
           ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
-          ["FOR EXAMPLE", ({ examples }) => examples[0]],
+          ["EXAMPLE", ({ examples }) => examples[0]],
         ],
-        "No open invocation needs a name of ctx.since, and no handler has one in its own text.",
+        "No ctx.since names found in handler functions or in-flight invocations.",
       ),
     );
   },

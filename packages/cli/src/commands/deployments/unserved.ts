@@ -6,13 +6,16 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const unserved: Command = defineCommand({
   description:
-    "Their deployment was removed or cannot be reached, their handler is gone, or the code at their address does not fit their journal. " +
-    "Nothing of them is lost.",
+    "An invocation is listed if its deployment was removed or is unreachable, its handler no longer exists, or the code is incompatible with its journal. " +
+    "No progress is lost.",
   args: [],
   options: connectionOptions,
   examples: [
-    { line: "holdfast deployments unserved", help: "by cause, each with its way out" },
-    { line: "holdfast deployments unserved --json | jq -r '.groups[].invocations[].id'", help: "their ids" },
+    { line: "holdfast deployments unserved", help: "group by cause, with suggested fixes" },
+    {
+      line: "holdfast deployments unserved --json | jq -r '.groups[].invocations[].id'",
+      help: "print only the invocation IDs",
+    },
   ],
   async run({ options, out, environment }) {
     const report = await connectTo(options, environment).admin.deployments.unserved();

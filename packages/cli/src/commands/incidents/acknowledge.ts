@@ -5,16 +5,23 @@ import { ID_ARGUMENT, showIncident } from "./incident-view.ts";
 
 export const acknowledge: Command = defineCommand({
   description:
-    "Records that you are handling the incident. It needs attention again if it gets worse. An incident that cannot resolve " +
+    "Records that you are handling the incident. If the incident gets worse, it needs attention again. An incident that cannot resolve " +
     "automatically, such as a failed undo step, is closed.",
   args: [ID_ARGUMENT],
   options: {
-    note: { type: "string", value: "TEXT", help: "shown with the incident, and kept in the audit log" },
+    note: {
+      type: "string",
+      value: "TEXT",
+      help: "note to show with the incident and record in the audit log",
+    },
     calls: { type: "string", value: "N", help: "do not close the incident if it now has more than N calls" },
     ...changeOptions,
   },
   examples: [
-    { line: 'holdfast incidents acknowledge inc_1bcde --note "refunded manually"', help: "with a note" },
+    {
+      line: 'holdfast incidents acknowledge inc_1bcde --note "refunded manually"',
+      help: "acknowledge with a note",
+    },
   ],
   async run({ args: [id = ""], options, out, environment }) {
     const { note, calls } = options;
@@ -28,10 +35,12 @@ export const acknowledge: Command = defineCommand({
 
 export const unacknowledge: Command = defineCommand({
   description:
-    "The incident needs attention again. If the acknowledgement closed the incident, it is reopened.",
+    "Marks the incident as needing attention again. If the acknowledgement closed the incident, it is reopened.",
   args: [ID_ARGUMENT],
   options: changeOptions,
-  examples: [{ line: "holdfast incidents unacknowledge inc_1bcde", help: "hand it back to the team" }],
+  examples: [
+    { line: "holdfast incidents unacknowledge inc_1bcde", help: "hand the incident back to the team" },
+  ],
   async run({ args: [id = ""], options, out, environment }) {
     const incident = await connectTo(options, environment).admin.unacknowledgeIncident(id);
     out.result(incident, () => showIncident(incident, out));

@@ -11,12 +11,14 @@ export const describe: Command = defineCommand({
     "Shows an open or resolved incident. For failed undo steps, it lists the calls that need manual repair.",
   args: [ID_ARGUMENT],
   options: connectionOptions,
-  examples: [{ line: "holdfast incidents describe inc_1bcde", help: "which refunds failed?" }],
+  examples: [
+    { line: "holdfast incidents describe inc_1bcde", help: "show an incident and its affected calls" },
+  ],
   async run({ args: [id], options, out, environment }) {
     const { open, healed } = await connectTo(options, environment).admin.incidents();
     const incident = [...open, ...healed].find((one) => one.id === id);
     if (incident === undefined) {
-      throw new CliError("incident-not-found", `There is no incident "${id}"`, {
+      throw new CliError("incident-not-found", `Incident "${id}" not found`, {
         exitCode: ExitCode.notFound,
         hint: errorCatalogue["incident-not-found"].hint,
       });

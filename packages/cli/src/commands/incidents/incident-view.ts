@@ -12,7 +12,7 @@ import {
 import type { ArgumentSpec } from "../../command.ts";
 import type { Output } from "../../output/output.ts";
 
-export const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "the id of the incident: inc_…" };
+export const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "incident ID (inc_…)" };
 
 export function sentence(text: string, out: Output): string {
   return shownLine(withClockTimes(text, out.now));
@@ -48,13 +48,13 @@ export function showIncident(incident: Incident, out: Output, isComplete = false
       invocations.length > 1 && !isComplete ? `holdfast incidents describe ${id}` : undefined,
     ],
     [
-      seen === "" ? "Acknowledge" : "Close it when it is repaired",
+      seen === "" ? "Acknowledge" : "Close after repair",
       isOpen ? `holdfast incidents acknowledge ${id}${seen}` : undefined,
     ],
   ];
   for (const [name, text] of lines)
     if (text !== undefined) out.print(`  ${out.paint("dim", shownLine(`${name}:`))} ${shownLine(text)}`);
   if (!isComplete || invocations.length === 0) return;
-  out.heading(invocations.length < calls ? `The first ${invocations.length} of ${calls} calls` : "Calls");
+  out.heading(invocations.length < calls ? `First ${invocations.length} of ${calls} calls` : "Calls");
   for (const invocation of invocations) out.print(`  ${shownLine(invocation)}`);
 }

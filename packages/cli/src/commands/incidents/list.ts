@@ -9,16 +9,16 @@ const RESOLVED_SHOWN = 5;
 
 export const list: Command = defineCommand({
   description:
-    "Shows the same incidents as the console's overview, worst first, with times in this machine's zone. The exit code is 1 if an " +
+    "Shows the same incidents as the console's overview, most severe first, with times in the local time zone. The exit code is 1 if an " +
     "incident needs attention, and 0 if all open incidents are acknowledged or have low priority.",
   args: [],
   options: {
-    all: { type: "boolean", help: "also show low-priority incidents in full, and all resolved ones" },
+    all: { type: "boolean", help: "show low-priority incidents in full, and all resolved incidents" },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast incidents list", help: "what needs attention now?" },
-    { line: "holdfast incidents list --all", help: "what happened last night?" },
+    { line: "holdfast incidents list", help: "list the incidents that need attention" },
+    { line: "holdfast incidents list --all", help: "include all resolved and low-priority incidents" },
   ],
   async run({ options, out, environment }) {
     const report = await connectTo(options, environment).admin.incidents();

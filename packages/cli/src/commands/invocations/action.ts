@@ -17,7 +17,7 @@ export function actionCommand(name: InvocationAction): Command {
   if (!isBulk) {
     return defineCommand({
       description,
-      args: [{ name: "id", help: "id of the invocation, or its first characters (inv_1…)" }],
+      args: [{ name: "id", help: "invocation ID or ID prefix (inv_1…)" }],
       options: { ...own, ...changeOptions },
       examples,
       run: async (context) => {

@@ -20,17 +20,23 @@ export const compare: Command = defineCommand({
     { name: "invocation", help: ONE_HELP },
     {
       name: "other",
-      help: "the one to compare it with; default: the one that it was restarted from",
+      help: "the invocation to compare with; default: the one that it was restarted from",
       optional: true,
     },
   ],
   options: {
-    all: { type: "boolean", help: "also show the steps that do not differ" },
+    all: { type: "boolean", help: "also show identical steps" },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast invocations compare inv_1bcDe", help: "with the run before it" },
-    { line: "holdfast invocations compare inv_1bcDe inv_1xyZa --all", help: "all steps of two runs" },
+    {
+      line: "holdfast invocations compare inv_1bcDe",
+      help: "compare a restarted invocation with the original",
+    },
+    {
+      line: "holdfast invocations compare inv_1bcDe inv_1xyZa --all",
+      help: "show all steps of two invocations",
+    },
   ],
   async run({ args: [id = "", given], options, out, environment }) {
     const client = connectTo(options, environment);
@@ -40,7 +46,9 @@ export const compare: Command = defineCommand({
     const named = await read(id);
     const before = given ?? named.restartedFrom;
     if (before === undefined)
-      throw usageError(`${named.id} is no restart: give a second id to compare it with`);
+      throw usageError(
+        `${named.id} is not a restart of another invocation: specify a second ID to compare it with`,
+      );
     const other = await read(before);
     // The older run comes first.
     const [first, second] = given === undefined ? [other, named] : [named, other];
@@ -56,7 +64,8 @@ export const compare: Command = defineCommand({
           ["Status", statusCell(run)],
         ]);
       out.print();
-      if (shown.length === 0) out.print(`None of ${steps.length} steps differs.`);
+      if (shown.length === 0)
+        out.print(`No differences in ${steps.length} ${steps.length === 1 ? "step" : "steps"}.`);
       else {
         const columns = [
           { title: "STEP", shrinks: true },

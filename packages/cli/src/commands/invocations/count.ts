@@ -20,19 +20,31 @@ export const count: Command = defineCommand({
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast invocations count", help: "how many there are in each status" },
-    { line: "holdfast invocations count --by reason", help: "what open work waits for" },
-    { line: "holdfast invocations count --by service --status paused", help: "where work stands still" },
-    { line: "holdfast invocations count --by tag:customer --status queued", help: "whose calls wait" },
-    { line: "holdfast invocations count --by handler --result failure --after 1h", help: "what fails now" },
+    { line: "holdfast invocations count", help: "count the invocations in each status" },
+    {
+      line: "holdfast invocations count --by reason",
+      help: "show what in-flight invocations are waiting for",
+    },
+    {
+      line: "holdfast invocations count --by service --status paused",
+      help: "count paused invocations by service",
+    },
+    {
+      line: "holdfast invocations count --by tag:customer --status queued",
+      help: "count queued calls by customer",
+    },
+    {
+      line: "holdfast invocations count --by handler --result failure --after 1h",
+      help: "count failures in the last hour by handler",
+    },
   ],
   async run({ args, options, out, environment }) {
     const by = groupingOf(options.by ?? "status");
     const client = connectTo(options, environment);
     const selection = await selectionOf(args, options, { client, now: out.now });
     if (selection.kind === "ids")
-      throw usageError("A single invocation needs no counting", {
-        hint: `Give ${ADDRESS_HELP.slice(ADDRESS_HELP.indexOf("service"))}.`,
+      throw usageError("Invocations cannot be counted by ID", {
+        hint: `Specify ${ADDRESS_HELP.slice(ADDRESS_HELP.indexOf("service"))}.`,
       });
     await showWhile(options.watch, { client, out }, async () => {
       const counts = await client.admin.invocations.count(by, selection.filter);
@@ -45,9 +57,9 @@ export const count: Command = defineCommand({
           );
         const { total, distinct } = counts;
         const values =
-          distinct === undefined ? "" : `, with ${distinct} ${distinct === 1 ? "value" : "values"}`;
-        const cut = (distinct ?? 0) > rows.length ? ", of which these are the most frequent" : "";
-        out.note(total === 0 ? "No invocation matches." : `${total} in all${values}${cut}`);
+          distinct === undefined ? "" : `, ${distinct} distinct ${distinct === 1 ? "value" : "values"}`;
+        const cut = (distinct ?? 0) > rows.length ? " (most frequent shown)" : "";
+        out.note(total === 0 ? "No matching invocations." : `${total} total${values}${cut}`);
       });
     });
   },
@@ -59,7 +71,7 @@ function groupingOf(text: string): CountedBy {
   if (by !== undefined) return by;
   throw usageError(`Invocations cannot be counted by "${text}"`, {
     meant: { word: text, candidates: COUNTED_BY },
-    hint: `Write one of ${COUNTED_BY.join(", ")}, or for a tag ${BY_TAG}${text}.`,
+    hint: `Use one of ${COUNTED_BY.join(", ")}, or ${BY_TAG}${text} to count by tag.`,
   });
 }
 

@@ -45,22 +45,23 @@ export const describe: Command = defineCommand({
     entry: {
       type: "string",
       value: "N",
-      help: "print only the whole value or failure of this entry of the journal",
+      help: "print only the full value or failure of this journal entry",
     },
     ...watchOption,
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast invocations describe inv_1bcDe", help: "what it waits for, and what it has done" },
-    { line: "holdfast invocations describe deploy/shop@42/run", help: "the newest run of a workflow" },
-    { line: "holdfast invocations describe inv_1bcDe --json", help: "for scripts: everything that is known" },
+    { line: "holdfast invocations describe inv_1bcDe", help: "show the status and journal of an invocation" },
+    { line: "holdfast invocations describe deploy/shop@42/run", help: "show the latest run of a workflow" },
+    { line: "holdfast invocations describe inv_1bcDe --json", help: "for scripts: all details as JSON" },
   ],
   async run({ args: [given = ""], options, out, environment }) {
     const client = connectTo(options, environment);
     const { invocations } = client.admin;
     const invocation = await oneInvocation(given, { client, out });
     if (options.entry !== undefined) {
-      if (!/^\d+$/.test(options.entry)) throw usageError("--entry takes the number of an entry, from 0");
+      if (!/^\d+$/.test(options.entry))
+        throw usageError("--entry must be a journal entry number (0 or greater)");
       printPayload(await invocations.payload(invocation, Number(options.entry)), out);
       return;
     }
@@ -116,7 +117,7 @@ async function auditOf({ admin }: Client, id: string): Promise<readonly AuditEnt
 function printPayload(bytes: Uint8Array, out: Output): void {
   const isText = isUtf8(bytes);
   const text = Buffer.from(bytes).toString(isText ? "utf8" : "base64");
-  if (!isText) out.note("It is no text, and is printed in base64.");
+  if (!isText) out.note("The value is binary and is printed as base64.");
   out.printText(text);
 }
 
@@ -141,7 +142,7 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Started", fullTime(detail.startedAt, now)],
     ["Completed", fullTime(detail.completedAt, now)],
     ["Time", timeText(detail, now)],
-    ["Kept until", fullTime(detail.retentionUntil, now)],
+    ["Retained until", fullTime(detail.retentionUntil, now)],
     ["Attempt", attempt > 0 ? `${attempt}${retries}` : undefined],
     ["Next retry", fullTime(detail.nextRetryAt, now)],
     ["Deployment", detail.deployment],
@@ -158,10 +159,10 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
     ["Idempotency key", detail.idempotencyKey],
     ["Restarted from", detail.restartedFrom],
     ["Restarted as", detail.restartedAs],
-    ["Cancel", detail.cancelRequested === true ? "requested" : undefined],
+    ["Cancellation", detail.cancelRequested === true ? "requested" : undefined],
     ...audit.map((entry) => ["Operator", auditText(entry, now)] as const),
-    ...waitsOf(detail).map((wait) => ["Waits for", waitText(wait, now)] as const),
-    ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} in all`],
+    ...waitsOf(detail).map((wait) => ["Waiting for", waitText(wait, now)] as const),
+    ["Waits", detail.waitingForCount === undefined ? undefined : `${detail.waitingForCount} total`],
     ["Failure", failureCell(detail.failure, detail)],
     ["Last failure", detail.failure === undefined ? failureCell(detail.lastFailure, detail, now) : undefined],
   ]);
@@ -186,9 +187,9 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
     case "restart":
       return `a restart of ${invokedBy.id}`;
     case "schedule":
-      return `the schedule ${invokedBy.name}`;
+      return `schedule ${invokedBy.name}`;
     case "outbox":
-      return `row ${invokedBy.row} of the outbox`;
+      return `outbox row ${invokedBy.row}`;
     case "ingress":
     case undefined:
       return "the ingress";
@@ -253,7 +254,7 @@ function showJournal(
 ): void {
   if (!journalKept) {
     out.print();
-    out.print(out.paint("dim", "The journal is no longer kept."));
+    out.print(out.paint("dim", "The journal is no longer retained."));
     return;
   }
   out.heading(`Journal (${journalEntries} ${journalEntries === 1 ? "entry" : "entries"})`);
@@ -266,7 +267,7 @@ function showJournal(
       { title: "#", align: "right" },
       { title: "COMMAND", align: "right" },
       { title: "TYPE" },
-      { title: "WHAT", shrinks: true },
+      { title: "DETAIL", shrinks: true },
       { title: "AT" },
       { title: "RESULT", shrinks: true },
     ],
@@ -286,10 +287,12 @@ function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
   if (failure !== undefined) return { text: failure.message, style: "red" };
   if (completed === false) {
     const failures =
-      stepFailures === undefined ? "" : `, failed ${stepFailures} times: ${lastStepFailure?.message}`;
+      stepFailures === undefined
+        ? ""
+        : `, failed ${stepFailures} ${stepFailures === 1 ? "time" : "times"}: ${lastStepFailure?.message}`;
     return hasEnded
       ? { text: `no result${failures}`, style: "dim" }
-      : { text: `open${failures}`, style: "yellow" };
+      : { text: `pending${failures}`, style: "yellow" };
   }
   if (value !== undefined) return previewText(value);
   return completedBy === undefined ? "" : `see ${completedBy}`;
@@ -319,7 +322,7 @@ function showEvents(events: readonly InvocationEvent[], out: Output): void {
   if (events.length === 0) return;
   out.heading("Events");
   const shown = events.slice(-EVENTS_SHOWN);
-  if (shown.length < events.length) out.print(out.paint("dim", `… ${events.length - shown.length} before`));
+  if (shown.length < events.length) out.print(out.paint("dim", `… ${events.length - shown.length} earlier`));
   const rows = shown.map(({ at, kind, detail, count }) => [
     relativeTime(at, out.now) ?? "",
     count === undefined ? kind : `${kind} ×${count}`,

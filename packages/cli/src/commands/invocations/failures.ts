@@ -13,21 +13,28 @@ const VALUES_SHOWN = 3;
 
 export const failures: Command = defineCommand({
   description:
-    "Groups failed invocations by what went wrong: those that have ended with a failure, and those that are tried again or paused. A " +
-    "group has the same message at the same step of the same handler, whatever ids, numbers, addresses and quoted values it names. NEW " +
-    "WITH is the deployment with which it began. list, restart and resume take a GROUP with --failure-group. " +
-    "The column of a tag says who is hit: how many values it has, and the most frequent.",
+    "Includes invocations that failed permanently, are being retried, or are paused. Failures are grouped by handler, step " +
+    "and message, ignoring IDs, numbers, addresses and quoted values. INTRODUCED BY is the deployment in which the failure first appeared. " +
+    "To select a group, pass its GROUP to list, restart or resume as --failure-group. " +
+    "Each tag column shows the number of affected values and the most frequent ones.",
   args: [{ name: "address", help: "service, or service/handler", optional: true }],
   options: {
-    after: { type: "string", value: "TIME", help: `since this time, or within the last: 2h; default ${DAY}` },
+    after: {
+      type: "string",
+      value: "TIME",
+      help: `only failures after this time, or newer than a duration such as 2h; default ${DAY}`,
+    },
     tag: filterOptions.tag,
     ...watchOption,
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast invocations failures", help: "what went wrong in the last 24 hours" },
-    { line: "holdfast invocations failures payments --after 1h", help: "of one service, in the last hour" },
-    { line: "holdfast invocations failures --tag customer=ada", help: "of one customer" },
+    { line: "holdfast invocations failures", help: "show failures from the last 24 hours" },
+    {
+      line: "holdfast invocations failures payments --after 1h",
+      help: "show one service's failures from the last hour",
+    },
+    { line: "holdfast invocations failures --tag customer=ada", help: "show one customer's failures" },
   ],
   async run({ args, options, out, environment }) {
     const client = connectTo(options, environment);
@@ -45,19 +52,19 @@ export const failures: Command = defineCommand({
 });
 
 function show({ items, completeSince, isOld }: FailureReport, out: Output): void {
-  if (items.length === 0) out.note("Nothing has failed in this time.");
+  if (items.length === 0) out.note("No failures in this period.");
   else {
     const tags = tagColumns(items);
     out.table(
       [
         { title: "COUNT", align: "right" },
-        { title: "OPEN", align: "right" },
-        { title: "WHERE", shrinks: true },
+        { title: "IN FLIGHT", align: "right" },
+        { title: "LOCATION", shrinks: true },
         { title: "MESSAGE", shrinks: true },
         ...tags.map((name) => ({ title: name.toUpperCase(), shrinks: true })),
         { title: "FIRST" },
-        { title: "NEWEST" },
-        { title: "NEW WITH" },
+        { title: "LATEST" },
+        { title: "INTRODUCED BY" },
         { title: "GROUP" },
       ],
       items.map((group) => [
@@ -75,9 +82,9 @@ function show({ items, completeSince, isOld }: FailureReport, out: Output): void
   }
   if (completeSince !== undefined)
     out.note(
-      `There are too many to count all: of those that have ended, only failures since ${completeSince}.`,
+      `Too many failures to count. Completed invocations are included only if they failed after ${completeSince}.`,
     );
-  if (isOld === true) out.note("The store cannot be written, so the newest failures are missing.");
+  if (isOld === true) out.note("The store is not writable, so the most recent failures are missing.");
 }
 
 /** Formats a tag's values, such as "ada" or "20: ada, bob, cy, …". */

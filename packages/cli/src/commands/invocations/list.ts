@@ -27,22 +27,28 @@ export const list: Command = defineCommand({
     order: {
       type: "string",
       value: "ORDER",
-      help: "desc, from the newest or longest on, or asc; texts begin with A by default",
+      help: "asc or desc; default: desc for times and durations, asc for text",
     },
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     all: { type: "boolean", short: "a", help: "show all matching invocations" },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast invocations list", help: "the newest invocations" },
-    { line: "holdfast invocations list --status paused,backing-off", help: "invocations that are stuck" },
+    { line: "holdfast invocations list", help: "list the most recent invocations" },
+    { line: "holdfast invocations list --status paused,backing-off", help: "list stuck invocations" },
     {
       line: "holdfast invocations list --reason decision --order asc",
-      help: "what waits for someone's decision",
+      help: "list invocations that are waiting for a promise or awakeable, oldest first",
     },
-    { line: "holdfast invocations list --sort duration --after 1d", help: "what took longest today" },
-    { line: "holdfast invocations list --tag customer=ada", help: "all of one customer" },
-    { line: "holdfast invocations list deploy/shop@42", help: "one key of an object or workflow" },
+    {
+      line: "holdfast invocations list --sort duration --after 1d",
+      help: "list the slowest invocations of the last 24 hours",
+    },
+    { line: "holdfast invocations list --tag customer=ada", help: "list one customer's invocations" },
+    {
+      line: "holdfast invocations list deploy/shop@42",
+      help: "list the invocations for one object or workflow key",
+    },
     {
       line: "holdfast invocations list --after 1h --result failure --json",
       help: "for scripts: one JSON object per line",
@@ -72,10 +78,10 @@ export const list: Command = defineCommand({
     if (out.isJson) return;
     if (shown === 0)
       out.note(
-        `No invocation matches.${await unknownService(client, selection)}${await unknownTag(client, selection)}`,
+        `No matching invocations.${await unknownService(client, selection)}${await unknownTag(client, selection)}`,
       );
     else showSummaries(rows, out, extras);
-    if (isCut) out.note("There are more: --limit N shows more, --all shows all.");
+    if (isCut) out.note("More invocations are available. Use --limit N or --all to show them.");
   },
 });
 
@@ -100,7 +106,7 @@ async function unknownService(client: Client, selection: Selection): Promise<str
   const names = (await client.admin.services.list()).map(({ name }) => name);
   if (names.includes(service)) return "";
   const meant = closestName(service, names);
-  return ` There is no service "${service}"${meant === undefined ? "." : `: did you mean "${meant}"?`}`;
+  return ` Service "${service}" not found.${meant === undefined ? "" : ` Did you mean "${meant}"?`}`;
 }
 
 /**
@@ -114,7 +120,7 @@ async function unknownTag(client: Client, selection: Selection): Promise<string>
   const unknown = wanted.find((name) => !names.includes(name));
   if (unknown === undefined) return "";
   const meant = closestName(unknown, names);
-  return ` holdfast tags list has no tag "${unknown}"${meant === undefined ? "." : `: did you mean "${meant}"?`}`;
+  return ` Tag "${unknown}" is not defined (see holdfast tags list).${meant === undefined ? "" : ` Did you mean "${meant}"?`}`;
 }
 
 /** Yields one more than the limit if possible, so that the caller knows whether the list is complete. */

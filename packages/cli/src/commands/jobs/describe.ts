@@ -5,13 +5,13 @@ import { fullTime } from "../../output/time.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const describe: Command = defineCommand({
-  args: [{ name: "job", help: "its id (bulk_…)" }],
+  args: [{ name: "job", help: "job ID (bulk_…)" }],
   options: connectionOptions,
   examples: [
-    { line: "holdfast jobs describe bulk_1cPQ", help: "how far it is, and what failed" },
+    { line: "holdfast jobs describe bulk_1cPQ", help: "show progress and failures" },
     {
       line: "holdfast jobs describe bulk_1cPQ --json | jq -r .failed[].id",
-      help: "what failed, for scripts",
+      help: "for scripts: print the IDs of the invocations for which the action failed",
     },
   ],
   async run({ args, options, out, environment }) {
@@ -20,11 +20,11 @@ export const describe: Command = defineCommand({
       out.fields([
         ["Job", job.id],
         ["Action", job.action],
-        ["Of all with", JSON.stringify(job.filter ?? {})],
-        ["Ordered by", job.by?.name ?? job.by?.role],
+        ["Filter", JSON.stringify(job.filter ?? {})],
+        ["Requested by", job.by?.name ?? job.by?.role],
         ["Reason", job.reason],
-        ["Begun", fullTime(job.startedAt, out.now)],
-        ["Ended", fullTime(job.finishedAt, out.now)],
+        ["Started", fullTime(job.startedAt, out.now)],
+        ["Finished", fullTime(job.finishedAt, out.now)],
         ["State", jobState(job)],
       ]);
       noteRest(job, out);

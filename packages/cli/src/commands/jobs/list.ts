@@ -6,14 +6,14 @@ import { connectTo } from "../../shared/connect-to.ts";
 export const list: Command = defineCommand({
   args: [],
   options: connectionOptions,
-  examples: [{ line: "holdfast jobs list", help: "those that run, and the last hundred that have ended" }],
+  examples: [{ line: "holdfast jobs list", help: "list running jobs and the last 100 finished jobs" }],
   async run({ options, out, environment }) {
     const jobs = await connectTo(options, environment).admin.invocations.bulkActions();
     const done = jobs.filter(({ dryRun }) => !dryRun);
     out.result(done, () =>
       out.list(done, [
         ["ID", ({ id }) => id],
-        ["BEGUN", ({ startedAt }) => relativeTime(startedAt, out.now)],
+        ["STARTED", ({ startedAt }) => relativeTime(startedAt, out.now)],
         ["BY", ({ by }) => by?.name ?? by?.role],
         ["ACTION", ({ action }) => action],
         ["STATE", jobState, "shrinks"],

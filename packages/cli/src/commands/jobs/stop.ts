@@ -3,10 +3,11 @@ import { jobState } from "../../invocations/job-state.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const stop: Command = defineCommand({
-  description: "What it has done stays done. The rest stays as it is.",
-  args: [{ name: "job", help: "its id (bulk_…)" }],
+  description:
+    "Actions that were already applied are not undone. The remaining invocations are left unchanged.",
+  args: [{ name: "job", help: "job ID (bulk_…)" }],
   options: changeOptions,
-  examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "it does nothing more" }],
+  examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "stop a running job" }],
   async run({ args, options, out, environment }) {
     const job = await connectTo(options, environment).admin.invocations.stopBulk(args[0] ?? "");
     out.result(job, () => out.print(`${job.id}: ${jobState(job)}`));

@@ -15,16 +15,16 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const exportJournals: Command = defineCommand({
   description:
-    "For holdfast check where the server cannot be reached. The file holds inputs, results and state, as text in which you can search. " +
-    "The current deployments replay every exported journal, so code outside of steps runs there. " +
+    "Use the export to run holdfast check without access to the server. The file contains inputs, results and state as plain text. " +
+    "The current deployments replay every exported journal, so their code outside steps runs. " +
     "The verdict is unknown for an invocation whose replay reads an omitted field.",
-  args: [{ name: "file", help: "the file to write; an earlier export there is replaced" }],
+  args: [{ name: "file", help: "the file to write; an existing export is overwritten" }],
   options: {
     omit: {
       type: "string",
       value: "FIELD",
       multiple: true,
-      help: "leave out the fields, headers and tags of this name, at any depth; several with commas",
+      help: "omit fields, headers and tags with these comma-separated names, at any depth",
     },
     ...filterOptions,
     ...changeOptions,
@@ -32,7 +32,7 @@ export const exportJournals: Command = defineCommand({
   examples: [
     {
       line: "holdfast journals export journals.jsonl --omit email,card",
-      help: "all open invocations, without two fields",
+      help: "export all in-flight invocations, omitting two fields",
     },
   ],
   async run({ args, options, out, environment }) {
@@ -61,10 +61,10 @@ export const exportJournals: Command = defineCommand({
     }
     const notFound = names.filter((name) => !omission.found.has(name));
     out.result({ file, invocations: count, omitted: [...omission.found], notFound }, () =>
-      out.print(`${shownLine(file)}: ${count} open ${count === 1 ? "invocation" : "invocations"}`),
+      out.print(`${shownLine(file)}: ${count} in-flight ${count === 1 ? "invocation" : "invocations"}`),
     );
     for (const name of notFound)
-      out.note(`No journal has a field "${shownLine(name)}". Give its name alone, without a path.`);
+      out.note(`No journal has a field "${shownLine(name)}". Specify only the field name, not a path.`);
   },
 });
 
@@ -100,12 +100,12 @@ function withoutValues(baseline: Baseline): Baseline {
  */
 async function requireReplaceable(file: string): Promise<void> {
   if (!existsSync(dirname(file))) {
-    const options = { exitCode: ExitCode.notFound, hint: "Create it first." };
-    throw new CliError("target-not-found", `There is no directory ${dirname(file)}`, options);
+    const options = { exitCode: ExitCode.notFound, hint: "Create the directory first." };
+    throw new CliError("target-not-found", `Directory not found: ${dirname(file)}`, options);
   }
   if (!existsSync(file) || (await isExport(file))) return;
   const options = { exitCode: ExitCode.conflict, hint: "Choose another name." };
-  throw new CliError("target-exists", `${file} exists already, and is no export of journals`, options);
+  throw new CliError("target-exists", `${file} already exists and is not a journal export`, options);
 }
 
 async function isExport(file: string): Promise<boolean> {

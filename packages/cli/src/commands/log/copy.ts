@@ -13,27 +13,34 @@ const URL_FORM = /^[a-z]+:\/\//i;
 
 export const copy: Command = defineCommand({
   description:
-    "Work that is under way goes on at the new place, and the old one refuses to start. Stop the server of a directory before you copy " +
-    "it. The servers of a shared log go on until the copy has everything, and stop then. docs/operations/high-availability.md says what to expect.",
+    "In-flight invocations continue at the destination, and servers can no longer start from the source. If the source is a directory, stop its server " +
+    "first. Servers on a shared log keep running until the copy is complete, and then stop. See docs/operations/high-availability.md.",
   args: [
-    { name: "from", help: "a data directory, or the address of a shared log" },
-    { name: "to", help: "the other one of both" },
+    { name: "from", help: "source: a data directory or the URL of a shared log" },
+    { name: "to", help: "destination: a shared log if the source is a directory, otherwise a directory" },
   ],
   options: {},
   examples: [
     {
       line: "holdfast log copy ./data postgres://db/holdfast",
-      help: "into a log that several servers share",
+      help: "move a data directory to a shared log",
     },
-    { line: "holdfast log copy postgres://db/holdfast ./data", help: "back into a directory" },
+    {
+      line: "holdfast log copy postgres://db/holdfast ./data",
+      help: "move a shared log to a data directory",
+    },
   ],
   async run({ args, out, environment }) {
     const [from = "", to = ""] = args;
     if (URL_FORM.test(from) === URL_FORM.test(to)) {
-      throw new CliError("usage", "One of both has to be a directory, and the other one an address", {
-        exitCode: ExitCode.usage,
-        hint: "holdfast log copy --help has examples.",
-      });
+      throw new CliError(
+        "usage",
+        "One argument must be a directory, and the other must be the URL of a shared log",
+        {
+          exitCode: ExitCode.usage,
+          hint: "Run holdfast log copy --help for examples.",
+        },
+      );
     }
     const isToShared = URL_FORM.test(to);
     const directory = resolve(environment.directory, isToShared ? from : to);
@@ -45,9 +52,9 @@ export const copy: Command = defineCommand({
     try {
       const { position } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
       out.result({ from: shownAddress(from), to: shownAddress(to), position }, () => {
-        out.print("Everything is there.");
+        out.print("Copy complete.");
         const place = isToShared ? `--log ${shellQuoted(shownAddress(to))}` : `--data ${to}`;
-        out.print(`Go on with: holdfast serve ${shownLine(place)}`);
+        out.print(`To start the server: holdfast serve ${shownLine(place)}`);
       });
     } catch (error) {
       throw startFailure(error, directory);

@@ -14,14 +14,14 @@ export const list: Command = defineCommand({
   args: [
     {
       name: "workflow",
-      help: `${OBJECT_HELP}; without it, every open promise and awakeable that an invocation waits for, the oldest first`,
+      help: `${OBJECT_HELP}; omit it to list all pending promises and awakeables that invocations are waiting for, oldest first`,
       optional: true,
     },
   ],
   options: promiseOptions,
   examples: [
-    { line: "holdfast promises list", help: "who waits for a decision" },
-    { line: "holdfast promises list deploy/shop@42", help: "the promises of a workflow run" },
+    { line: "holdfast promises list", help: "list pending promises and awakeables" },
+    { line: "holdfast promises list deploy/shop@42", help: "list the promises of a workflow run" },
   ],
   async run({ args, options, out, environment }) {
     const { admin } = connectTo(options, environment);
@@ -35,15 +35,15 @@ export const list: Command = defineCommand({
       const columns: ReadonlyArray<ItemColumn<PromiseInfo>> = [
         ["NAME", ({ name }) => name],
         ["STATUS", ({ status }) => statusCell(status)],
-        ["WHEN", ({ completedAt }) => relativeTime(completedAt, out.now)],
+        ["COMPLETED", ({ completedAt }) => relativeTime(completedAt, out.now)],
         ["VALUE", valueText, "shrinks"],
       ];
-      out.list(promises, columns, "There are no promises.");
+      out.list(promises, columns, "No promises found.");
       const [first] = promises.flatMap(({ unclaimedUntil }) => unclaimedUntil ?? []).toSorted();
       const until = relativeTime(first, out.now);
       if (until !== undefined)
         out.note(
-          `The workflow has not started. Settled promises are kept for it; the first one is deleted ${until}.`,
+          `The workflow has not started. Its settled promises are retained, and the first one expires ${until}.`,
         );
     });
   },
@@ -64,10 +64,12 @@ async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
   } while (cursor !== undefined);
   const columns: ReadonlyArray<ItemColumn<OpenDecision>> = [
     ["SINCE", ({ since }) => relativeTime(since, out.now)],
-    ["ENDS", ({ until }) => relativeTime(until, out.now)],
-    ["WAITS FOR", ({ promise, awakeable }) => promise ?? awakeable, "shrinks"],
+    ["TIMEOUT", ({ until }) => relativeTime(until, out.now)],
+    ["WAITING FOR", ({ promise, awakeable }) => promise ?? awakeable, "shrinks"],
     ["TARGET", ({ invocation }) => invocation.target, "shrinks"],
     ["ID", ({ invocation }) => invocation.id],
   ];
-  out.result(decisions, () => out.list(decisions, columns, "No invocation waits for a decision."));
+  out.result(decisions, () =>
+    out.list(decisions, columns, "No invocations are waiting for a promise or awakeable."),
+  );
 }

@@ -9,8 +9,11 @@ export const peek: Command = defineCommand({
   args: promiseArgs,
   options: promiseOptions,
   examples: [
-    { line: "holdfast promises peek deploy/shop@42 approval", help: "pending, resolved or rejected" },
-    { line: "holdfast promises peek deploy/shop@42 approval --json | jq .value.json", help: "its value" },
+    { line: "holdfast promises peek deploy/shop@42 approval", help: "show the status of a promise" },
+    {
+      line: "holdfast promises peek deploy/shop@42 approval --json | jq .value.json",
+      help: "print its value",
+    },
   ],
   async run({ args, options, out, environment }) {
     const { service, key, name } = promiseAddress(args);
@@ -26,7 +29,7 @@ export const peek: Command = defineCommand({
         ["Value", promise.value === undefined ? undefined : previewText(promise.value)],
         ["Failure", promise.failure?.message],
         ["Completed", fullTime(promise.completedAt, out.now)],
-        ["Kept until", fullTime(promise.unclaimedUntil, out.now)],
+        ["Retained until", fullTime(promise.unclaimedUntil, out.now)],
         ["Awaited by", promise.waiting.length > 0 ? promise.waiting.join(", ") : undefined],
       ]),
     );

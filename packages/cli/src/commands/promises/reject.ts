@@ -15,20 +15,21 @@ import {
 const REJECTION_CODE = 500;
 
 export const reject: Command = defineCommand({
-  description: "A promise is completed only once. If it already has another outcome, the exit code is 4.",
-  args: settledArgs({ name: "reason", help: "the message of the failure" }),
+  description:
+    "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
+  args: settledArgs({ name: "reason", help: "the error message" }),
   options: { ...promiseOptions, ...changeOptions },
   examples: [
     {
       line: `holdfast promises reject deploy/shop@42 approval "not before Monday"`,
-      help: "the workflow's await throws this message",
+      help: "make the workflow's await throw an error with this message",
     },
   ],
   async run({ args, options, out, environment }) {
     const { admin } = connectTo(options, environment);
     const awakeable = awakeableIn(args);
     const message = awakeable === undefined ? args[2] : awakeable.text;
-    if (message === undefined) throw usageError("The reason is missing");
+    if (message === undefined) throw usageError("A reason is required");
     if (awakeable !== undefined)
       return reportAwakeable(awakeable.id, await admin.settleAwakeable(awakeable.id).reject(message), out);
     const address = promiseAddress(args);

@@ -12,15 +12,16 @@ import {
 } from "../../shared/promise-address.ts";
 
 export const resolve: Command = defineCommand({
-  description: "A promise is completed only once. If it already has another outcome, the exit code is 4.",
+  description:
+    "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
   args: settledArgs({ name: "value", help: JSON_HELP }),
   options: { ...promiseOptions, ...changeOptions },
   examples: [
     {
       line: `holdfast promises resolve deploy/shop@42 approval '{"ok":true}'`,
-      help: "the workflow continues",
+      help: "resolve a workflow's promise",
     },
-    { line: `holdfast promises resolve sign_1bcDe… '"paid"'`, help: "an awakeable" },
+    { line: `holdfast promises resolve sign_1bcDe… '"paid"'`, help: "resolve an awakeable" },
   ],
   async run({ args, options, out, environment }) {
     const { admin } = connectTo(options, environment);

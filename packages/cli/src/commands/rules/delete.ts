@@ -4,10 +4,12 @@ import { handlerOption, patternArg, readPattern, shownName } from "../../shared/
 
 export const deleteRule: Command = defineCommand({
   description:
-    "Invocations that wait because of the rule start at once, unless a less specific rule then limits them.",
+    "Invocations that the rule was holding back start immediately, unless a less specific rule limits them.",
   args: [patternArg],
   options: { ...handlerOption, ...changeOptions },
-  examples: [{ line: "holdfast rules delete tenant-1", help: "the rule for all scopes applies to it again" }],
+  examples: [
+    { line: "holdfast rules delete tenant-1", help: "make the rule for all scopes apply to tenant-1 again" },
+  ],
   async run({ args, options, out, environment }) {
     const rule = await connectTo(options, environment).admin.limitRules.delete(
       readPattern(args[0], options.handler),

@@ -7,20 +7,20 @@ import { shownLimit } from "../../shared/limit-rule.ts";
 
 export const list: Command = defineCommand({
   description:
-    "A rule limits each matching scope separately, unless a more specific rule sets that limit too. One whose pattern begins with " +
-    "handler: is shared by all callers. SCOPES counts the scopes, or parts of them by limit key, in which invocations run or wait.",
+    "A rule limits each matching scope separately, unless a more specific rule sets the same limit. A rule whose pattern starts with " +
+    "handler: is shared by all callers. SCOPES is the number of scopes or limit keys with running or waiting invocations.",
   args: [],
   options: connectionOptions,
   examples: [
-    { line: "holdfast rules list", help: "limits, with the number of running and waiting invocations" },
+    { line: "holdfast rules list", help: "list rules with the number of running and waiting invocations" },
     {
       line: "holdfast rules list --json | jq '.[] | select(.waiting > 0)'",
-      help: "for scripts: limits that make invocations wait",
+      help: "for scripts: list rules that have waiting invocations",
     },
   ],
   async run({ options, out, environment }) {
     const rules = await connectTo(options, environment).admin.limitRules.list();
-    const none = "There are no rules: any number of invocations can run at the same time.";
+    const none = "No rules found. Any number of invocations can run concurrently.";
     const columns: ReadonlyArray<ItemColumn<LimitRuleUse>> = [
       ["PATTERN", ({ pattern }) => pattern],
       ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : shownLimit(rule))],

@@ -12,54 +12,67 @@ const limitOptions = {
   concurrency: {
     type: "string",
     value: "N",
-    help: "most invocations that run at the same time; 0 is a pause",
+    help: "maximum number of concurrent invocations; 0 pauses them",
   },
   rate: {
     type: "string",
     value: "N/TIME",
-    help: "most attempts that begin in a time, spread evenly: 100/1s, 5/m",
+    help: "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m",
   },
   burst: {
     type: "string",
     value: "N",
-    help: "most attempts that begin at once; default: those of a tenth of a second, at least 1",
+    help: "maximum number of attempts that start together; default: the rate per 100 ms, at least 1",
   },
-  weight: { type: "string", value: "N", help: "starts in a row when it has its turn, up to 100; default 1" },
-  unlimited: { type: "boolean", help: "no concurrency and no rate: an exception from a less specific rule" },
+  weight: {
+    type: "string",
+    value: "N",
+    help: "number of starts per round of fair scheduling, up to 100; default 1",
+  },
+  unlimited: { type: "boolean", help: "override the concurrency and rate limits of less specific rules" },
   refuse: {
     type: "boolean",
-    help: "with a limit of 0: callers get 503 with the description, instead of waiting",
+    help: "with a limit of 0, reject calls with 503 and the description instead of queuing them",
   },
   ...queueOptions,
 } as const;
 
 export const set: Command = defineCommand({
   description:
-    "Replaces the rule with this pattern, if there is one. It holds for what waits already; running attempts go on. A rule for scopes " +
-    "limits each of them separately, and the most specific one that sets a limit counts. A rule for a handler is shared by all " +
-    "callers, and their scopes take turns.",
+    "Replaces any existing rule with the same pattern. The rule also applies to waiting invocations, but does not interrupt running attempts. A scope rule " +
+    "limits each scope separately, and the most specific rule that sets a limit takes precedence. A handler rule is shared by all " +
+    "callers, and their scopes are served round-robin.",
   args: [patternArg],
   options: {
     ...handlerOption,
     ...limitOptions,
     description: { type: "string", value: "TEXT", help: "purpose of the rule" },
-    disabled: { type: "boolean", help: "keep the rule, but do not apply it" },
+    disabled: { type: "boolean", help: "keep the rule without applying it" },
     "expect-version": {
       type: "string",
       value: "N",
-      help: "refuse the change (exit code 4) if the rule no longer has this version, which list --json shows; 0: if it exists",
+      help: "fail with exit code 4 unless the rule has this version (see list --json); 0 means that the rule must not exist",
     },
     ...changeOptions,
   },
   examples: [
-    { line: "holdfast rules set '*' --concurrency 10", help: "ten in each scope" },
-    { line: "holdfast rules set tenant-1 --unlimited", help: "but no limit in this one" },
-    { line: "holdfast rules set 'tenant-2/*' --concurrency 2", help: "two for each limit key in a scope" },
+    {
+      line: "holdfast rules set '*' --concurrency 10",
+      help: "allow 10 concurrent invocations in each scope",
+    },
+    { line: "holdfast rules set tenant-1 --unlimited", help: "exempt one scope from that limit" },
+    {
+      line: "holdfast rules set 'tenant-2/*' --concurrency 2",
+      help: "allow 2 concurrent invocations for each limit key in a scope",
+    },
     {
       line: "holdfast rules set --handler 'mail/*' --rate 100/1s --burst 20 --concurrency 20",
-      help: "for all callers together, in fair turns between scopes",
+      help: "limit a service across all callers, shared fairly between scopes",
     },
-    { line: "holdfast rules set tenant-3 --weight 3", help: "three starts where other scopes get one" },
+    {
+      line: "holdfast rules set tenant-3 --weight 3",
+      help: "give one scope three times the share of the others",
+    },
   ],
   async run({ args, options, out, environment }) {
     const { description, disabled } = options;
@@ -91,7 +104,7 @@ function readLimits(options: ValuesOf<typeof limitOptions>): LimitRuleOptions {
   const isEmpty = Object.keys(limits).length === 0;
   if (unlimited ? (concurrency ?? rate) !== undefined : isEmpty) {
     throw usageError(
-      "A rule needs either a limit, such as --concurrency N or --rate N/TIME, or --unlimited",
+      "A rule requires either a limit (such as --concurrency N or --rate N/TIME) or --unlimited",
       {
         hint: "For example: --concurrency 10",
       },

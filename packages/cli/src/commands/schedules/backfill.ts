@@ -8,14 +8,14 @@ import { NAME_ARGUMENT, readOverlap, scheduleOptions } from "./schedule-options.
 
 export const backfill: Command = defineCommand({
   description:
-    "Runs the occurrences from --from to --to, both inclusive, one at a time. The occurrences follow from the current settings. " +
-    "Those that already ran are left out. If the history cannot show whether an occurrence ran, the command fails and starts nothing.",
+    "Runs the occurrences from --from to --to, inclusive, one at a time. The occurrences are computed from the current settings. " +
+    "Those that already ran are skipped. If the history does not show whether an occurrence ran, the command fails and starts nothing.",
   args: [NAME_ARGUMENT],
   options: {
     from: {
       type: "string",
       value: "TIME",
-      help: "start of the range: a time, a date in the schedule's zone, or this long ago: 3d",
+      help: "start of the range: a time, a date in the schedule's time zone, or a duration ago, e.g. 3d",
     },
     to: {
       type: "string",
@@ -34,7 +34,7 @@ export const backfill: Command = defineCommand({
   examples: [
     {
       line: "holdfast schedules backfill nightly --from 3d --dry-run",
-      help: "what did not run in the last three days?",
+      help: "list the occurrences of the last three days that did not run",
     },
     {
       line: "holdfast schedules backfill nightly --from 2026-03-01 --to 2026-03-31 --again",
@@ -43,7 +43,7 @@ export const backfill: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     if (options.from === undefined)
-      throw usageError("A backfill needs --from", { hint: "For example: --from 3d" });
+      throw usageError("A backfill requires --from", { hint: "For example: --from 3d" });
     const answer = await connectTo(options, environment).admin.schedules.backfill(args[0] ?? "", {
       from: boundOf(options.from, "--from", out.now),
       to: boundOf(options.to ?? "0s", "--to", out.now),
@@ -56,9 +56,7 @@ export const backfill: Command = defineCommand({
       const { times, leftOut } = answer;
       for (const time of times) out.print(time);
       const left =
-        leftOut === 0
-          ? ""
-          : `; ${leftOut} left out because they already ran or are waiting (--again runs them)`;
+        leftOut === 0 ? "" : `; ${leftOut} skipped as already run or waiting (use --again to include them)`;
       const verb = options["dry-run"] ? "would run" : "submitted";
       out.note(`${counted(times.length, "occurrence")} ${verb}${left}.`);
     });

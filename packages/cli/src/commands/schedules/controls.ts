@@ -10,11 +10,11 @@ import { showChanged } from "./schedule-view.ts";
 
 export const pause: Command = defineCommand({
   description:
-    "Its times are skipped until it is resumed, also those that wait. Runs that have begun go on. The schedule shows the text of --because.",
+    "Occurrences are skipped until the schedule is resumed, including those already waiting. Runs in progress continue. The schedule's status shows the --reason text.",
   args: [NAME_ARGUMENT],
   options: changeOptions,
   examples: [
-    { line: 'holdfast schedules pause nightly --because "the warehouse is moving"', help: "with a reason" },
+    { line: 'holdfast schedules pause nightly --reason "warehouse migration"', help: "pause with a reason" },
   ],
   async run({ args, options, out, environment }) {
     showChanged(out, await connectTo(options, environment).admin.schedules.pause(args[0] ?? ""));
@@ -22,25 +22,29 @@ export const pause: Command = defineCommand({
 });
 
 export const resume: Command = defineCommand({
-  description: "It goes on with its next time. schedules backfill runs those of the pause.",
+  description:
+    "The schedule continues with its next occurrence. To run the occurrences that were skipped during the pause, use schedules backfill.",
   args: [NAME_ARGUMENT],
   options: changeOptions,
-  examples: [{ line: "holdfast schedules resume nightly", help: "after a pause" }],
+  examples: [{ line: "holdfast schedules resume nightly", help: "resume a paused schedule" }],
   async run({ args, options, out, environment }) {
     showChanged(out, await connectTo(options, environment).admin.schedules.resume(args[0] ?? ""));
   },
 });
 
 export const run: Command = defineCommand({
-  description: "Prints the id of the invocation. A paused schedule runs too, and stays paused.",
+  description: "Prints the invocation ID. You can also run a paused schedule, which stays paused.",
   args: [NAME_ARGUMENT],
   options: {
-    overlap: { ...scheduleOptions.overlap, help: "instead of the schedule's rule for overlaps" },
+    overlap: { ...scheduleOptions.overlap, help: "override the schedule's overlap policy" },
     ...changeOptions,
   },
   examples: [
-    { line: "holdfast schedules run nightly", help: "now" },
-    { line: "holdfast schedules run nightly --overlap allow", help: "also beside a run that has not ended" },
+    { line: "holdfast schedules run nightly", help: "run immediately" },
+    {
+      line: "holdfast schedules run nightly --overlap allow",
+      help: "run even if an earlier run is still in progress",
+    },
   ],
   async run({ args, options, out, environment }) {
     const { schedules } = connectTo(options, environment).admin;
@@ -48,18 +52,18 @@ export const run: Command = defineCommand({
     if (time.outcome === "skipped" || time.outcome === "missed") {
       throw new CliError("schedule-not-run", `The run was ${scheduleOutcomeText(time)}`, {
         exitCode: ExitCode.conflict,
-        hint: "With --overlap queue it waits for an earlier run, and with --overlap allow it runs beside it.",
+        hint: "Use --overlap queue to wait for the earlier run, or --overlap allow to run concurrently.",
       });
     }
-    out.result(time, () => out.print(time.invocationId ?? "It waits for an earlier run."));
+    out.result(time, () => out.print(time.invocationId ?? "Queued: waiting for an earlier run."));
   },
 });
 
 export const deleteSchedule: Command = defineCommand({
-  description: "Its history goes with it. Runs that have begun go on.",
+  description: "Also deletes the schedule's history. Runs in progress continue.",
   args: [NAME_ARGUMENT],
   options: changeOptions,
-  examples: [{ line: "holdfast schedules delete sync.acme", help: "the customer has left" }],
+  examples: [{ line: "holdfast schedules delete sync.acme", help: "delete a customer's schedule" }],
   async run({ args, options, out, environment }) {
     const info = await connectTo(options, environment).admin.schedules.delete(args[0] ?? "");
     out.result({ ...info, removed: true }, () => out.print(shownLine(`${info.name} removed`)));

@@ -8,27 +8,27 @@ import { showPlanned, showSchedule } from "./schedule-view.ts";
 
 export const create: Command = defineCommand({
   description:
-    "Prints the meaning of the schedule and its next three times. Repeating the command with the same settings changes nothing.",
+    "Prints a description of the schedule and its next three occurrences. Repeating the command with the same settings has no effect.",
   args: [{ name: "name", help: 'letters, digits, "_", ".", ":", "@" and "-"' }, ...callArgs],
   options: {
     ...scheduleOptions,
-    paused: { type: "boolean", help: "create it paused, or pause it if it exists" },
-    replace: { type: "boolean", help: "take the place of a schedule with this name, and keep its history" },
-    "dry-run": { type: "boolean", help: "show its next times, and create nothing" },
+    paused: { type: "boolean", help: "create the schedule paused, or pause it if it exists" },
+    replace: { type: "boolean", help: "replace an existing schedule with this name, keeping its history" },
+    "dry-run": { type: "boolean", help: "show the next occurrences without creating the schedule" },
     ...changeOptions,
   },
   examples: [
     {
       line: `holdfast schedules create nightly --cron "0 2 * * *" --zone Europe/Berlin reports/nightly '{"full":true}'`,
-      help: "every night at two",
+      help: "run every night at 02:00",
     },
     {
       line: "holdfast schedules create sync.acme --every 15m --scope acme crm/sync",
-      help: "for one customer",
+      help: "run every 15 minutes for one customer",
     },
     {
       line: 'holdfast schedules create bills --cron "0 9 L * *" --dry-run bills/send',
-      help: "when would it run?",
+      help: "preview the next occurrences",
     },
   ],
   async run({ args, options, out, environment }) {
@@ -44,6 +44,6 @@ export const create: Command = defineCommand({
     });
     if (!options["dry-run"]) return showPlanned(out, info);
     out.result(info, () => showSchedule(out, info));
-    out.note("Nothing was created.");
+    out.note("Dry run: the schedule was not created.");
   },
 });

@@ -7,7 +7,7 @@ export const describe: Command = defineCommand({
   args: [NAME_ARGUMENT],
   options: connectionOptions,
   examples: [
-    { line: "holdfast schedules describe nightly", help: "did it run last night, and if not, why?" },
+    { line: "holdfast schedules describe nightly", help: "show recent outcomes and the next occurrences" },
   ],
   async run({ args, options, out, environment }) {
     const info = await connectTo(options, environment).admin.schedules.get(args[0] ?? "");

@@ -17,18 +17,18 @@ const LIMIT_DEFAULT = 100;
 const PAGE_MAX = 1_000;
 
 export const list: Command = defineCommand({
-  description: "First those that code declares, then the others, by name.",
-  args: [{ name: "prefix", help: "how the name begins", optional: true }],
+  description: "Schedules declared in code are listed first. Each group is sorted by name.",
+  args: [{ name: "prefix", help: "name prefix", optional: true }],
   options: {
-    service: { type: "string", value: "NAME", help: "only those that call this service" },
-    scope: { type: "string", value: "SCOPE", help: "only those with this scope" },
+    service: { type: "string", value: "NAME", help: "filter by target service" },
+    scope: { type: "string", value: "SCOPE", help: "filter by scope" },
     status: { type: "string", value: "STATUS", help: SCHEDULE_STATUSES.join(", ") },
-    missed: { type: "boolean", help: "only those that have missed a time" },
+    missed: { type: "boolean", help: "only schedules that have missed an occurrence" },
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast schedules list", help: "with the next time and the last outcome of each" },
+    { line: "holdfast schedules list", help: "list all schedules" },
     { line: "holdfast schedules list --missed --json", help: "for scripts: one JSON object per line" },
   ],
   async run({ args: [prefix], options, out, environment }) {
@@ -57,8 +57,8 @@ export const list: Command = defineCommand({
     if (out.isJson) return items.forEach((info) => out.jsonLine(info));
     const columns: ReadonlyArray<ItemColumn<ScheduleInfo>> = [
       ["NAME", ({ name }) => name],
-      ["CALLS", scheduleTargetText, "shrinks"],
-      ["WHEN", scheduleTimingText, "shrinks"],
+      ["TARGET", scheduleTargetText, "shrinks"],
+      ["TIMING", scheduleTimingText, "shrinks"],
       ["STATUS", scheduleStatusText, "shrinks"],
       ["NEXT", (info) => (info.status === "active" ? relativeTime(info.next[0], out.now) : undefined)],
       ["MISSED", ({ counts }) => counts.missed, "right"],
@@ -71,13 +71,13 @@ export const list: Command = defineCommand({
     out.list(
       items,
       columns,
-      Object.keys(filter).length > 0 ? "No schedule matches." : "There are no schedules.",
+      Object.keys(filter).length > 0 ? "No matching schedules." : "No schedules found.",
     );
     const warned = items.filter(({ warnings }) => warnings !== undefined).map(({ name }) => name);
     if (warned.length > 0)
       out.warnings([
-        `Check the times of ${warned.join(", ")}. For details, run: holdfast schedules describe NAME`,
+        `Check the timing of ${warned.join(", ")}. For details, run: holdfast schedules describe NAME`,
       ]);
-    if (cursor !== undefined) out.note("There are more: --limit N shows more.");
+    if (cursor !== undefined) out.note("More schedules are available. Use --limit N to show more.");
   },
 });

@@ -6,7 +6,7 @@ import { choiceOf } from "../../shared/read-option.ts";
 
 export const NAME_ARGUMENT: ArgumentSpec = {
   name: "name",
-  help: "name of the schedule, as schedules list shows it",
+  help: "schedule name, as shown by schedules list",
 };
 
 export const scheduleOptions = {
@@ -14,30 +14,30 @@ export const scheduleOptions = {
     type: "string",
     value: "EXPRESSION",
     multiple: true,
-    help: 'minute, hour, day, month and weekday, optionally after the second: "0 2 * * MON-FRI"',
+    help: 'cron expression with an optional leading seconds field, e.g. "0 2 * * MON-FRI"',
   },
-  every: { type: "string", value: "DURATION", help: "an interval instead: 90s, 15m" },
-  zone: { type: "string", value: "ZONE", help: "time zone of --cron: Europe/Berlin; default UTC" },
-  start: { type: "string", value: "TIME", help: "no time before this; intervals count from it" },
-  end: { type: "string", value: "TIME", help: "no time after this: 2030-01-31T08:00:00Z" },
-  jitter: { type: "string", value: "DURATION", help: "begin each run up to this much later" },
+  every: { type: "string", value: "DURATION", help: "fixed interval instead of --cron, e.g. 90s or 15m" },
+  zone: { type: "string", value: "ZONE", help: "time zone for --cron, e.g. Europe/Berlin; default UTC" },
+  start: { type: "string", value: "TIME", help: "start time of the schedule; intervals are counted from it" },
+  end: { type: "string", value: "TIME", help: "end time of the schedule, e.g. 2030-01-31T08:00:00Z" },
+  jitter: { type: "string", value: "DURATION", help: "delay each run by a random duration up to this value" },
   overlap: {
     type: "string",
     value: "RULE",
-    help: `if an earlier run has not ended: ${OVERLAPS.join(", ")}; default skip`,
+    help: `what to do if an earlier run is still in progress: ${OVERLAPS.join(", ")}; default skip`,
   },
   "catch-up": {
     type: "string",
     value: "DURATION",
-    help: "how late a time may still run; default a minute, and the newest however late",
+    help: "how late an occurrence may still run; by default one minute, but the most recent occurrence always runs",
   },
   "pause-on-failure": { type: "boolean", help: "pause the schedule when a run fails" },
   key: {
     type: "string",
     value: "KEY",
-    help: "key of the object; for a workflow, how the keys of its runs begin",
+    help: "object key, or the key prefix for workflow runs",
   },
-  scope: { type: "string", value: "SCOPE", help: "scope of its runs, e.g. a tenant" },
+  scope: { type: "string", value: "SCOPE", help: "scope of the runs, e.g. a tenant" },
   "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
   description: { type: "string", value: "TEXT", help: "purpose of the schedule" },
 } as const satisfies OptionSpecs;

@@ -41,25 +41,25 @@ export function showPlanned(out: Output, info: ScheduleInfo): void {
 export function showSchedule(out: Output, info: ScheduleInfo): void {
   const { ran, skipped, missed } = info.counts;
   const overridden =
-    info.overridden.length === 0 ? "" : `; an operator has set ${info.overridden.join(", ")}`;
+    info.overridden.length === 0 ? "" : `; overridden by an operator: ${info.overridden.join(", ")}`;
   out.fields([
     ["Name", info.name],
     ["Description", info.description],
     ["Status", scheduleStatusText(info)],
     ["Declared", info.declared ? `in code${overridden}` : undefined],
-    ["Calls", scheduleTargetText(info)],
+    ["Target", scheduleTargetText(info)],
     ["Input", info.input === undefined ? undefined : JSON.stringify(info.input)],
     ["Scope", info.scope],
     ["Limit key", info.limitKey],
-    ["When", scheduleTimingText(info)],
+    ["Timing", scheduleTimingText(info)],
     ["Meaning", info.meaning],
     ["Start", info.start],
     ["End", info.end],
     ["Jitter", info.jitter],
     ["Overlap", info.overlap ?? "skip"],
-    ["Catch-up", info.catchUp ?? "a minute, and the newest time"],
+    ["Catch-up", info.catchUp ?? "1 minute; the most recent occurrence always runs"],
     ["On failure", info.pauseOnFailure === true ? "pause" : undefined],
-    ["So far", `${ran} ran, ${skipped} skipped, ${missed} missed`],
+    ["Occurrences", `${ran} ran, ${skipped} skipped, ${missed} missed`],
     ["Running", info.running.length === 0 ? undefined : info.running.join(", ")],
     ["Waiting", info.waiting === 0 ? undefined : String(info.waiting)],
   ]);
@@ -77,11 +77,11 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
 
 function showNext(out: Output, info: ScheduleInfo, count: number): void {
   if (info.next.length === 0) return;
-  out.heading(info.status === "paused" ? "Next times, if it is resumed" : "Next times");
+  out.heading(info.status === "paused" ? "Next occurrences, if resumed" : "Next occurrences");
   out.list(info.next.slice(0, count), [
     ["DUE", (due) => due],
-    ["IN ITS ZONE", (due) => wallTime(due, info.zone)],
-    ["WHEN", (due) => relativeTime(due, out.now)],
+    ["SCHEDULE TIME ZONE", (due) => wallTime(due, info.zone)],
+    ["RELATIVE", (due) => relativeTime(due, out.now)],
   ]);
 }
 

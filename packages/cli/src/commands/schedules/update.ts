@@ -8,7 +8,7 @@ import { showPlanned } from "./schedule-view.ts";
 
 export const update: Command = defineCommand({
   description:
-    "What you set for a schedule that code declares stays so, whatever is deployed, until you unset it.",
+    "For a schedule declared in code, your changes override the code across deployments until you remove them with --unset.",
   args: [NAME_ARGUMENT],
   options: {
     ...scheduleOptions,
@@ -17,16 +17,16 @@ export const update: Command = defineCommand({
       type: "string",
       value: "OPTION",
       multiple: true,
-      help: "back to the value in the code, or to the default",
+      help: "reset an option to its value in the code, or to the default",
     },
     ...changeOptions,
   },
   examples: [
     {
       line: 'holdfast schedules update reports/nightly --cron "0 4 * * *"',
-      help: "two hours later than the code says",
+      help: "override the cron expression in the code",
     },
-    { line: "holdfast schedules update reports/nightly --unset cron", help: "as the code says again" },
+    { line: "holdfast schedules update reports/nightly --unset cron", help: "remove the override" },
   ],
   async run({ args, options, out, environment }) {
     const unset = options.unset
@@ -39,7 +39,7 @@ export const update: Command = defineCommand({
       ...(input === undefined ? {} : { input }),
     };
     if (Object.keys(changes).length === 0)
-      throw usageError("Name an option to change", { hint: 'For example: --cron "0 4 * * *"' });
+      throw usageError("Specify at least one option to change", { hint: 'For example: --cron "0 4 * * *"' });
     showPlanned(out, await connectTo(options, environment).admin.schedules.update(args[0] ?? "", changes));
   },
 });

@@ -15,9 +15,11 @@ import type { Cell } from "../../output/table.ts";
 import { connectTo } from "../../shared/connect-to.ts";
 
 export const describe: Command = defineCommand({
-  args: [{ name: "service", help: "its name" }],
+  args: [{ name: "service", help: "name of the service" }],
   options: connectionOptions,
-  examples: [{ line: "holdfast services describe deploy", help: "handlers, options, and how to call them" }],
+  examples: [
+    { line: "holdfast services describe deploy", help: "show the handlers, options and example calls" },
+  ],
   async run({ args, options, out, environment }) {
     const { admin } = connectTo(options, environment);
     const service = await admin.services.get(args[0] ?? "");
@@ -41,9 +43,9 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
     ["Kind", kind],
     ["Revision", String(revision)],
     ["Deployment", deployment],
-    ["Public", service.public ? "yes" : "no: only other handlers may call it"],
-    ["Takes over open work", taking.length === 0 ? undefined : taking.join(", ")],
-    ["About", documentation],
+    ["Public", service.public ? "yes" : "no (only other handlers can call it)"],
+    ["Newest versioning", taking.length === 0 ? undefined : taking.join(", ")],
+    ["Description", documentation],
     ...rules.map((rule) =>
       rule.concurrency === 0 && !rule.disabled
         ? (["Pause", { text: pauseLine(rule), style: "yellow" }] as const)
@@ -59,7 +61,7 @@ function show(service: ServiceInfo, rules: readonly LimitRuleInfo[], ingressUrl:
   );
   const callable = handlers.filter((handler) => handler.public);
   if (callable.length === 0 || ingressUrl === "") return;
-  out.heading("Call");
+  out.heading("Example calls");
   for (const handler of callable) out.print(`  ${curlLine(ingressUrl, service, handler)}`);
 }
 

@@ -7,12 +7,12 @@ import { connectTo } from "../../shared/connect-to.ts";
 export const list: Command = defineCommand({
   args: [],
   options: connectionOptions,
-  examples: [{ line: "holdfast services list", help: "what can be called" }],
+  examples: [{ line: "holdfast services list", help: "list all services" }],
   async run({ options, out, environment }) {
     const { admin } = connectTo(options, environment);
     const services = await admin.services.list();
     const none =
-      "There is no service. Register a deployment: holdfast deployments register http://localhost:9080";
+      "No services found. To register a deployment: holdfast deployments register http://localhost:9080";
     const columns: ReadonlyArray<ItemColumn<ServiceInfo>> = [
       ["NAME", ({ name }) => name],
       ["KIND", ({ kind, public: isPublic }) => (isPublic ? kind : `${kind}, private`)],

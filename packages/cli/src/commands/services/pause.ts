@@ -7,13 +7,16 @@ import { pausedArg, pausedOption, readPaused } from "../../shared/limit-rule.ts"
 
 export const pause: Command = defineCommand({
   description:
-    "Sets a rule with the limit 0. No attempt begins: not of new calls, nor of those that are queued, retry or wake up. Handlers that " +
-    "run end their present steps, and then wait too. A queued call with an expiry can expire meanwhile. " +
-    "services resume restores the previous rule.",
+    "Sets a rule with a limit of 0, so no attempt starts for new, queued, retrying or suspended invocations. Running handlers " +
+    "finish their current steps and then wait. Queued calls with an expiry can still expire. " +
+    "Use services resume to restore the previous rule.",
   args: [pausedArg],
   options: {
     ...pausedOption,
-    refuse: { type: "boolean", help: "callers from outside get 503 with the reason, instead of waiting" },
+    refuse: {
+      type: "boolean",
+      help: "reject external calls with 503 and the reason instead of queuing them",
+    },
     ...changeOptions,
     because: {
       ...changeOptions.because,
@@ -21,20 +24,26 @@ export const pause: Command = defineCommand({
     },
   },
   examples: [
-    { line: 'holdfast services pause billing --because "gateway is down"', help: "calls of it queue" },
-    { line: 'holdfast services pause --scope acme --refuse --because "unpaid"', help: "callers get 503" },
+    {
+      line: 'holdfast services pause billing --reason "gateway is down"',
+      help: "pause a service and queue its calls",
+    },
+    {
+      line: 'holdfast services pause --scope acme --refuse --reason "unpaid"',
+      help: "pause a scope and reject its calls with 503",
+    },
   ],
   async run({ args, options, out, environment }) {
     const pattern = readPaused(args[0], options.scope);
     const { because = "", refuse } = options;
     if (because.trim() === "")
-      throw usageError("A pause needs a reason", { hint: 'For example: --because "gateway is down"' });
+      throw usageError("A pause requires a reason", { hint: 'For example: --reason "gateway is down"' });
     const rule = await connectTo(options, environment).admin.limitRules.pause({ pattern, because, refuse });
     const named = rule.handler === undefined ? `--scope=${shellWord(rule.pattern)}` : shellWord(rule.handler);
     out.result(rule, () => {
       out.print(pauseLine(rule));
       if (rule.expireAfter !== undefined) out.note(`Queued calls still expire after ${rule.expireAfter}.`);
-      out.note(`To end the pause: holdfast services resume ${named}`);
+      out.note(`To resume: holdfast services resume ${named}`);
     });
   },
 });

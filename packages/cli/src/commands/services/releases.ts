@@ -7,11 +7,11 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const releases: Command = defineCommand({
   description:
-    "Lists the releases of a service with their health, and then each change of the release that receives new calls. Both lists are " +
-    "newest first.",
+    "Lists the releases of a service with their health, followed by the history of which release received new calls. Both lists are " +
+    "sorted newest first.",
   args: [{ name: "service", help: "name of the service" }],
   options: connectionOptions,
-  examples: [{ line: "holdfast services releases billing", help: "which code served billing, and when" }],
+  examples: [{ line: "holdfast services releases billing", help: "show the release history of billing" }],
   async run({ args: [service = ""], options, out, environment }) {
     const history = await connectTo(options, environment).admin.services.releases(service);
     const releaseColumns: ReadonlyArray<ItemColumn<ReleaseInfo>> = [
@@ -24,10 +24,7 @@ export const releases: Command = defineCommand({
     ];
     const changeColumns: ReadonlyArray<ItemColumn<ReleaseHistory["changes"][number]>> = [
       ["SINCE", ({ at }) => relativeTime(at, out.now)],
-      [
-        "NEW CALLS GO TO",
-        ({ release }) => history.releases.find(({ id }) => id === release)?.name ?? release,
-      ],
+      ["ACTIVE RELEASE", ({ release }) => history.releases.find(({ id }) => id === release)?.name ?? release],
       ["CAUSE", ({ cause }) => cause],
     ];
     out.result(history, () => {

@@ -19,43 +19,43 @@ import { connectTo } from "../../shared/connect-to.ts";
 
 export const rollBack: Command = defineCommand({
   description:
-    "Routes new calls to the last healthy release, and moves the open invocations of all later releases to it if a replay shows that " +
+    "Routes new calls to the last healthy release. In-flight invocations of later releases move to it if a replay shows that " +
     "they are compatible. Failing invocations are retried immediately. The command shows the plan and asks for confirmation. A repeated " +
-    "rollback only moves what is left; to go further back, or forward again, use --to.",
+    "rollback moves only the remaining invocations. To go further back, or forward again, use --to.",
   args: [{ name: "service", help: "name of the service" }],
   options: {
     to: { type: "string", value: "RELEASE", help: "name or ID of a release, or ID of a deployment" },
     breaking: {
       type: "boolean",
-      help: "with --yes: allow handlers to disappear that only the newer deployment has",
+      help: "with --yes, allow removing handlers that exist only in the newer deployment",
     },
     unchecked: {
       type: "boolean",
-      help: "also move invocations whose verdict is unknown; incompatible ones still stay",
+      help: "also move invocations whose verdict is unknown; incompatible ones are never moved",
     },
     "restart-failed": {
       type: "boolean",
       help: "also restart invocations that failed permanently since the release, from their failed step",
     },
-    "dry-run": { type: "boolean", help: "show the plan, and change nothing" },
+    "dry-run": { type: "boolean", help: "show the plan without applying it" },
     ...confirmOption,
     ...changeOptions,
   },
   examples: [
     {
       line: 'holdfast services rollback billing --reason "payments fail"',
-      help: "to the last healthy release",
+      help: "roll back to the last healthy release",
     },
     {
       line: "holdfast services rollback billing --dry-run",
-      help: "what would go back, and what would stay",
+      help: "preview the rollback",
     },
   ],
   async run({ args: [service = ""], options, out, environment }) {
     const { to, unchecked, yes } = options;
     const because = options.because ?? "";
     if (because.trim() === "" && !options["dry-run"])
-      throw usageError("A rollback needs a reason", { hint: 'For example: --reason "payments fail"' });
+      throw usageError("A rollback requires a reason", { hint: 'For example: --reason "payments fail"' });
     const client = connectTo({ ...options, because: because || undefined }, environment);
     const { services } = client.admin;
     let request = { because, unchecked, breaking: options.breaking, ...(to !== undefined && { to }) };
@@ -69,7 +69,7 @@ export const rollBack: Command = defineCommand({
         });
       if (!out.isJson) show(plan, out);
       if (!(await out.confirm(`Roll back ${plan.services.map((each) => each.service).join(", ")}?`))) {
-        out.note("Nothing was done.");
+        out.note("No changes were made.");
         return ExitCode.failed;
       }
       // Restrict the request to exactly the plan that the operator confirmed.
@@ -102,7 +102,7 @@ function changesNothing({ services, going }: RollBack): boolean {
 }
 
 function headingOf(rollBack: RollBack): string {
-  if (rollBack.dryRun) return "The plan:";
+  if (rollBack.dryRun) return "Rollback plan:";
   return changesNothing(rollBack) ? "Nothing to roll back." : "Rolled back.";
 }
 
@@ -117,7 +117,7 @@ function show(rollBack: RollBack, out: Output): void {
   printGroups(out, rollBack.staying);
   if (uncheckable(rollBack) > 0)
     out.print(
-      "\n--unchecked also moves the unknown invocations. Read the reasons first: such an invocation can fail, repeat a step, or continue with other values.",
+      "\nUse --unchecked to also move invocations whose verdict is unknown. Read the reasons first: such an invocation can fail, repeat a step, or continue with different values.",
     );
 }
 
@@ -128,8 +128,16 @@ async function restartFailed(
   { isWanted, asks }: { readonly isWanted: boolean; readonly asks: boolean },
 ): Promise<Report | undefined> {
   if (count === 0) return undefined;
-  if (!isWanted && !(asks && (await out.confirm(`Run ${ids.length} again, each from its failed step?`)))) {
-    out.note("To run them again from their failed step, repeat the command with --restart-failed.");
+  if (
+    !isWanted &&
+    !(
+      asks &&
+      (await out.confirm(
+        `Restart ${ids.length} ${ids.length === 1 ? "invocation" : "invocations"} from the failed step?`,
+      ))
+    )
+  ) {
+    out.note("To restart them from their failed step, repeat the command with --restart-failed.");
     return undefined;
   }
   const report = await runBulk(
@@ -138,8 +146,8 @@ async function restartFailed(
     [{ action: "restart", fromCommand: "failed", filter: { ids } }],
     [],
   );
-  if (!out.isJson) out.print(`${report.done} of ${count} run again.`);
-  if (count > ids.length) out.note("Repeat the command for the rest.");
+  if (!out.isJson) out.print(`${report.done} of ${count} restarted.`);
+  if (count > ids.length) out.note("Repeat the command to restart the rest.");
   noteRest(report, out);
   return report;
 }

@@ -9,15 +9,15 @@ export const clear: Command = defineCommand({
     { name: "object", help: OBJECT_HELP },
     {
       name: "name",
-      help: "entries to remove; without any, all of them, after a question",
+      help: "entries to remove; omit them to remove all entries after confirmation",
       optional: true,
       many: true,
     },
   ],
   options: { ...versionOption, ...confirmOption, ...changeOptions },
   examples: [
-    { line: "holdfast state clear counter/visits draft", help: "one entry" },
-    { line: "holdfast state clear counter/visits -y", help: "everything" },
+    { line: "holdfast state clear counter/visits draft", help: "remove one entry" },
+    { line: "holdfast state clear counter/visits -y", help: "remove all entries" },
   ],
   async run({ args, options, out, environment }) {
     const [object = "", ...names] = args;

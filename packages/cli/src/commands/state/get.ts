@@ -10,15 +10,18 @@ import { showEntries } from "../../shared/state-view.ts";
 export const get: Command = defineCommand({
   args: [
     { name: "object", help: OBJECT_HELP },
-    { name: "name", help: "one entry, printed as JSON", optional: true },
+    { name: "name", help: "name of one entry to print as JSON", optional: true },
   ],
   options: connectionOptions,
   examples: [
-    { line: "holdfast state get counter/visits", help: "everything" },
-    { line: "holdfast state get counter/visits count", help: "one entry; exit code 3 if it does not exist" },
+    { line: "holdfast state get counter/visits", help: "show all entries" },
+    {
+      line: "holdfast state get counter/visits count",
+      help: "print one entry; the exit code is 3 if it does not exist",
+    },
     {
       line: "holdfast state get counter/visits --json | jq .version",
-      help: "the version, for --expect-version",
+      help: "print the version, for use with --expect-version",
     },
   ],
   async run({ args, options, out, environment }) {
@@ -39,7 +42,7 @@ export const get: Command = defineCommand({
       const queue = queued > 0 ? `, ${queued} queued` : "";
       const lock = lockedBy === undefined ? "not locked" : `locked by ${lockedBy}${queue}`;
       out.print(`${out.paint("bold", shownLine(`${service}/${key}`))}  version ${version}, ${lock}`);
-      if (Object.keys(entries).length === 0) out.note("There is no state.");
+      if (Object.keys(entries).length === 0) out.note("No state found.");
       else showEntries(entries, out);
     });
   },
@@ -47,9 +50,9 @@ export const get: Command = defineCommand({
 
 function noEntry(address: string, name: string, entries: Readonly<Record<string, unknown>>): CliError {
   const names = Object.keys(entries);
-  return new CliError("state-entry-not-found", `${address} has no state "${name}"`, {
+  return new CliError("state-entry-not-found", `${address} has no state entry "${name}"`, {
     exitCode: ExitCode.notFound,
     meant: { word: name, candidates: names },
-    hint: names.length === 0 ? "It has no state at all." : `It has: ${names.join(", ")}.`,
+    hint: names.length === 0 ? "The key has no state." : `Available entries: ${names.join(", ")}.`,
   });
 }

@@ -22,20 +22,20 @@ export const list: Command = defineCommand({
   args: [
     {
       name: "service",
-      help: "an object or a workflow, in the order of its keys; without it, the keys of all objects, the longest queues first",
+      help: "an object or workflow, to list its keys in order; omit it to list the keys of all objects, longest queue first",
       optional: true,
     },
   ],
   options: {
-    prefix: { type: "string", value: "TEXT", help: "only keys that begin so, the longest queues first" },
+    prefix: { type: "string", value: "TEXT", help: "only keys with this prefix, longest queue first" },
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
-    all: { type: "boolean", short: "a", help: "show all" },
+    all: { type: "boolean", short: "a", help: "show all keys" },
     ...connectionOptions,
   },
   examples: [
-    { line: "holdfast state list", help: "which keys have the longest queues, and who holds them" },
+    { line: "holdfast state list", help: "list the keys with the longest queues, and their lock holders" },
     { line: "holdfast state list counter --prefix ada", help: "find a key" },
-    { line: "holdfast state list counter", help: "keys, with the invocation that holds each lock" },
+    { line: "holdfast state list counter", help: "list the keys of one object, and their lock holders" },
     { line: "holdfast state list counter --all --json | jq -r .key", help: "for scripts: one key per line" },
   ],
   async run({ args, options, out, environment }) {
@@ -66,8 +66,8 @@ export const list: Command = defineCommand({
       cursor = page.nextCursor;
     } while (cursor !== undefined && shown < limit);
     if (out.isJson) return;
-    out.list(keys, KEY_COLUMNS, "There is no state.");
-    if (cursor !== undefined) out.note("There are more: --limit N shows more, --all shows all.");
+    out.list(keys, KEY_COLUMNS, "No state found.");
+    if (cursor !== undefined) out.note("More keys are available. Use --limit N or --all to show them.");
   },
 });
 
@@ -84,6 +84,6 @@ function showObjects({ items, hasMore }: ObjectList, out: Output): void {
     ["SINCE", ({ heldSince }) => relativeTime(heldSince, out.now)],
     ["ENTRIES", ({ entries }) => entries, "right"],
   ];
-  out.list(items, columns, "There is no such key with state, and none that an invocation holds.");
-  if (hasMore) out.note("There are more: name a service, or the beginning of the key with --prefix.");
+  out.list(items, columns, "No matching keys have state or are locked.");
+  if (hasMore) out.note("More keys are available. Specify a service or --prefix to narrow the list.");
 }

@@ -7,7 +7,7 @@ import { expectedVersion, reportChange, versionOption } from "../../shared/state
 
 export const patch: Command = defineCommand({
   description:
-    "Sets the entries of a JSON object, leaves the others as they are, and removes those that --remove names.",
+    "Sets the entries in the JSON object and removes those named by --remove. Other entries are unchanged.",
   args: [
     { name: "object", help: OBJECT_HELP },
     { name: "entries", help: `a JSON object: ${JSON_HELP}`, optional: true },
@@ -19,17 +19,20 @@ export const patch: Command = defineCommand({
     ...changeOptions,
   },
   examples: [
-    { line: `holdfast state patch counter/visits '{"count":0}' --remove draft`, help: "set one, remove one" },
+    {
+      line: `holdfast state patch counter/visits '{"count":0}' --remove draft`,
+      help: "set one entry and remove another",
+    },
     {
       line: "holdfast state patch counter/visits @backup.json --replace",
-      help: "replace the state by the content of a file",
+      help: "replace the state with the contents of a file",
     },
   ],
   async run({ args, options, out, environment }) {
     const address = objectAddress(args[0] ?? "");
     const entries = await readEntries(args[1], environment);
     if (options.replace && options.remove.length > 0) {
-      throw usageError("--replace already removes all other entries: leave --remove out");
+      throw usageError("--remove cannot be used with --replace, which already removes all other entries");
     }
     const { state } = connectTo(options, environment).admin;
     const version = expectedVersion(options["expect-version"]);
@@ -52,5 +55,5 @@ async function readEntries(
   if (entries === undefined) return undefined;
   if (typeof entries === "object" && entries !== null && !Array.isArray(entries))
     return entries as Readonly<Record<string, unknown>>;
-  throw usageError("The entries are not a JSON object", { hint: `Write {"name": value, …}.` });
+  throw usageError("The entries must be a JSON object", { hint: `Use the form {"name": value, …}.` });
 }

@@ -12,7 +12,9 @@ export const queue: Command = defineCommand({
     scope: { type: "string", value: "SCOPE", help: "scope of the key" },
     ...connectionOptions,
   },
-  examples: [{ line: "holdfast state queue cart/ada", help: "who holds the key, and why it is not done" }],
+  examples: [
+    { line: "holdfast state queue cart/ada", help: "show the lock holder and what it is waiting for" },
+  ],
   async run({ args, options, out, environment }) {
     const { service, key } = objectAddress(args[0] ?? "");
     const scope = options.scope === undefined ? {} : { scope: options.scope };
@@ -20,7 +22,7 @@ export const queue: Command = defineCommand({
     out.result(found, () => {
       const { blockedBy, queued, queue: first } = found;
       const name = `\`${service}/${key}\``;
-      out.print(shownLine(blockedBy?.text ?? `Nobody holds ${name}`));
+      out.print(shownLine(blockedBy?.text ?? `${name} is not locked`));
       if (blockedBy !== undefined) showBlockers(blockedBy, out);
       if (queued === 0) return;
       out.heading(`Queue (${queued})`);

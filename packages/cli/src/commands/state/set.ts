@@ -7,18 +7,18 @@ import { expectedVersion, reportChange, versionOption } from "../../shared/state
 
 export const set: Command = defineCommand({
   description:
-    "Handlers see the change from their next attempt on. Refused while a running invocation uses the state.",
+    "Handlers see the change in their next attempt. The change is rejected while a running invocation is using the state.",
   args: [
     { name: "object", help: OBJECT_HELP },
-    { name: "name=json", help: "entries to set; write a text with its quotes", many: true },
+    { name: "name=json", help: "entries to set; strings must include their JSON quotes", many: true },
   ],
   options: { ...versionOption, ...changeOptions },
   examples: [
-    { line: "holdfast state set counter/visits count=0", help: "a number" },
-    { line: `holdfast state set profile/ada 'name="Ada"' tags='["vip"]'`, help: "a text and a list" },
+    { line: "holdfast state set counter/visits count=0", help: "set a number" },
+    { line: `holdfast state set profile/ada 'name="Ada"' tags='["vip"]'`, help: "set a string and an array" },
     {
       line: "holdfast state set counter/visits count=0 --expect-version 7",
-      help: "only if it has not been changed since version 7",
+      help: "set an entry only if the state is still at version 7",
     },
   ],
   async run({ args, options, out, environment }) {
@@ -38,8 +38,8 @@ function entriesOf(pairs: readonly string[]): Readonly<Record<string, unknown>> 
     pairs.map((pair) => {
       const at = pair.indexOf("=");
       if (at < 1) {
-        throw usageError(`"${pair}" does not have the form name=json`, {
-          hint: "Write count=0 or 'name=\"Ada\"'.",
+        throw usageError(`"${pair}" is not in the form name=json`, {
+          hint: "For example: count=0 or 'name=\"Ada\"'",
         });
       }
       const name = pair.slice(0, at);

@@ -3,13 +3,18 @@ import { connectTo } from "../../shared/connect-to.ts";
 import { tagTarget, TARGET_HELP } from "../../shared/tags.ts";
 
 export const deleteTag: Command = defineCommand({
-  description: "Invocations that have the tag keep it.",
+  description: "Existing invocations keep the tag.",
   args: [
-    { name: "address", help: `${TARGET_HELP}, as it was set` },
-    { name: "name", help: "of the tag" },
+    { name: "address", help: `${TARGET_HELP}, as passed to tags set` },
+    { name: "name", help: "name of the tag" },
   ],
   options: changeOptions,
-  examples: [{ line: "holdfast tags delete billing customer", help: "new invocations do not get it" }],
+  examples: [
+    {
+      line: "holdfast tags delete billing customer",
+      help: "stop tagging new billing invocations with customer",
+    },
+  ],
   async run({ args: [address = "", name = ""], options, out, environment }) {
     const target = tagTarget(address);
     await connectTo(options, environment).admin.tags.delete(target, name);

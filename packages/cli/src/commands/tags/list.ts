@@ -3,9 +3,9 @@ import { connectTo } from "../../shared/connect-to.ts";
 import { showTagInfos } from "../../shared/tags.ts";
 
 export const list: Command = defineCommand({
-  args: [{ name: "service", help: "only those of this service", optional: true }],
+  args: [{ name: "service", help: "filter by service", optional: true }],
   options: connectionOptions,
-  examples: [{ line: "holdfast tags list", help: "what invocations can be found by" }],
+  examples: [{ line: "holdfast tags list", help: "list the tags that you can search by" }],
   async run({ args, options, out, environment }) {
     showTagInfos(await connectTo(options, environment).admin.tags.list(args[0]), out);
   },

@@ -4,16 +4,26 @@ import { readTags, showTagInfos, tagTarget, TARGET_HELP } from "../../shared/tag
 
 export const set: Command = defineCommand({
   description:
-    "For handlers of any SDK. It holds for invocations that are created from now on, also after a deploy, and takes the place of a " +
-    "handler's own tag with this name. Everybody who may list invocations sees their tags, also viewers, who see no inputs.",
+    "Works with handlers of any SDK. The tag applies to new invocations, persists across deployments, and overrides a " +
+    "handler's own tag with the same name. Tags are visible to anyone who can list invocations, including viewers, who cannot see inputs.",
   args: [
     { name: "address", help: TARGET_HELP },
-    { name: "tag", help: "NAME=PATH, with a JSON path into the input; the $. may be left out", many: true },
+    {
+      name: "tag",
+      help: "NAME=PATH, where PATH is a JSON path into the input; the leading $. is optional",
+      many: true,
+    },
   ],
   options: changeOptions,
   examples: [
-    { line: "holdfast tags set billing customer=customer.id", help: "for all handlers of a service" },
-    { line: "holdfast tags set shop/order 'sku=$.items[0].sku' region=region", help: "two, for one handler" },
+    {
+      line: "holdfast tags set billing customer=customer.id",
+      help: "define a tag for all handlers of a service",
+    },
+    {
+      line: "holdfast tags set shop/order 'sku=$.items[0].sku' region=region",
+      help: "define two tags for one handler",
+    },
   ],
   async run({ args: [address = "", ...words], options, out, environment }) {
     const paths = readTags(words, "customer=customer.id");

@@ -13,7 +13,7 @@ const DIALECTS: readonly unknown[] = ["postgres", "mysql", "sqlite"];
 const drivers = new WeakMap<object, Driver>();
 
 export function driverOf(db: unknown): Driver {
-  if (typeof db !== "object" || db === null) throw notADatabase(`was given ${shown(db)}`);
+  if (typeof db !== "object" || db === null) throw notADatabase(`got ${shown(db)}`);
   let driver = drivers.get(db);
   if (driver === undefined) drivers.set(db, (driver = recognize(db)));
   return driver;
@@ -25,19 +25,19 @@ function recognize(db: object): Driver {
   if (has("transaction", "query") && DIALECTS.includes(Reflect.get(db, "dialect")))
     return custom(db as DatabaseAdapter<unknown>);
   if (has("getConnection", "promise"))
-    throw notADatabase("was given a pool with callbacks: pass `pool.promise()`");
+    throw notADatabase("got a callback-based pool. Pass `pool.promise()` instead");
   if (has("getConnection")) return mysql(db as MysqlPool<MysqlConnection>);
   if (has("connect") && "totalCount" in db) return postgres(db as PgPool<PgClient>);
   if (has("connect", "query"))
-    throw notADatabase("was given one connection, on which the transactions of all invocations would mix");
+    throw notADatabase(
+      "got a single connection, which cannot keep the transactions of concurrent invocations separate",
+    );
   if (has("exec", "prepare") && "isTransaction" in db) return sqlite(db as SqliteDatabase);
-  throw notADatabase(
-    "was given another object. docs/guides/transactions.md shows adapters for query builders",
-  );
+  throw notADatabase("got an unsupported object. See docs/guides/transactions.md for query builder adapters");
 }
 
 function notADatabase(instead: string): UsageError {
   return new UsageError(
-    `transaction takes a pool of pg or mysql2/promise, a DatabaseSync of node:sqlite, or an adapter, and ${instead}.`,
+    `transaction requires a pg or mysql2/promise pool, a node:sqlite DatabaseSync, or an adapter, but ${instead}.`,
   );
 }

@@ -12,7 +12,7 @@ export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
   let last: Promise<unknown> = Promise.resolve();
   const queued = <Result>(work: () => Result | Promise<Result>, before = last): Promise<Result> => {
     const done = before.then(() => {
-      if (db.isTransaction) throw new Error("other code has a transaction open on this connection to SQLite");
+      if (db.isTransaction) throw new Error("other code has an open transaction on this SQLite connection");
       return work();
     });
     last = done.catch(() => undefined);

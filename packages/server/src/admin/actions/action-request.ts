@@ -77,7 +77,7 @@ const READERS: { readonly [Kind in keyof ActionValues]: Field<ReadValues[Kind]> 
     const value = required((given as { readonly value?: unknown }).value, `${path}.value`);
     if (step === undefined) return { command: required(command, `${path}.command`), value };
     if (command === undefined) return { step, value };
-    throw invalid(`give "${path}.command" or "${path}.step", not both`, { field: path });
+    throw invalid(`specify "${path}.command" or "${path}.step", not both`, { field: path });
   },
   patch: (value, path) => {
     if (typeof value === "object" && !Array.isArray(value))
@@ -112,7 +112,7 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   }
   const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
   if (one in read && other in read)
-    throw invalid(`give "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
-  if ("input" in request && "patch" in request) throw invalid('give "input" or "patch", not both');
+    throw invalid(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
+  if ("input" in request && "patch" in request) throw invalid('specify "input" or "patch", not both');
   return request as ActionRequest;
 }

@@ -52,7 +52,7 @@ function actionInPath(exchange: AdminExchange): InvocationAction {
   const meant = closestName(name, ACTION_NAMES);
   const { details } = pathNotFound(["invocations", param(exchange, "id"), name]);
   throw new HoldfastError("not-found", details, {
-    hint: meant === undefined ? `Actions are ${ACTION_NAMES.join(", ")}.` : `Did you mean "${meant}"?`,
+    hint: meant === undefined ? `Valid actions: ${ACTION_NAMES.join(", ")}.` : `Did you mean "${meant}"?`,
   });
 }
 
@@ -69,19 +69,20 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminAnswer> {
   const filter = withWholeIds(exchange.engine, required(given.filter, "filter"));
   if (Object.keys(filter).length === 0) {
     throw invalid(
-      '"filter" must have at least one condition, so that nothing is done to everything by mistake',
+      '"filter" must have at least one condition, to prevent acting on all invocations by mistake',
     );
   }
   for (const field of ["repeat", "includeCancelled"] as const) {
     if (given[field] !== undefined && action !== "restart")
-      throw invalid(`"${field}" belongs to restarts`, { field });
+      throw invalid(`"${field}" is valid only for the restart action`, { field });
   }
   const request = readAction(
     action,
     fieldsWhere(value, (name) => !Object.hasOwn(BULK_FIELDS, name)),
   );
   if (request.result !== undefined && "command" in request.result) {
-    const reason = 'a number may be another command in each invocation: name the step in "result.step"';
+    const reason =
+      'command numbers can differ between invocations, so specify the step by name in "result.step"';
     throw invalid(reason, { field: "result.command" });
   }
   const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = given;

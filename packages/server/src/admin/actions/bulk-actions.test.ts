@@ -233,14 +233,14 @@ test("restarting all failures skips callees that a restarted caller calls again,
   const first = await finished(engine, failed);
   assert.deepEqual([first.matched, first.done, first.leftOutCount], [2, 1, 1]);
   assert.equal(first.leftOut[0]?.id, payment);
-  assert.match(first.leftOut[0].reason, new RegExp(`^${order}, which led to it, is to be restarted as well`));
+  assert.match(first.leftOut[0].reason, new RegExp(`^its upstream caller ${order} is also being restarted`));
   const [again] = engine.proposed.flatMap((body) => (body.kind === "restart" ? [body.newId] : []));
 
   const second = await finished(engine, failed);
   assert.deepEqual([second.matched, second.done, second.leftOutCount], [2, 0, 2]);
   const payments = await finished(engine, { ...failed, filter: { service: "payments" } });
   assert.deepEqual(payments.leftOut, [
-    { id: payment, reason: `${order}, which led to it, was restarted as ${again}` },
+    { id: payment, reason: `its upstream caller ${order} was already restarted as ${again}` },
   ]);
 
   const all = await finished(engine, { ...failed, repeat: true });

@@ -197,7 +197,7 @@ export class BulkActions {
     } catch (error) {
       // The next server process resumes the job.
       if (error instanceof HoldfastError && ENDINGS.has(error.code)) return;
-      progress.stopped = error instanceof HoldfastError ? error.message : "the server failed";
+      progress.stopped = error instanceof HoldfastError ? error.message : "internal server error";
       if (!(error instanceof HoldfastError)) this.#deps.onDefect(error);
       else if (error.code === "document-unreadable") this.#setAside(progress.id, error);
     }
@@ -207,7 +207,7 @@ export class BulkActions {
     if (order.dryRun || this.#unreadable.has(progress.id)) return;
     this.#deps.onAction(bulkAction(progress, order.filter, order.operator));
     const { done, failedCount, stopped } = progress;
-    const refused = failedCount === 0 ? "" : `, ${failedCount} refused`;
+    const refused = failedCount === 0 ? "" : `, ${failedCount} rejected`;
     const outcome = `${done} done${refused}${stopped === undefined ? "" : `; ${stopped}`}`;
     const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
     // If there is no space for this write, the next process finds the job at its last position and resumes it.

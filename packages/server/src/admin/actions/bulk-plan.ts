@@ -68,7 +68,7 @@ function whyLeftOut(
   const row = tables.invocations.get(id);
   const calledOff = includeCancelled || row === undefined ? undefined : whyCalledOff(tables, row);
   if (calledOff !== undefined)
-    return `${calledOff}: give its id, or --include-cancelled, to do it all the same`;
+    return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
   return repeat ? undefined : whyRepeated(tables, ids, id, sends);
 }
 
@@ -80,7 +80,7 @@ function whyRepeated(
   sends: Sends | undefined,
 ): string | undefined {
   const restart = restartOf(tables, id);
-  if (restart !== undefined) return `it was restarted as ${restart}`;
+  if (restart !== undefined) return `it was already restarted as ${restart}`;
   if (tables.invocations.get(id)?.target.kind === "run") return undefined;
   const isDoneAgain = (each: string): boolean => ids.has(each) || restartOf(tables, each) !== undefined;
   const above: Above = (row) => callerOf(tables, row).filter((each) => sends?.has(each, row.id) !== true);
@@ -89,11 +89,11 @@ function whyRepeated(
   const callersRestart = restartOf(tables, caller);
   const does =
     callersRestart === undefined
-      ? "is to be restarted as well: when that runs again, it does this again"
-      : `was restarted as ${callersRestart}`;
-  const reason = `${caller}, which led to it, ${does}`;
+      ? "is also being restarted and will repeat this call"
+      : `was already restarted as ${callersRestart}`;
+  const reason = `its upstream caller ${caller} ${does}`;
   if (sends !== undefined || tables.invocations.get(id)?.idempotencyKey === undefined) return reason;
-  return `${reason}. With the same idempotency key it gets the old outcome, until this one is purged`;
+  return `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`;
 }
 
 /** Returns true for a workflow that another invocation in the set has called. */

@@ -40,7 +40,7 @@ export function prepareCompleteStep(
   const earlier = givenBefore(tables.journal(row), steps, request, value);
   if (earlier !== undefined) {
     const by = earlier.command.name === step.command.name ? "number" : "name";
-    const reason = `This value was given to ${namesOf([earlier])} before. If it is for another step too, give the ${by} of that`;
+    const reason = `This value was already set as the result of ${namesOf([earlier])}. To use it for another step, specify that step's ${by}`;
     throw new HoldfastError("step-not-open", { reason, open: namesOf(open) });
   }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
@@ -52,8 +52,8 @@ export function prepareCompleteStep(
   const others = open.filter((each) => each !== step);
   const next =
     others.length === 0
-      ? "the invocation goes on"
-      : `the invocation stays paused for ${namesOf(others)}: give a result, or resume it`;
+      ? "the invocation resumes"
+      : `the invocation stays paused until you resume it or set a result for ${namesOf(others)}`;
   return {
     record: { ...record, completionId: step.command.completionId, staysPaused: others.length > 0 },
     reason: `${namesOf([step])}; ${next}`,
@@ -82,10 +82,10 @@ function stepOf(
   let reason = `There is no ${asked} in the journal`;
   if (name === undefined && command === undefined)
     reason = all.some(isOpenStep)
-      ? "A step named `now` may be that of ctx.now. If it is yours, give its name"
+      ? "A step named `now` may belong to ctx.date.now. If it is your own step, specify it by name"
       : "The invocation is not paused in a step";
-  else if (last?.command.type === MessageType.Run) reason = `The ${namesOf([last])} has a result already`;
-  else if (last !== undefined) reason = `Command ${last.index} is not a step of ctx.run`;
+  else if (last?.command.type === MessageType.Run) reason = `The ${namesOf([last])} already has a result`;
+  else if (last !== undefined) reason = `Command ${last.index} is not a ctx.run step`;
   throw new HoldfastError("step-not-open", { reason, open: open.length === 0 ? "none" : namesOf(open) });
 }
 
@@ -140,8 +140,8 @@ function notEncrypted({ seedId }: Readonly<Invocation>, { command }: RunStep): H
     completionId: command.completionId,
   };
   return invalid(
-    `the handler encrypts its values, and could not read this one. Encrypt it for the place ${JSON.stringify(place)}, ` +
-      'or give "unencrypted" if its codec has acceptPlain: ["step"]',
+    `the handler encrypts its values and cannot read an unencrypted result. Encrypt the value with the place ${JSON.stringify(place)}, ` +
+      'or set "unencrypted" if the codec has acceptPlain: ["step"]',
     { field: "value", place },
   );
 }

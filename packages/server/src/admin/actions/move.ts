@@ -62,15 +62,19 @@ export function prepareMove(
   }
   if (deployment === row.deployment) return { record };
   const stays = status === "paused" && !record.resumes ? "; it stays paused" : "";
-  const moved = { record, reason: `bound to ${deployment}${stays}` };
+  const moved = { record, reason: `pinned to ${deployment}${stays}` };
   const verdict = verdictFor(engine, row, deployment, request.verdicts);
   if (verdict?.kind === "stops")
     throw new HoldfastError("move-would-stop", { ...about, reason: verdict.reason });
   if (verdict?.valuesNotCompared === true)
-    return { record, reason: `bound to ${deployment} without a full comparison of step values${stays}` };
+    return { record, reason: `pinned to ${deployment} without a full comparison of step values${stays}` };
   if (verdict?.kind === "goes-on") return moved;
-  if (request.unchecked === true) return { record, reason: `bound to ${deployment} without a check${stays}` };
-  throw new HoldfastError("move-unchecked", { ...about, reason: verdict?.reason ?? "it went on meanwhile" });
+  if (request.unchecked === true)
+    return { record, reason: `pinned to ${deployment} without a compatibility check${stays}` };
+  throw new HoldfastError("move-unchecked", {
+    ...about,
+    reason: verdict?.reason ?? "the invocation made progress during the check",
+  });
 }
 
 export function targetOf(

@@ -19,7 +19,8 @@ export async function listAudit(exchange: AdminExchange): Promise<AdminAnswer> {
     "limit",
     "cursor",
   );
-  if (cursor !== undefined && !isAuditId(cursor)) throw invalid('"cursor" is none of this list');
+  if (cursor !== undefined && !isAuditId(cursor))
+    throw invalid('"cursor" is not a valid cursor for this list');
   const page = await exchange.audit.list(
     {
       ...filter,

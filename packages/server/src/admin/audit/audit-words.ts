@@ -97,7 +97,7 @@ export function orderDetail({
   result,
   ...options
 }: ActionRequest): Pick<AuditEntryText, "detail" | "value"> {
-  const edited = result !== undefined && "step" in result && `with another result of ${result.step}`;
+  const edited = result !== undefined && "step" in result && `with an edited result for ${result.step}`;
   const values = [patch, result?.value].flatMap((each) => (each === undefined ? [] : JSON.stringify(each)));
   return {
     ...detail(at !== undefined && `to ${iso(at)}`, ...pairs(options), edited, patch && EDITED_INPUT),
@@ -144,7 +144,7 @@ function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
   const kept =
     result === undefined
       ? fromCommand > 0 && `after command ${fromCommand}`
-      : `with another result of command ${fromCommand}`;
+      : `with an edited result for command ${fromCommand}`;
   return {
     ...ofInvocation(tables, "restart", id),
     ...detail(`as ${newId}`, kept, body.input && EDITED_INPUT, movedTo(tables, id, body.deployment)),
@@ -200,7 +200,7 @@ function ofDeployment(
     action: "register deployment",
     target: body.url,
     ...detail(
-      known !== undefined && `${known} again`,
+      known !== undefined && `re-registered ${known}`,
       body.breaking && "breaking",
       `serves ${services.join(", ")}`,
       headers,
@@ -264,7 +264,12 @@ function ofSchedule({ name, change }: Of<"change-schedule">): AuditEntryText {
       return { ...told, ...detail(change.reason) };
     case "backfill": {
       const [first = 0, last = 0] = [change.times[0]?.due, change.times.at(-1)?.due];
-      return { ...told, ...detail(`${change.times.length} times from ${iso(first)} to ${iso(last)}`) };
+      return {
+        ...told,
+        ...detail(
+          `${change.times.length} ${change.times.length === 1 ? "occurrence" : "occurrences"} from ${iso(first)} to ${iso(last)}`,
+        ),
+      };
     }
     case "run":
     case "resume":

@@ -22,7 +22,7 @@ export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
     filter: readFilter,
   });
   if ((given.deployment === undefined) === (given.url === undefined))
-    throw invalid('name the code to check: either "deployment" or "url"');
+    throw invalid('specify the code to check with either "deployment" or "url"');
   const code =
     given.url === undefined
       ? requireDeployment(engine.tables, given.deployment ?? "")

@@ -30,8 +30,8 @@ export async function sendJournals(exchange: AdminExchange): Promise<undefined> 
   const shape = { filter: readFilter, lookAhead: boolean, baselines: boolean, schedules: list(text) };
   const { filter: given = {}, ...options } = readFields(jsonOf(exchange), shape);
   const filter = withWholeIds(engine, given);
-  if (!(res instanceof ServerResponse)) throw new Error("Journals are sent as a stream");
-  noteReading(exchange, "export journals", "open invocations");
+  if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
+  noteReading(exchange, "export journals", "in-flight invocations");
   res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
   try {
     await pipeline(Readable.from(piecesOf(engine, filter, options), { highWaterMark: 1 }), res);

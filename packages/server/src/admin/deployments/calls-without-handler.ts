@@ -26,9 +26,9 @@ export function callsWithoutHandler(
       const blocksKey = kind === undefined ? next.kind === "object" : kind === "exclusive";
       return [
         `${counted(count, "delayed or queued call")} to ${next.name}/${handler} will have no handler`,
-        `Such a call still starts when it is due, fails, and is ${isKilled ? "killed" : "paused"} when its retries run out`,
-        ...(blocksKey ? ["It blocks the other calls of its key until it ends"] : []),
-        `${isKilled ? "Unless it was killed, it" : "It"} continues automatically when a release has that handler again`,
+        `Each call still starts when it is due, then fails, and is ${isKilled ? "killed" : "paused"} when its retries run out`,
+        ...(blocksKey ? ["It blocks other calls to the same key until it completes"] : []),
+        `${isKilled ? "Unless it was killed, it" : "It"} resumes automatically when a release restores the handler`,
       ].join(". ");
     },
   );

@@ -83,7 +83,7 @@ export async function activateDeployment(exchange: AdminExchange): Promise<Admin
   const given = readFields(jsonOf(exchange), { breaking: boolean, dryRun: boolean });
   const { id, url } = requireDeployment(exchange.engine.tables, param(exchange, "id"));
   if (url.startsWith(IN_PROCESS_SCHEME))
-    throw invalid(`${id} runs in the server's own process, and is activated whenever that process starts`);
+    throw invalid(`${id} runs in the server process and is activated whenever that process starts`);
   return await register(exchange, url, { ...given, force: true, release: { intent: "activation" } });
 }
 
@@ -292,9 +292,9 @@ function warningsOf(
   service: ServiceManifest,
   handlersRemoved: readonly string[],
 ): readonly string[] {
-  const warnings = handlersRemoved.map((name) => `callers of ${service.name}/${name} would get an error`);
+  const warnings = handlersRemoved.map((name) => `calls to ${service.name}/${name} would fail`);
   if (known !== undefined && known.kind !== service.kind) {
-    warnings.push(`"${service.name}" is a ${known.kind} and would become a ${service.kind}`);
+    warnings.push(`the kind of "${service.name}" would change from ${known.kind} to ${service.kind}`);
   }
   return warnings;
 }
@@ -305,15 +305,19 @@ function warningsOf(
  */
 export function readUrl(given: string, field = "url", isQueryAllowed = false): string {
   const url = URL.parse(given);
-  if (url === null) throw invalidUrl(field, given, "it is not a URL, such as http://localhost:9080");
+  if (url === null) throw invalidUrl(field, given, "it must be a URL, such as http://localhost:9080");
   if (url.protocol !== "http:" && url.protocol !== "https:")
-    throw invalidUrl(field, given, "it must begin with http:// or https://");
+    throw invalidUrl(field, given, "it must start with http:// or https://");
   if (url.username !== "" || url.password !== "") {
-    const reason = "it holds a user or a password; put them into a header that is sent along";
+    const reason = "it contains a username or password; send credentials in an additional header instead";
     throw invalidUrl(field, url.origin, reason);
   }
   if (url.hash !== "" || (url.search !== "" && !isQueryAllowed))
-    throw invalidUrl(field, given, "it must end with its path");
+    throw invalidUrl(
+      field,
+      given,
+      `it must not contain a ${isQueryAllowed ? "" : "query string or "}fragment`,
+    );
   let end = url.pathname.length;
   // A regular expression would take quadratic time for many slashes.
   while (url.pathname[end - 1] === "/") end -= 1;
@@ -321,7 +325,7 @@ export function readUrl(given: string, field = "url", isQueryAllowed = false): s
 }
 
 function invalidUrl(field: string, url: string, reason: string): HoldfastError {
-  return invalid(`"${field}" cannot be used: ${reason}`, {
+  return invalid(`"${field}" is invalid: ${reason}`, {
     field,
     url: shownAddress(url.slice(0, 2_000)).slice(0, 200),
   });
@@ -331,13 +335,13 @@ function invalidUrl(field: string, url: string, reason: string): HoldfastError {
 export function requireHeaders(headers: ReadonlyMap<string, string>, field: string): void {
   for (const [name, value] of headers) {
     if (isAboutConnection(name)) {
-      throw invalid(`"${field}.${name}" is about the connection, which is the server's own to say`);
+      throw invalid(`"${field}.${name}" is a connection header, which only the server can set`);
     }
     try {
       validateHeaderName(name);
       validateHeaderValue(name, value);
     } catch {
-      throw invalid(`"${field}.${name}" is not a header that can be sent`);
+      throw invalid(`"${field}.${name}" is not a valid HTTP header`);
     }
   }
 }

@@ -108,23 +108,25 @@ function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly 
 }
 
 /**
- * Formats a chain, e.g. "`shop/a` is held by shop/a/open, which waits for bank/charge, whose step `charge` failed 5 times,
- * next try in 3s: timeout".
+ * Formats a chain, e.g. "`shop/a` is held by shop/a/open, which is waiting for bank/charge: step `charge` failed 5 times,
+ * next attempt in 3s: timeout".
  */
 function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
   const links = chain.map(({ via, invocation }, index) => {
     const { service, key = "", target } = invocation;
     const name = `\`${service}/${key}\``;
-    if (index === 0) return via === "key" ? `${name} is held by ${target}` : `waits for ${target}`;
-    return via === "key" ? `which waits for ${name}, held by ${target}` : `which waits for ${target}`;
+    if (index === 0) return via === "key" ? `${name} is held by ${target}` : `waiting for ${target}`;
+    return via === "key"
+      ? `which is waiting for ${name}, held by ${target}`
+      : `which is waiting for ${target}`;
   });
   const left = links.length - 2 * NAMES_AT_END;
-  if (left > 1) links.splice(NAMES_AT_END, left, `and so on over ${left} others`);
+  if (left > 1) links.splice(NAMES_AT_END, left, `then ${left} more invocations`);
   const back = circleFrom === undefined ? undefined : nameOfFirst(chain, circleFrom);
   const end =
     back === undefined
       ? causeOf(chain.at(-1)?.invocation.reason)
-      : `, which waits for ${back} again: a deadlock, until one of them is cancelled or killed`;
+      : `, which is waiting for ${back}. This deadlock lasts until one of the invocations is cancelled or killed`;
   return links.join(", ") + end;
 }
 
@@ -137,10 +139,9 @@ function nameOfFirst(chain: readonly Blocker[], place: number): string | undefin
 
 /** Formats the reason of the last invocation as a clause of the sentence. */
 function causeOf(reason: InvocationReason | undefined): string {
-  if (reason === undefined) return ", which runs";
-  const { text } = reason;
-  if (text.startsWith("step ")) return `, whose ${text}`;
-  // "no handler process serves …", "deployment … was removed"
-  if (/^(?:no|deployment) /.test(text)) return `: ${text}`;
-  return `, which ${text.startsWith("paused") ? "is " : ""}${text}`;
+  if (reason === undefined) return ", which is running";
+  const { kind, text } = reason;
+  if (kind === "retry" || kind === "no-process") return `: ${text}`;
+  if (kind === "scheduled") return `, which ${text}`;
+  return `, which ${kind === "paused" ? "was" : "is"} ${text}`;
 }

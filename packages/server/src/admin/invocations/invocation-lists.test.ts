@@ -120,7 +120,7 @@ describe("lists of invocations", () => {
       }
       assert.deepEqual(seen, order === "asc" ? expected : expected.toReversed().slice(1), order);
       const other = await own.get(`/invocations?limit=4${cursor}`);
-      assert.match(other.json.message, /not one of a list in this order/);
+      assert.match(other.json.message, /does not match the requested sort order/);
     }
     const { json } = await own.get("/invocations?longerThan=5s&shorterThan=8s");
     assert.deepEqual(json.items.map(({ id }: { id: string }) => id).toSorted(), ids.slice(5, 7).toSorted());

@@ -90,7 +90,7 @@ const READERS: Readonly<Record<FilterKind, Field<unknown>>> = {
     // An empty set of tags would match everything. The limit is doubled, because an invocation has both handler tags and
     // operator tags.
     if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
-      throw invalid(`"${path}" must have from 1 to ${2 * TAGS_MAX} tags`, { field: path });
+      throw invalid(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
     return Object.fromEntries(tags.map(([name, wanted]) => [tagName(name, path), wanted]));
   },
   statuses: list(oneOf(...INVOCATION_STATUSES)),
@@ -123,7 +123,7 @@ export function readQueryTags(given: string | undefined): { readonly tags?: Tags
   const tags = parseTagFilter(given);
   if (tags !== undefined) return { tags };
   throw invalid(
-    '"tags" must be like customer=ada,region=eu, with each name once, and a backslash before a comma in a value',
+    '"tags" must have the form customer=ada,region=eu. Use each name once, and escape a comma in a value with a backslash',
     { field: "tags" },
   );
 }
@@ -133,7 +133,7 @@ export function readFilter(value: unknown, path: string): ReadFilter {
   if ((filter.ids?.length ?? 0) > IDS_MAX) {
     throw new HoldfastError("limit-exceeded", {
       what: `"${path === "" ? "ids" : `${path}.ids`}"`,
-      name: "ids of a filter",
+      name: "ids per filter",
       limit: IDS_MAX,
     });
   }
@@ -477,10 +477,10 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationPlace {
   try {
     parts = JSON.parse(Buffer.from(cursor, "base64url").toString());
   } catch {
-    throw invalid('"cursor" is not one that this server gave out', { field: "cursor" });
+    throw invalid('"cursor" was not issued by this server', { field: "cursor" });
   }
   const [given, sortValue, createdAt, id] = Array.isArray(parts) ? (parts as unknown[]) : [];
-  if (given !== order) throw invalid('"cursor" is not one of a list in this order', { field: "cursor" });
+  if (given !== order) throw invalid('"cursor" does not match the requested sort order', { field: "cursor" });
   return {
     sortValue: readSortValue(sortValue),
     createdAt: count(createdAt, "cursor"),

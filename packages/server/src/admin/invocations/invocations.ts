@@ -116,7 +116,9 @@ export function getPayload(exchange: AdminExchange): AdminAnswer | undefined {
   const { first, entries } = engine.tables.journalPart(row, index);
   const entry = entries[index - first];
   if (entry === undefined)
-    throw invalid(`the journal has the entries 0 to ${row.journalLength - 1}`, { field: "index" });
+    throw invalid(`the journal entry index must be between 0 and ${row.journalLength - 1}`, {
+      field: "index",
+    });
   const message = decodeEntry(entry);
   const result = message !== undefined && "result" in message ? message.result : undefined;
   if (result?.kind === "failure")

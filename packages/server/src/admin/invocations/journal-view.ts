@@ -248,9 +248,9 @@ function describe(message: Command): Shown {
     case MessageType.ClearAllState:
       return { detail: "clear all state" };
     case MessageType.GetLazyStateKeys:
-      return { detail: "list the keys of the state" };
+      return { detail: "list state keys" };
     case MessageType.GetEagerStateKeys:
-      return { detail: `list the keys of the state: ${message.keys.join(", ")}` };
+      return { detail: `list state keys: ${message.keys.join(", ")}` };
     default:
       return describeMeeting(message);
   }
@@ -302,7 +302,7 @@ function describeMeeting(message: Meeting): Shown {
       return { detail: `complete awakeable ${message.awakeableId}`, ...showResult(message.result) };
     case MessageType.Reschedule:
       return {
-        detail: `move ${message.target} to ${message.invokeAt === 0 ? "now" : iso(message.invokeAt)}`,
+        detail: `reschedule ${message.target} to ${message.invokeAt === 0 ? "now" : iso(message.invokeAt)}`,
         invocationId: message.target,
       };
   }

@@ -27,7 +27,7 @@ export async function findNextStarts(
   { filter, limit, cursor }: Omit<PageRequest, "order">,
 ): Promise<Page<InvocationSummary>> {
   if (cursor !== undefined && !CURSOR.test(cursor))
-    throw invalid('"cursor" is not one of a list in this order', { field: "cursor" });
+    throw invalid('"cursor" does not match the requested sort order', { field: "cursor" });
   const wanted = await withReasons(engine, filter);
   const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
   const page = async (nextCursor?: string): Promise<Page<InvocationSummary>> => {

@@ -64,26 +64,26 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
       kind: "stopped",
       failed: [],
       since: Infinity,
-      reason: "its handler was stopped, and goes on where it was",
+      reason: "the handler was interrupted and resumes where it stopped",
     };
   const requireLast = (since: number, what: string): void => {
     const next = deeds.find(({ issuedAt }) => issuedAt > since);
     if (next !== undefined && !takesAll)
-      throw new UnsafeRestart(`after ${what}, the handler went on with ${nameOf(next)}`, true);
+      throw new UnsafeRestart(`after ${what}, the handler continued with ${nameOf(next)}`, true);
   };
   const failures = effects.filter(({ failure }) => failure !== undefined && failure.message !== TICKET_USED);
   const failedLater =
     failureOf(row)?.code !== CANCELLED &&
     failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);
   if (cancels.length > 0 && !failedLater) {
-    requireLast(cancelledAt, "the cancel");
+    requireLast(cancelledAt, "the cancellation");
     // The calls that were in flight were cancelled with it.
     const failed = failures.filter(({ issuedAt, doneAt }) => issuedAt < cancelledAt && doneAt > cancelledAt);
     return {
       kind: "cancelled",
       failed,
       since: cancelledAt,
-      reason: "it was cancelled, and goes on where it was",
+      reason: "the invocation was cancelled and resumes where it stopped",
     };
   }
   const unwanted = failures.filter(
@@ -93,12 +93,12 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
   const [first] = failed;
   if (first === undefined) {
     const last = unwanted.at(-1);
-    if (last !== undefined) requireLast(last.doneAt, `${nameOf(last)} had failed`);
+    if (last !== undefined) requireLast(last.doneAt, `${nameOf(last)} failed`);
     return {
       kind: "threw",
       failed,
       since: Infinity,
-      reason: "the handler itself ended it, not a failed step",
+      reason: "the error came from the handler rather than a step",
     };
   }
   const since = failed.reduce((least, { doneAt }) => Math.min(least, doneAt), Infinity);

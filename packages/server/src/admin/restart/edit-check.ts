@@ -35,12 +35,14 @@ export function refuseRenamed(
   for (const step of repeated) {
     const callee = tables.invocations.get(step.callee ?? "");
     if (step.callee !== undefined && callee === undefined && edit.isPassedOnBy(step))
-      throw new UnsafeRestart(`${nameOf(step)} would get another input, and what it did is no longer kept`);
+      throw new UnsafeRestart(
+        `${nameOf(step)} would receive a different input, and its earlier run is no longer retained`,
+      );
     const value = edit.oldValueInNameOf(step);
     if (value === undefined) continue;
     if (callee !== undefined && hasDoneNothing(tables, newestOf(tables, callee), isMadeGood(step))) continue;
     throw new UnsafeRestart(
-      `${nameOf(step)} is named after ${value}, which the edit changes, and may have taken effect: under another name it would be done once more`,
+      `${nameOf(step)} may have taken effect, and its name contains ${value}, which the edit changes. It would run a second time under the new name`,
     );
   }
 }
@@ -62,7 +64,9 @@ export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, his
   const { row, steps } = history;
   const callee = `${nameOf(call)} (${row.id})`;
   if (row.status !== "completed" && edit.isPassedOnBy(call))
-    throw new UnsafeRestart(`${callee} is still under way with the old input. Let it end, or cancel it`);
+    throw new UnsafeRestart(
+      `${callee} is still in flight with the old input. Wait for it to complete, or cancel it`,
+    );
   const hasBegun = row.attempt > 0 || row.inherited !== undefined;
   const hasFailed = failureOf(row) !== undefined && hasBegun;
   if (hasFailed && (edit.isPassedOnBy(call) || withoutUndo(steps).undone.size > 0))
@@ -72,6 +76,6 @@ export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, his
     new StateCheck(tables, history).requireRepeatable(() => true);
   } catch (error) {
     if (!(error instanceof UnsafeRestart)) throw error;
-    throw new UnsafeRestart(`${callee} may run again with another input, and ${error.message}`);
+    throw new UnsafeRestart(`${callee} may run again with a different input, and ${error.message}`);
   }
 }

@@ -172,10 +172,10 @@ export function failureOf({ result }: Readonly<Invocation>): Failure | undefined
 export function nameOf({ command, index }: Step): string {
   switch (command.type) {
     case MessageType.Run:
-      return command.name === undefined ? "a step without a name" : `step \`${command.name}\``;
+      return command.name === undefined ? "an unnamed step" : `step \`${command.name}\``;
     case MessageType.Call:
     case MessageType.OneWayCall:
-      return `the call of ${[command.service, ...(command.key === "" ? [] : [command.key]), command.handler].join("/")}`;
+      return `the call to ${[command.service, ...(command.key === "" ? [] : [command.key]), command.handler].join("/")}`;
     case MessageType.GetPromise:
       return `promise \`${command.key}\``;
     default:

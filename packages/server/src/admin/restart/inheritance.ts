@@ -131,7 +131,7 @@ function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: 
 
 /** Returns the cut for a callee that is created when its call is reissued. */
 function below({ depth, budget, edit }: Cut): Cut {
-  if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its calls are nested deeper than ${DEPTH_MAX}`);
+  if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its calls are nested more than ${DEPTH_MAX} levels deep`);
   return { before: 1, newId: "", depth: depth + 1, budget, edit };
 }
 
@@ -268,7 +268,7 @@ function refuseAmbiguous(
   });
   if (ambiguous !== undefined)
     throw new UnsafeRestart(
-      `${nameOf(ambiguous)} would come again, and cannot be told from others with this name`,
+      `${nameOf(ambiguous)} would run again and cannot be distinguished from others with the same name`,
     );
 }
 

@@ -165,7 +165,7 @@ export class InputEdit {
     const [name] = [...namesakes].find(([, same]) => same.length > 1 && same.some(isTakenOver)) ?? [];
     return name === undefined
       ? undefined
-      : `the edit may move items of ${this.#shifted} to other places, and ${name} is told from others with this name only by its place`;
+      : `the edit may reorder the items of ${this.#shifted}, and only its position distinguishes ${name} from others with the same name`;
   }
 }
 
@@ -174,7 +174,7 @@ function refuseRounded(edit: unknown): void {
   for (const { field, value } of valuesIn({ field: undefined, value: edit })) {
     if (Number.isInteger(value) && !Number.isSafeInteger(value))
       throw invalid(
-        `${field === undefined ? "the input" : shown(field)} is a number that may have been rounded on its way. A patch of other fields leaves it as it is`,
+        `${field === undefined ? "the input" : shown(field)} is a large number that may have been rounded in transit. To preserve it, patch only the other fields`,
       );
   }
 }

@@ -78,11 +78,13 @@ export function restartedBefore(
       "restart-unsupported",
       {
         invocationId: row.id,
-        reason: `it was restarted as ${newest.id}, with another input than this edit gives`,
+        reason: `it was already restarted as ${newest.id} with a different input`,
       },
-      { hint: "Nothing was changed. Look at that run: an edit does not correct what it has done." },
+      {
+        hint: "Nothing was changed. Inspect that invocation: an edit does not correct work that is already done.",
+      },
     );
-  const reason = "that was asked for before";
+  const reason = "the invocation was already restarted";
   return { id: row.id, action: "restart", outcome: "unchanged", newInvocationId: newest.id, reason };
 }
 

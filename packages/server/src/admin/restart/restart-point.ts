@@ -78,18 +78,18 @@ export function restartPointOf(
     },
     {
       step: kept.find((step) => isLost(tables, history.row, step, again, calls)),
-      why: "has to be done again",
+      why: "must run again",
     },
-    { step: firstWithId(kept, idsOf(history.row, calls)), why: "passes on an id that a restart changes" },
+    { step: firstWithId(kept, idsOf(history.row, calls)), why: "passes an ID that changes on restart" },
     {
       step: edit && kept.find((step) => calls.has(step) || edit.isPassedOnBy(step)),
-      why: "gets the edited input",
+      why: "receives the edited input",
     },
     { step: state.firstOutdated(cause.since), why: "uses state that has changed" },
   ];
   const first = [...takenBack].toSorted((a, b) => a.index - b.index)[0];
   let reason = first === undefined ? cause.reason : `${cause.reason}, and ${nameOf(first)} was undone`;
-  if (judged !== undefined) reason = `${reason}, so it executes ${nameOf(judged)} again`;
+  if (judged !== undefined) reason = `${reason}, so ${nameOf(judged)} runs again`;
   let before = reached;
   let limit = "";
   for (const { step, why } of limits) {
@@ -127,7 +127,7 @@ function staleSignals({ history, work, takenBack }: Diagnosis, before: number): 
   );
   if (asker === undefined) return stale;
   throw new UnsafeRestart(
-    `it would wait again for a signal or an awakeable that ${nameOf(asker)} may have asked for`,
+    `it would wait again for a signal or an awakeable that ${nameOf(asker)} may have already requested`,
   );
 }
 

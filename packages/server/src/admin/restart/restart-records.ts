@@ -22,7 +22,8 @@ export type Restart = {
 
 export type How = { readonly deployment: string | undefined; readonly edit: InputEdit | undefined };
 
-const ALL_FAILED = "If that made up for no failure and took nothing back, use --from all-failed";
+const ALL_FAILED =
+  "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed";
 
 type Engine = Pick<EngineAccess, "tables" | "invocationIdFor">;
 
@@ -63,11 +64,13 @@ export function restartFrom(
     });
   const own = result === undefined ? undefined : firstWithId(kept, idsOf(row));
   if (own !== undefined)
-    throw refusal(`command ${own.index} passes the invocation's own id on, and a new one has another`);
+    throw refusal(
+      `command ${own.index} passes the invocation's own ID, and the new invocation has a different ID`,
+    );
   const outdated = kept.find((step) => edit?.isPassedOnBy(step));
   if (outdated !== undefined)
     throw refusal(
-      `command ${outdated.index} passes on what the edit changes, so at most --from ${outdated.index - 1} can be kept`,
+      `command ${outdated.index} passes a value that the edit changes. Use --from ${outdated.index - 1} or lower`,
     );
   let inherited: Inheritance | undefined;
   try {
@@ -109,11 +112,11 @@ function continuationOf(
   const { restarted, takesAll, edit } = plan;
   const record = fromInput(engine, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
-    return { record, reason: "it had not begun" };
+    return { record, reason: "the invocation had not started" };
   if (refuseUnseeded(row.id, row.restateVersion) !== undefined)
     return {
       record,
-      reason: "its SDK draws other random numbers for a new invocation, so it begins at the input",
+      reason: "the SDK generates different random numbers for a new invocation, so no steps can be kept",
     };
   const diagnosis = diagnose(readHistory(tables, row), takesAll);
   const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis, edit);
@@ -125,7 +128,8 @@ function continuationOf(
     if (called === undefined) continue;
     const newest = newestOf(tables, called);
     if (failureOf(newest) !== undefined && !restarted.has(newest.id)) {
-      if (depth >= DEPTH_MAX) throw new UnsafeRestart(`its failed calls are nested deeper than ${DEPTH_MAX}`);
+      if (depth >= DEPTH_MAX)
+        throw new UnsafeRestart(`its failed calls are nested more than ${DEPTH_MAX} levels deep`);
       try {
         restarted.set(newest.id, continuationOf(engine, newest, plan, depth + 1).record);
       } catch (error) {
@@ -144,7 +148,7 @@ function continuationOf(
   });
   return {
     record: { ...record, fromCommand: before - 1, carryOver: { dropped, callees: [...callees], inherited } },
-    reason: callees.size === 0 ? reason : `${reason}, and what it called goes on as well`,
+    reason: callees.size === 0 ? reason : `${reason}; the invocations that it called also resume`,
   };
 }
 

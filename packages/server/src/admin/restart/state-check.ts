@@ -55,7 +55,7 @@ export class StateCheck {
           : undefined;
       if (!this.#holds(name, expected))
         throw new UnsafeRestart(
-          `it would change the state \`${name}\` again, which is no longer what it was then`,
+          `it would write the state \`${name}\` again, but that state has changed since the original run`,
         );
     }
   }

@@ -38,20 +38,27 @@ const ERROR = { $ref: "#/components/responses/error" };
 
 const QUERY_PARAMETERS = {
   force: {
-    description: "Although new calls go to it or invocations are bound to it.",
+    description: "Remove the deployment even if it receives new calls or has pinned invocations.",
     schema: { type: "boolean" },
   },
-  mode: { description: "What is done.", schema: { enum: ["Cancel", "Kill", "Purge"] } },
-  deployment: { description: "keep, latest or an id.", schema: { type: "string" } },
-  serving: { name: "deployment", description: "Another than the newest.", schema: { type: "string" } },
-  from: { description: "The last entry of the journal to keep.", schema: { type: "integer", minimum: 0 } },
+  mode: { description: "The action to perform.", schema: { enum: ["Cancel", "Kill", "Purge"] } },
+  deployment: { description: "keep, latest or a deployment ID.", schema: { type: "string" } },
+  serving: {
+    name: "deployment",
+    description: "The deployment to use instead of the latest.",
+    schema: { type: "string" },
+  },
+  from: {
+    description: "The index of the last journal entry to keep.",
+    schema: { type: "integer", minimum: 0 },
+  },
 } as const satisfies Record<string, { name?: string; description: string; schema: Schema }>;
 
 /** The schemas of path parameters. All other path parameters accept any string. */
 const PATH_PARAMETERS: Readonly<Record<string, Schema>> = {
   change: { schema: { enum: CHANGES } },
   direction: { schema: { enum: ["encode", "decode"] } },
-  serde: { schema: { type: "string" }, description: "Name of the serde, which may hold slashes." },
+  serde: { schema: { type: "string" }, description: "The name of the serde. It can contain slashes." },
 };
 
 export function adminOpenApi(routes: readonly DescribedRoute[], options: DocumentOptions): object {
@@ -69,14 +76,14 @@ export function adminOpenApi(routes: readonly DescribedRoute[], options: Documen
     info: {
       title: "Restate's admin API, served by Holdfast",
       version: options.version,
-      description: "What differs from Restate is in docs/reference/restate-admin-api.md.",
+      description: "For the differences from Restate, see docs/reference/restate-admin-api.md.",
     },
     servers: [{ url: `/v${options.apiVersion}` }],
     ...(options.needsToken ? { security: [{ token: [] }] } : {}),
     paths,
     components: {
       schemas: SCHEMAS,
-      responses: { error: { description: "It was refused.", content: json("Error") } },
+      responses: { error: { description: "The request was rejected.", content: json("Error") } },
       ...(options.needsToken ? { securitySchemes: { token: { type: "http", scheme: "bearer" } } } : {}),
     },
   };
@@ -117,7 +124,12 @@ function requestBody(body: SchemaName | "bytes"): object {
 function responsesOf(answers: RouteDescription["answers"]): Record<string, object> {
   const entries = Object.entries(answers).map(([status, answer]) => {
     const isLater = status === "202";
-    const description = answer !== null ? "What was asked for." : isLater ? "It is accepted." : "It is done.";
+    const description =
+      answer !== null
+        ? "Successful response."
+        : isLater
+          ? "The request was accepted."
+          : "The request succeeded.";
     return [status, { description, ...contentOf(answer) }] as const;
   });
   return Object.fromEntries(entries);

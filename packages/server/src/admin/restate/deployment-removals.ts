@@ -31,7 +31,7 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
   const { deployment_ids: given, force = false } = readRemoval(jsonOf(exchange), "");
   const ids = required(given, "deployment_ids");
   if (ids.length > REMOVED_MAX)
-    throw invalid(`"deployment_ids" has ${ids.length} ids; at most ${REMOVED_MAX} can be given at once`);
+    throw invalid(`"deployment_ids" has ${ids.length} IDs; the maximum is ${REMOVED_MAX}`);
   for (const id of ids) {
     if (parseDeploymentId(id) === undefined)
       throw new HoldfastError("deployment-id-invalid", { deploymentId: id.slice(0, 100) });

@@ -88,7 +88,7 @@ function readUpdate(exchange: RestateExchange): DeploymentUpdate {
 function requireMovable(tables: Tables, id: string): Readonly<DeploymentRow> {
   const row = requireDeployment(tables, id);
   if (row.url.startsWith(IN_PROCESS_SCHEME))
-    throw invalid(`${row.id} is served by the server's own process, and has no address to change`);
+    throw invalid(`${row.id} runs in the server process and has no address to change`);
   return row;
 }
 
@@ -102,7 +102,7 @@ function refuseOtherProtocol({ id, manifest }: Readonly<DeploymentRow>, found: E
   if (isSame) return;
   throw new RestateRefusal(
     400,
-    `${id} speaks the protocol versions ${before.min_protocol_version} to ${before.max_protocol_version}; what is served there speaks ${now.min_protocol_version} to ${now.max_protocol_version}. Register it as a deployment of its own`,
+    `${id} supports protocol versions ${before.min_protocol_version} to ${before.max_protocol_version}, but the new endpoint supports ${now.min_protocol_version} to ${now.max_protocol_version}. Register the endpoint as a separate deployment`,
     "META0016",
   );
 }
@@ -117,7 +117,7 @@ function refuseLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: En
     if (lost === undefined) continue;
     throw new RestateRefusal(
       409,
-      `What is served there has no ${service.name}/${lost.name}, which ${id} serves. Set "overwrite" to do without`,
+      `The new endpoint does not have ${service.name}/${lost.name}, which ${id} serves. Set "overwrite" to update the deployment anyway`,
     );
   }
 }

@@ -66,7 +66,7 @@ describe("a deployment registered by a Restate client", () => {
     const replaced = await register({ uri: "http://localhost:8002" }, "/v2");
     assert.deepEqual([replaced.status, replaced.json.id, replaced.json.services[0].revision], [200, id, 2]);
     const refused = await register({ uri: "http://localhost:8002", force: false }, "/v2");
-    assertRefusal(refused, 409, null, /is registered as dp_1/);
+    assertRefusal(refused, 409, null, /is already registered as dp_1/);
   });
 
   it("may remove handlers of an older revision, but may not change the type of a service", async () => {
@@ -127,8 +127,8 @@ describe("a deployment registered by a Restate client", () => {
   type Row = readonly [what: string, body: unknown, status: number, code: string | null, message: RegExp];
   const refusals: readonly Row[] = [
     ["where nothing listens", { uri: "http://localhost:1" }, 500, "META0003", /cannot be reached/],
-    ["at what is no address", { uri: "localhost" }, 422, null, /"uri" cannot be used/],
-    ["with a number as address", { uri: 7 }, 422, null, /"uri" must be a text/],
+    ["for an invalid address", { uri: "localhost" }, 422, null, /"uri" is invalid/],
+    ["with a number as address", { uri: 7 }, 422, null, /"uri" must be a string/],
     ["with fields of another kind", { uri: "http://h", force: "yes" }, 422, null, /"force" must be true/],
     ["on Lambda", { arn: "arn:aws:lambda:eu-central-1:1:function:f:1" }, 501, null, /AWS Lambda/],
     ["with credentials to be kept", { uri: "http://h", auth: {} }, 501, null, /"auth"/],
@@ -137,7 +137,7 @@ describe("a deployment registered by a Restate client", () => {
       { uri: "http://h", additional_headers: { "X-A": "a\r\nb" } },
       422,
       null,
-      /"additional_headers\.X-A" is not a header that can be sent/,
+      /"additional_headers\.X-A" is not a valid HTTP header/,
     ],
     ...["Content-Length", "transfer-encoding", "Connection", "TE", "upgrade", "HTTP2-Settings"].map(
       (name): Row => [
@@ -145,7 +145,7 @@ describe("a deployment registered by a Restate client", () => {
         { uri: "http://h", additional_headers: { [name]: "1" } },
         422,
         null,
-        new RegExp(`"additional_headers\\.${name}" is about the connection`),
+        new RegExp(`"additional_headers\\.${name}" is a connection header`),
       ],
     ),
   ];
@@ -183,7 +183,7 @@ describe("deployments", () => {
     const { id } = (await register({ uri: before })).json;
     const patch = (body: object, of = id): Promise<Answer> =>
       harness.send("PATCH", `/deployments/${of}`, body);
-    assertRefusal(await patch({ uri: after }), 409, null, /has no Moved\/b/);
+    assertRefusal(await patch({ uri: after }), 409, null, /does not have Moved\/b/);
     serves(after, plain("Moved", "a", "b", "c"));
     const dry = await patch({ uri: after, dry_run: true, use_http_11: true });
     assert.deepEqual([dry.status, dry.json.uri], [200, after]);
@@ -201,9 +201,9 @@ describe("deployments", () => {
     assert.deepEqual([names(overwritten), overwritten.json.services[0].revision], [["a", "b", "c"], 1]);
 
     serves("http://localhost:9080", plain("Moved", "a", "b", "c"));
-    assertRefusal(await patch({ uri: "http://localhost:9080" }), 409, null, /is registered as dp_1/);
+    assertRefusal(await patch({ uri: "http://localhost:9080" }), 409, null, /is already registered as dp_1/);
     assertRefusal(await patch({ uri: "http://localhost:1" }), 500, "META0003", /cannot be reached/);
-    assertRefusal(await patch({ uri: 7 }), 422, null, /"uri" must be a text/);
+    assertRefusal(await patch({ uri: 7 }), 422, null, /"uri" must be a string/);
     assertRefusal(await patch({}, "dp_1nobody"), 404, null, /dp_1nobody/);
     const restate = {
       minProtocolVersion: 5,
@@ -298,7 +298,7 @@ describe("deployments", () => {
       await harness.send("DELETE", `/v3/deployments/${id}`),
       409,
       null,
-      /live invocation is bound/,
+      /in-flight invocation is pinned/,
     );
     const removed = await harness.send("DELETE", `/v3/deployments/${id}?force=true`);
     assert.deepEqual([removed.status, removed.text], [202, ""]);
@@ -330,7 +330,7 @@ describe("deployments", () => {
           [newest, "in_use"],
         ],
       );
-      assert.match(json.failed[0].error, /live invocation is bound/);
+      assert.match(json.failed[0].error, /in-flight invocation is pinned/);
       assert.equal((await harness.get(`/v5/deployments/${drained}`)).status, 404);
       const forced = await remove({ deployment_ids: [newest, busy], force: true }, "/v5");
       assert.deepEqual(forced.json, { succeeded: [newest, busy], failed: [] });
@@ -344,7 +344,11 @@ describe("deployments", () => {
         { deployment_ids: [DEPLOYMENT, "dp_1"], force: true },
         /"dp_1" is not a dep/,
       ],
-      ["more than 1,000 ids", { deployment_ids: Array(1_001).fill(DEPLOYMENT), force: true }, /at most 1000/],
+      [
+        "more than 1,000 ids",
+        { deployment_ids: Array(1_001).fill(DEPLOYMENT), force: true },
+        /the maximum is 1000/,
+      ],
       ["no ids", { force: true }, /"deployment_ids" is missing/],
       ["a list", [DEPLOYMENT], /./],
     ];

@@ -129,7 +129,7 @@ export function readHeaders(given: ReadonlyMap<string, string>): Readonly<Record
 }
 
 function alreadyRegistered({ url, id }: Readonly<DeploymentRow>): RestateRefusal {
-  return new RestateRefusal(409, `${url} is registered as ${id} already. Set "force" to replace it`);
+  return new RestateRefusal(409, `${url} is already registered as ${id}. Set "force" to replace it`);
 }
 
 export function refuseChangedTypes(tables: Tables, manifest: EndpointManifest): void {

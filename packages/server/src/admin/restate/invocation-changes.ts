@@ -119,7 +119,7 @@ function commandAt(engine: EngineAccess, row: Readonly<Invocation>, from: number
   if (from >= row.journalLength) {
     throw new RestateRefusal(
       400,
-      `The journal of ${row.id} has the entries 0 to ${row.journalLength - 1}; there is no ${from}`,
+      `The journal of ${row.id} has no entry ${from}. Its entries are numbered 0 to ${row.journalLength - 1}`,
     );
   }
   const kept = engine.tables.journal(row, from + 1);
@@ -138,6 +138,6 @@ function asTold(change: Change, error: unknown): unknown {
 
 export function entryIndex(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(text)) throw invalid('"from" must be a whole number', { field: "from" });
+  if (!/^\d{1,15}$/.test(text)) throw invalid('"from" must be a non-negative integer', { field: "from" });
   return Number(text);
 }

@@ -89,7 +89,7 @@ describe("changing an invocation", () => {
     ["DELETE /v3/invocations/nonsense", "an id that is none", 400],
     ["DELETE /v3/invocations/{running}?mode=Explode", "a mode that is none", 400],
     ["PATCH /v3/invocations/{paused}/resume?deployment=nonsense", "a deployment that is none", 404],
-    ["PATCH /v3/invocations/{completed}/restart-as-new?from=x", "an entry that is no number", 400],
+    ["PATCH /v3/invocations/{completed}/restart-as-new?from=x", "an entry that is not a number", 400],
     ["PATCH /v3/invocations/{completed}/restart-as-new?from=99", "an entry behind the end", 400],
     ["PATCH /v3/invocations/{completed}/explode", "a change that is none", 404],
   ];
@@ -202,7 +202,7 @@ describe("changing many invocations", () => {
       [caller],
     );
     assert.equal(first.failed[0].invocation_id, callee);
-    assert.match(first.failed[0].error, new RegExp(`${caller}, which led to it, is to be restarted as well`));
+    assert.match(first.failed[0].error, new RegExp(`its upstream caller ${caller} is also being restarted`));
 
     const second = (await batch("restart-as-new", { invocation_ids: [caller, callee] })).json;
     assert.deepEqual([second.succeeded.length, second.failed.length], [0, 2]);

@@ -28,7 +28,7 @@ const BATCH_MAX = 1_000;
 const SLICE = 50;
 const MODES = { cancel: "cancel", kill: "kill", purge: "purge" } as const satisfies Record<string, Change>;
 
-const ALONE = "PATCH /invocations/{id}/restart-as-new restarts it all the same";
+const ALONE = "To restart it anyway, use PATCH /invocations/{id}/restart-as-new";
 
 type Failed = { readonly invocation_id: string; readonly error: string };
 type Restarted = { readonly old_invocation_id: string; readonly new_invocation_id: string };
@@ -83,7 +83,7 @@ export async function changeMany(exchange: RestateExchange): Promise<RestateAnsw
     }),
   );
   if (ids.length > BATCH_MAX)
-    throw invalid(`"invocation_ids" has ${ids.length} ids; at most ${BATCH_MAX} can be given at once`);
+    throw invalid(`"invocation_ids" has ${ids.length} IDs; the maximum is ${BATCH_MAX}`);
   const results = await changeAll(engine, ids, change, options);
   // Invocations without their own result were reached through their caller.
   const told = ids.map((id) => results.get(id) ?? id);
@@ -111,7 +111,7 @@ async function changeAll(
     pause: () => (++looked % SLICE === 0 ? nextTurn() : undefined),
   });
   for (const { id, reason } of plan.leftOut) {
-    const error = `Left out, so that nothing is done twice: ${reason}. ${ALONE}`;
+    const error = `Skipped to avoid duplicate work: ${reason}. ${ALONE}`;
     results.set(id, { invocation_id: id, error });
   }
   const changeEach = async (some: readonly string[]): Promise<void> => {

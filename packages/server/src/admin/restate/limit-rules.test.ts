@@ -68,7 +68,7 @@ describe("PUT /limits/rules", () => {
   const unreadable: ReadonlyArray<readonly [rule: unknown, reason: RegExp]> = [
     [{ limits: {} }, /"\[0\]\.pattern" is missing/],
     [{ pattern: "a b" }, /part of a pattern/],
-    [{ pattern: "a/b/c/d" }, /A pattern has a scope/],
+    [{ pattern: "a/b/c/d" }, /A pattern must consist of a scope/],
     [{ pattern: "a", limits: { concurrency: 0 } }, /"\[0\]\.limits\.concurrency" must be/],
     [{ pattern: "a", limits: { concurrency: 2 ** 32 } }, /"\[0\]\.limits\.concurrency" must be/],
     [{ pattern: "a", limits: { concurrency: "1" } }, /"\[0\]\.limits\.concurrency" must be/],

@@ -23,13 +23,13 @@ const NO_RULE = 0;
 const concurrency: Field<number> = (value, path) => {
   const limit = count(value, path);
   if (limit >= 1 && limit <= CONCURRENCY_MAX) return limit;
-  throw invalid(`"${path}" must be a whole number from 1 to ${CONCURRENCY_MAX}`, { field: path });
+  throw invalid(`"${path}" must be an integer between 1 and ${CONCURRENCY_MAX}`, { field: path });
 };
 
 const version: Field<number> = (value, path) => {
   const given = count(value, path);
   if (given > 0) return given;
-  throw invalid(`"${path}" must be a whole number from 1`, { field: path });
+  throw invalid(`"${path}" must be a positive integer`, { field: path });
 };
 
 const RULE_FIELDS = {

@@ -8,7 +8,7 @@ const NOT_IMPLEMENTED = 501;
 export function notOffered(what: string): RestateRefusal {
   return new RestateRefusal(
     NOT_IMPLEMENTED,
-    `This server does not offer ${what}. docs/reference/restate-admin-api.md says what it offers instead`,
+    `This server does not support ${what}. For alternatives, see docs/reference/restate-admin-api.md`,
   );
 }
 

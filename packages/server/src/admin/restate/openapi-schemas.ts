@@ -9,7 +9,7 @@ const count: Schema = { type: "integer", minimum: 0 };
 const anything: Schema = {};
 const headers: Schema = { type: "object", additionalProperties: text };
 const instant: Schema = { type: "string", format: "date-time" };
-const duration: Schema = { type: "string", description: "As 1d, 90s, 1h 30m or PT1H30M." };
+const duration: Schema = { type: "string", description: "A duration, such as 1d, 90s, 1h 30m or PT1H30M." };
 
 function listOf(items: Schema): Schema {
   return { type: "array", items };
@@ -45,7 +45,7 @@ const deployment: Properties = {
 };
 
 const deploymentOptions: Properties = {
-  additional_headers: { ...headers, description: "Their values are hidden." },
+  additional_headers: { ...headers, description: "Header values are redacted." },
   metadata: headers,
 };
 
@@ -56,7 +56,7 @@ const options: Properties = {
   abort_timeout: duration,
   enable_lazy_state: flag,
   state_preload_policy: {
-    description: "State that an attempt begins with: all of it, or these keys.",
+    description: "The state that is preloaded for an attempt: all state, or the listed keys.",
     oneOf: [oneOf("All"), object({ Partial: listOf(text) })],
   },
   retry_policy: ref("RetryPolicy"),
@@ -68,11 +68,14 @@ const describedOptions: Properties = {
   workflow_completion_retention: duration,
 };
 
-const rulePattern: Schema = { ...text, description: 'As s, s/a or s/a/b; "*" stands for any one part.' };
+const rulePattern: Schema = {
+  ...text,
+  description: 'A pattern of the form s, s/a or s/a/b. "*" matches any single segment.',
+};
 const ruleVersion: Schema = { type: "integer", minimum: 1 };
 const ruleLimits: Schema = object(
   {},
-  { concurrency: { type: "integer", minimum: 1, description: "Without it: any number." } },
+  { concurrency: { type: "integer", minimum: 1, description: "Unlimited if omitted." } },
 );
 const ruleOptions: Properties = { description: text };
 
@@ -115,7 +118,7 @@ export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
     {
       restate_code: {
         type: ["string", "null"],
-        description: "As META0003, where Restate has a code for it.",
+        description: "Restate's error code, such as META0003, if one exists.",
       },
     },
   ),
@@ -143,8 +146,11 @@ export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
       metadata: headers,
       use_http_11: flag,
       use_lambda: flag,
-      force: { ...flag, description: "Replaces what is known at this address. In version 2 the default." },
-      breaking: { ...flag, description: "Services may change their type." },
+      force: {
+        ...flag,
+        description: "Replace the deployment at this address. This is the default in API version 2.",
+      },
+      breaking: { ...flag, description: "Allow services to change their type." },
       dry_run: flag,
     },
   ),
@@ -162,13 +168,21 @@ export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
       additional_headers: headers,
       use_http_11: flag,
       use_lambda: flag,
-      overwrite: { ...flag, description: "It serves what is found there from now on." },
+      overwrite: {
+        ...flag,
+        description: "Replace the deployment's services with those discovered at the address.",
+      },
       dry_run: flag,
     },
   ),
   DeploymentRemovals: object(
     { deployment_ids: { ...listOf(text), maxItems: 1_000 } },
-    { force: { ...flag, description: "Although new calls go to them or invocations are bound to them." } },
+    {
+      force: {
+        ...flag,
+        description: "Remove the deployments even if they receive new calls or have pinned invocations.",
+      },
+    },
   ),
   DeploymentsRemoved: object({
     succeeded: listOf(text),
@@ -222,19 +236,21 @@ export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
       object_key: text,
       new_state: {
         type: "object",
-        description: "Values as their bytes.",
+        description: "The state values, as byte arrays.",
         additionalProperties: listOf({ type: "integer", minimum: 0, maximum: 255 }),
       },
     },
     {
-      scope: { ...text, description: "The same key is another one in each scope." },
-      version: { ...text, description: "Refused unless the state has this version." },
+      scope: { ...text, description: "The scope of the key. Each scope has its own keys." },
+      version: { ...text, description: "The request is rejected unless the state has this version." },
     },
   ),
   NewInvocation: object({ new_invocation_id: text }),
   Batch: object(
     { invocation_ids: { ...listOf(text), maxItems: 1_000 } },
-    { deployment: { ...text, description: "resume, restart-as-new: keep, latest or an id." } },
+    {
+      deployment: { ...text, description: "For resume and restart-as-new: keep, latest or a deployment ID." },
+    },
   ),
   BatchResult: object({
     succeeded: listOf({
@@ -251,7 +267,12 @@ export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
         disabled: flag,
         precondition: object(
           { type: oneOf("none", "matches", "does_not_exist") },
-          { version: { ...ruleVersion, description: "Of matches: the one that the rule must have." } },
+          {
+            version: {
+              ...ruleVersion,
+              description: "For the type matches: the version that the rule must have.",
+            },
+          },
         ),
       },
     ),

@@ -81,7 +81,7 @@ describe("an endpoint that is not ready", () => {
       refusals = [404];
       const refused = await admin(method, path, body);
       assert.deepEqual([refused.status, refused.json.restate_code], [500, "META0013"]);
-      assert.match(refused.json.message, /answered 404; is this .*endpoint\? Check/);
+      assert.match(refused.json.message, /returned status 404\. Check that .*SDK endpoint\. Check/);
     }
     assert.equal(asked, 2);
   });

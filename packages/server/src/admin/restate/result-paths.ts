@@ -3,7 +3,7 @@
 const JSON_TYPE = "application/json";
 const ERROR = { $ref: "#/components/responses/error" };
 const UNFINISHED = { $ref: "#/components/responses/unfinished" };
-const RESULT = { description: "What the handler returned." };
+const RESULT = { description: "The handler's result." };
 
 const text = { type: "string" };
 const ID = { name: "invocationId", in: "path", required: true, schema: text };
@@ -17,13 +17,13 @@ const QUESTIONS = {
   },
   output: {
     id: "getInvocationOutput",
-    summary: "The result of an invocation, if there is one",
+    summary: "Get the result of an invocation, if it has completed",
     responses: { "200": RESULT, "470": UNFINISHED },
   },
   status: {
     id: "getInvocationStatus",
-    summary: "How far an invocation is",
-    responses: { "200": { description: "How far it is.", content: json("InvocationStatus") } },
+    summary: "Get the status of an invocation",
+    responses: { "200": { description: "The status of the invocation.", content: json("InvocationStatus") } },
   },
 };
 

@@ -36,13 +36,13 @@ function change(
 function lacking(methods: string, pattern: string, id: string, what: string): Row {
   return row(methods, pattern, refuses(what), {
     id,
-    tag: "not offered",
-    summary: `Not offered: ${what}`,
+    tag: "not supported",
+    summary: `Not supported: ${what}`,
     answers: {},
   });
 }
 
-const SUBSCRIPTIONS = "subscriptions: nothing is read from Kafka";
+const SUBSCRIPTIONS = "Kafka subscriptions";
 const CLUSTERS = "Kafka clusters";
 const QUEUES = "vqueues";
 const LATER = { answers: { 200: null, 202: null } };
@@ -51,25 +51,25 @@ const server: readonly Row[] = [
   row("GET", "/health", getHealth, {
     id: "health",
     tag: "server",
-    summary: "Whether it is healthy",
+    summary: "Check the server's health",
     answers: { 200: null },
   }),
   row("GET", "/version", getVersion, {
     id: "version",
     tag: "server",
-    summary: "Its version and those of its API",
+    summary: "Get the server and API versions",
     answers: { 200: "Version" },
   }),
   row("GET", "/cluster-health", getClusterHealth, {
     id: "cluster_health",
     tag: "server",
-    summary: "Its name and its members",
+    summary: "Get the cluster's name and members",
     answers: { 200: "ClusterHealth" },
   }),
   row("GET", "/openapi", getAdminOpenApi, {
     id: "openapi_spec",
     tag: "server",
-    summary: "This document",
+    summary: "Get this OpenAPI document",
     answers: { 200: "document" },
   }),
 ];
@@ -84,20 +84,20 @@ const deployments: readonly Row[] = [
   row("POST", "/deployments", registerDeployment, {
     id: "create_deployment",
     tag: "deployments",
-    summary: "Register what an endpoint serves",
+    summary: "Register a deployment",
     body: "Registration",
     answers: { 200: "Registered", 201: "Registered" },
   }),
   row("GET", "/deployments/:id", getDeployment, {
     id: "get_deployment",
     tag: "deployments",
-    summary: "A deployment with its services in full",
+    summary: "Get a deployment and its services",
     answers: { 200: "DetailedDeployment" },
   }),
   row("PATCH", "/deployments/:id", updateDeployment, {
     id: "update_deployment",
     tag: "deployments",
-    summary: "Change where a deployment is reached, or what it serves",
+    summary: "Update the address or services of a deployment",
     body: "DeploymentUpdate",
     answers: { 200: "DetailedDeployment" },
   }),
@@ -111,7 +111,7 @@ const deployments: readonly Row[] = [
   row("POST", "/deployments/bulk-delete", removeDeployments, {
     id: "bulk_delete_deployments",
     tag: "deployments",
-    summary: "Remove deployments, each for itself",
+    summary: "Remove multiple deployments independently",
     body: "DeploymentRemovals",
     answers: { 200: "DeploymentsRemoved" },
   }),
@@ -127,20 +127,20 @@ const services: readonly Row[] = [
   row("GET", "/services/:service", getService, {
     id: "get_service",
     tag: "services",
-    summary: "A service with every option in force",
+    summary: "Get a service and its effective options",
     answers: { 200: "Service" },
   }),
   row("PATCH", "/services/:service", patchService, {
     id: "modify_service",
     tag: "services",
-    summary: "Set options of a service's newest revision",
+    summary: "Update the options of a service's latest revision",
     body: "ServiceUpdate",
     answers: { 200: "Service" },
   }),
   row("GET", "/services/:service/openapi", getOpenApi, {
     id: "get_service_openapi",
     tag: "services",
-    summary: "An OpenAPI document of what can be called",
+    summary: "Get the OpenAPI document of a service",
     answers: { 200: "document" },
   }),
   row("GET", "/services/:service/handlers", listHandlers, {
@@ -152,7 +152,7 @@ const services: readonly Row[] = [
   row("GET", "/services/:service/handlers/:handler", getHandler, {
     id: "get_service_handler",
     tag: "services",
-    summary: "A handler with every option in force",
+    summary: "Get a handler and its effective options",
     answers: { 200: "Handler" },
   }),
   row("POST", "/services/:service/state", modifyState, {
@@ -165,7 +165,7 @@ const services: readonly Row[] = [
   row("POST", "/internal/services/:service/serdes/:direction/*serde", convertValue, {
     id: "convert_value",
     tag: "services",
-    summary: "Have the service's SDK make bytes of JSON, or JSON of bytes",
+    summary: "Convert between JSON and bytes with the service's SDK",
     query: ["serving"],
     body: "bytes",
     answers: { 200: "bytes" },
@@ -183,34 +183,39 @@ const invocations: readonly Row[] = [
   row("POST", "/internal/invocations_batch_operations/:change", changeMany, {
     id: "change_invocations",
     tag: "invocations",
-    summary: "Change many invocations, each for itself",
+    summary: "Apply an action to multiple invocations independently",
     body: "Batch",
     answers: { 200: "BatchResult" },
   }),
-  change("cancel", "cancel_invocation", "Ask an invocation to end", LATER),
-  change("kill", "kill_invocation", "End an invocation"),
-  change("purge", "purge_invocation", "Forget a completed invocation"),
-  change("purge-journal", "purge_journal", "Forget the journal of a completed invocation"),
-  change("pause", "pause_invocation", "Hold an invocation", LATER),
-  change("resume", "resume_invocation", "Let an invocation go on", { query: ["deployment"] }),
-  change("restart-as-new", "restart_as_new_invocation", "Begin a completed invocation again", {
-    query: ["from", "deployment"],
-    answers: { 200: "NewInvocation" },
-  }),
+  change("cancel", "cancel_invocation", "Cancel an invocation", LATER),
+  change("kill", "kill_invocation", "Kill an invocation"),
+  change("purge", "purge_invocation", "Purge a completed invocation"),
+  change("purge-journal", "purge_journal", "Purge the journal of a completed invocation"),
+  change("pause", "pause_invocation", "Pause an invocation", LATER),
+  change("resume", "resume_invocation", "Resume an invocation", { query: ["deployment"] }),
+  change(
+    "restart-as-new",
+    "restart_as_new_invocation",
+    "Restart a completed invocation as a new invocation",
+    {
+      query: ["from", "deployment"],
+      answers: { 200: "NewInvocation" },
+    },
+  ),
 ];
 
 const limits: readonly Row[] = [
   row("PUT", "/limits/rules", upsertRules, {
     id: "upsert_rules",
     tag: "limits",
-    summary: "Set how many invocations of scopes run at once: all of these rules or none",
+    summary: "Create or update concurrency rules for scopes atomically",
     body: "RuleChanges",
     answers: { 200: "Rules" },
   }),
   row("POST", "/limits/rules/bulk-delete", deleteRules, {
     id: "delete_rules",
     tag: "limits",
-    summary: "Remove rules, and say which there were",
+    summary: "Remove rules and return the patterns that existed",
     body: "RuleRemovals",
     answers: { 200: "RulePatterns" },
   }),
@@ -219,16 +224,16 @@ const limits: readonly Row[] = [
 const notOffered: readonly Row[] = [
   row("GET", "/subscriptions", () => ({ body: { subscriptions: [] } }), {
     id: "list_subscriptions",
-    tag: "not offered",
-    summary: "There are none",
+    tag: "not supported",
+    summary: "List subscriptions (always empty)",
     answers: { 200: "SubscriptionList" },
   }),
   lacking("POST", "/subscriptions", "create_subscription", SUBSCRIPTIONS),
   lacking("GET DELETE", "/subscriptions/:id", "subscription", SUBSCRIPTIONS),
   row("GET", "/kafka-clusters", () => ({ body: { clusters: [] } }), {
     id: "list_kafka_clusters",
-    tag: "not offered",
-    summary: "There are none",
+    tag: "not supported",
+    summary: "List Kafka clusters (always empty)",
     answers: { 200: "KafkaClusterList" },
   }),
   lacking("POST", "/kafka-clusters", "create_kafka_cluster", CLUSTERS),
@@ -253,7 +258,8 @@ const QUERY: DescribedRoute = {
   about: {
     id: "query",
     tag: "introspection",
-    summary: "Answer a SELECT, as JSON where that is accepted, else as a stream of Arrow record batches",
+    summary:
+      "Run a SELECT query. Returns JSON if the client accepts it, and otherwise a stream of Arrow record batches",
     body: "Query",
     answers: { 200: "table" },
   },

@@ -81,19 +81,13 @@ describe("a value of a handler that uses Restate's SDK", () => {
   > = [
     ["a serde that the SDK does not know", "Theirs/serdes/encode/x", 404, 500, /no serde "Theirs\/x"/],
     ["what the serde does not take", "Theirs/serdes/decode/x", 422, 422, /"Theirs\/x" cannot decode this/],
-    ["an engine that the SDK does not know", "Theirs/serdes/decode/x", 401, 500, /answered 401/],
-    ["another direction", "Theirs/serdes/guess/x", 200, 400, /neither encode nor decode/],
-    [
-      "a path that leads elsewhere",
-      "Theirs/serdes/decode/%2F..%2Fx",
-      200,
-      400,
-      /cannot be the name of a serde/,
-    ],
-    ["no name", "Theirs/serdes/decode/a//b", 200, 400, /cannot be the name of a serde/],
+    ["an engine that the SDK does not know", "Theirs/serdes/decode/x", 401, 500, /responded with status 401/],
+    ["another direction", "Theirs/serdes/guess/x", 200, 400, /must be encode or decode/],
+    ["a path that leads elsewhere", "Theirs/serdes/decode/%2F..%2Fx", 200, 400, /is not a valid serde name/],
+    ["no name", "Theirs/serdes/decode/a//b", 200, 400, /is not a valid serde name/],
     ["an unknown service", "Nobodys/serdes/decode/x", 200, 404, /"Nobodys" is not registered/],
     ["an unknown deployment", "Theirs/serdes/decode/x?deployment=dp_0", 200, 404, /"dp_0" does not exist/],
-    ["a service of ours", "Counter/serdes/decode/x", 200, 501, /no SDK of Restate's serves/],
+    ["a service of ours", "Counter/serdes/decode/x", 200, 501, /do not use a Restate SDK/],
   ];
   for (const [what, path, sdk, status, message] of refused) {
     it(`is rejected for ${what}`, async () => {

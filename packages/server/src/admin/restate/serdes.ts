@@ -20,7 +20,7 @@ export async function convertValue(exchange: RestateExchange): Promise<RestateAn
   const { engine, body } = exchange;
   const direction = param(exchange, "direction");
   if (direction !== "encode" && direction !== "decode")
-    throw new RestateRefusal(400, `"${direction}" is neither encode nor decode`);
+    throw new RestateRefusal(400, `The direction must be encode or decode, not "${direction}"`);
   const service = param(exchange, "service");
   const serde = readSerde(param(exchange, "serde"));
   const deployment = deploymentOf(exchange, service);
@@ -37,7 +37,7 @@ export async function convertValue(exchange: RestateExchange): Promise<RestateAn
 function readSerde(name: string): string[] {
   const parts = name.split("/");
   if (parts.some((part) => part === "" || part === "." || part === ".."))
-    throw new RestateRefusal(400, `"${name.slice(0, 100)}" cannot be the name of a serde`);
+    throw new RestateRefusal(400, `"${name.slice(0, 100)}" is not a valid serde name`);
   return parts;
 }
 
@@ -51,18 +51,17 @@ function deploymentOf(exchange: RestateExchange, service: string): string {
     throw new HoldfastError("deployment-not-found", { deploymentId: id });
   if (row?.manifest.services.some(({ name }) => name === service) !== true)
     throw new HoldfastError("service-not-found", { service });
-  if (!isRestateEndpoint(row.manifest))
-    throw notOffered("serdes of services that no SDK of Restate's serves");
+  if (!isRestateEndpoint(row.manifest)) throw notOffered("serdes for services that do not use a Restate SDK");
   return row.id;
 }
 
 function refusedBySdk(status: number, serde: string, direction: string): RestateRefusal {
   if (status === UNPROCESSABLE)
-    return new RestateRefusal(UNPROCESSABLE, `The serde "${serde}" cannot ${direction} this`);
+    return new RestateRefusal(UNPROCESSABLE, `The serde "${serde}" cannot ${direction} this value`);
   return new RestateRefusal(
     500,
     status === 404
-      ? `The deployment has no serde "${serde}" that can show its values`
-      : `The deployment answered ${status} when it was to ${direction} by the serde "${serde}"`,
+      ? `The deployment has no serde "${serde}" that supports previews`
+      : `The deployment responded with status ${status} to a request to ${direction} with the serde "${serde}"`,
   );
 }

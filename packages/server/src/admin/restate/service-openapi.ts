@@ -81,10 +81,13 @@ function callOf(row: ServiceRevision, handler: HandlerManifest): Operation {
 function sendOf(row: ServiceRevision, handler: HandlerManifest): Operation {
   const content = { [JSON_TYPE]: { schema: { $ref: "#/components/schemas/Sent" } } };
   return {
-    ...aboutOf(row, handler, "Send", `Send to ${handler.name}`),
+    ...aboutOf(row, handler, "Send", `Call ${handler.name} without waiting for its result`),
     parameters: [...parametersOf(row, handler), DELAY],
     ...requestOf(row, handler),
-    responses: { "202": { description: "It is accepted, or was before.", content }, default: ERROR },
+    responses: {
+      "202": { description: "The call was accepted, or had already been accepted.", content },
+      default: ERROR,
+    },
   };
 }
 
@@ -102,7 +105,7 @@ function resultOf(row: ServiceRevision, handler: HandlerManifest, mode: "Attach"
   const summary =
     mode === "Attach"
       ? `Wait for the result of ${handler.name}`
-      : `The result of ${handler.name}, if there is one`;
+      : `Get the result of ${handler.name}, if it has completed`;
   return {
     ...aboutOf(row, handler, mode, summary),
     parameters: [
@@ -145,7 +148,7 @@ function requestOf({ usesRestateSdk }: ServiceRevision, handler: HandlerManifest
 
 function outputOf({ usesRestateSdk }: ServiceRevision, { outputRule, outputSchema }: HandlerManifest) {
   const contentType = usesRestateSdk ? outputRule?.contentType : JSON_TYPE;
-  const description = "What the handler returned.";
+  const description = "The handler's result.";
   if (contentType === undefined) return { description };
   const content = { [contentType]: { schema: schemaOf(outputSchema ?? outputRule?.jsonSchema) } };
   return { description, content };
@@ -157,7 +160,7 @@ function schemaOf(schema: Schema): Schema {
 }
 
 const ERROR_RESPONSE = {
-  description: "It was refused, or the handler failed.",
+  description: "The request was rejected, or the handler failed.",
   content: { [JSON_TYPE]: { schema: { $ref: "#/components/schemas/Error" } } },
 };
 
@@ -168,41 +171,41 @@ const COMPONENTS = {
       name: "idempotency-key",
       in: "header",
       required: false,
-      description: "The call happens once per key; a repetition gets the first one's result.",
+      description: "The call runs once per key. A repeated request returns the result of the first.",
       schema: { type: "string" },
     },
     idempotencyKeyInPath: {
       name: "idempotencyKey",
       in: "path",
       required: true,
-      description: "The one that the call was made with.",
+      description: "The idempotency key of the original call.",
       schema: { type: "string" },
     },
     scope: {
       name: "scope",
       in: "path",
       required: true,
-      description: "What it runs under, for the limits of how many run at once.",
+      description: "The scope of the call, to which concurrency limits apply.",
       schema: { type: "string" },
     },
     limitKey: {
       name: "x-restate-limit-key",
       in: "header",
       required: false,
-      description: "Divides the scope for the limits: a or a/b.",
+      description: "Subdivides the scope for limits. Has the form a or a/b.",
       schema: { type: "string" },
     },
     delay: {
       name: "delay",
       in: "query",
       required: false,
-      description: "How long it waits before it starts: 90s, 1h30m or PT1H30M.",
+      description: "The delay before the call starts, such as 90s, 1h30m or PT1H30M.",
       schema: { type: "string" },
     },
   },
   responses: {
     error: ERROR_RESPONSE,
-    unfinished: { ...ERROR_RESPONSE, description: "There is no result yet." },
+    unfinished: { ...ERROR_RESPONSE, description: "The invocation has not completed yet." },
   },
   schemas: {
     ...RESULT_SCHEMAS,

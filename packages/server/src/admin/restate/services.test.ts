@@ -292,7 +292,7 @@ describe("replacing state", () => {
     ["an unknown service", { object_key: "a", new_state: {} }, "Nobody", 404],
     ["no key", { new_state: {} }, "Counter", 422],
     ["an empty key", { object_key: "", new_state: {} }, "Counter", 400],
-    ["a value that is no list of bytes", { object_key: "a", new_state: { a: [256] } }, "Counter", 422],
+    ["a value that is not a byte array", { object_key: "a", new_state: { a: [256] } }, "Counter", 422],
     ["a scope that cannot be one", { object_key: "a", new_state: {}, scope: "a b" }, "Counter", 400],
   ];
   for (const [what, body, service, status] of refusals) {

@@ -49,7 +49,7 @@ function versionOf(given: string): number {
   const version = /^\d{1,15}$/.test(given) ? Number(given) : Number.NaN;
   if (Number.isNaN(version)) {
     throw invalid(
-      '"version" must be the number that GET /services/{service}/state/{key} shows; leave it out to replace whatever is there',
+      '"version" must be the number returned by GET /services/{service}/state/{key}. Omit it to replace the state unconditionally',
       { field: "version" },
     );
   }
@@ -62,5 +62,5 @@ const bytes: Field<Uint8Array> = (value, path) =>
 
 const byte: Field<number> = (value, path) => {
   if (typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= BYTE_MAX) return value;
-  throw invalid(`"${path}" must be a whole number from 0 to ${BYTE_MAX}`, { field: path });
+  throw invalid(`"${path}" must be an integer between 0 and ${BYTE_MAX}`, { field: path });
 };

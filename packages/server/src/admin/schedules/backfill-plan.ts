@@ -84,7 +84,7 @@ function occurrencesIn(row: Readonly<ScheduleRow>, request: Request, now: number
   const [first, last] = [required(request.from, "from"), required(request.to, "to")];
   const from = first.isDate ? dayIn(settings.zone, first.time).start : first.time;
   const to = last.isDate ? dayIn(settings.zone, last.time).end : last.time;
-  if (to < from) throw backfillInvalid('"to" is before "from"', "Give the start of the range first.");
+  if (to < from) throw backfillInvalid('"to" is before "from"', "Specify the start of the range first.");
   const calendar = new Calendar(settings);
   const dues = calendar.between(from - 1, Math.min(to, now, firstPending(row) - 1), SCHEDULE_RUNS_MAX + 1);
   if (dues.length > SCHEDULE_RUNS_MAX)

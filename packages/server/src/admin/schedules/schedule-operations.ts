@@ -122,7 +122,7 @@ export class ScheduleOperations {
     const known = this.#engine.tables.schedules.get(name);
     requireUnambiguous(settings, known && settingsOfSchedule(known));
     if (known === undefined && new Calendar(settings).next(now) === undefined)
-      throw scheduleInvalid("all its times have passed");
+      throw scheduleInvalid("it has no future occurrences");
     const info =
       dryRun === true
         ? scheduleInfo(

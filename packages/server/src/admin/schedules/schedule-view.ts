@@ -13,18 +13,18 @@ import { iso } from "../../base/shown-time.ts";
 import { SchedulePlan } from "../../schedules/schedule-plan.ts";
 import { scheduleMeaning, scheduleWarnings } from "../../schedules/schedule-review.ts";
 
-const UNDECLARED = "the newest code no longer declares it";
+const UNDECLARED = "the latest code no longer declares the schedule";
 
 const REASONS: Readonly<Record<NotRun, (detail: string) => string>> = {
-  overlap: (id) => `the run ${id} had not ended`,
-  replaced: () => "a later time took its place",
+  overlap: (id) => `run ${id} was still in flight`,
+  replaced: () => "a later occurrence replaced it",
   paused: () => "the schedule was paused",
   undeclared: () => UNDECLARED,
-  exists: (id) => `the workflow has the run ${id} for this time`,
-  late: () => "the engine was down or behind for longer than the schedule catches up",
-  backlog: () => `${SCHEDULE_RUNS_MAX} times were running or waiting already`,
-  refused: (message) => `the call was refused: ${message}`,
-  unreadable: (message) => `this server cannot work out its times: ${message}`,
+  exists: (id) => `the workflow already has run ${id} for this occurrence`,
+  late: () => "the engine was down or lagging for longer than the catch-up window",
+  backlog: () => `${SCHEDULE_RUNS_MAX} occurrences were already running or waiting`,
+  refused: (message) => `the call was rejected: ${message}`,
+  unreadable: (message) => `this server cannot compute the schedule's occurrences: ${message}`,
 };
 
 export function statusOf({ ended, paused }: Readonly<ScheduleRow>): ScheduleInfo["status"] {
@@ -62,7 +62,9 @@ export function scheduleInfo(
 
 function reasonOf({ ended, paused }: Readonly<ScheduleRow>): string | undefined {
   if (ended === undefined) return paused;
-  return ended.why === "over" ? "it has no further time" : REASONS[ended.why](ended.detail ?? "");
+  return ended.why === "over"
+    ? "the schedule has no more occurrences"
+    : REASONS[ended.why](ended.detail ?? "");
 }
 
 function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {

@@ -92,7 +92,7 @@ function changedSchedules(tables: Tables, { history: { service, current }, targe
       );
       if (then === undefined || JSON.stringify(then) === JSON.stringify(now)) return [];
       return [
-        `The schedule ${declaredScheduleName(service, handler, now.name)} has other timing, input or options on ${target.info.name}.`,
+        `The schedule ${declaredScheduleName(service, handler, now.name)} has different timing, input or options on ${target.info.name}.`,
       ];
     }),
   );

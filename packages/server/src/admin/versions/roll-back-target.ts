@@ -37,7 +37,7 @@ export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: s
   if (wanted === undefined) {
     // Two operators may request the same rollback, so a repeated rollback does not go further back.
     if (!isRolledBack) return lastHealthyBefore(history, current);
-    const why = `It was already rolled back to ${current.info.name}. To go to another release, name it with --to.`;
+    const why = `The service was already rolled back to ${current.info.name}. To choose another release, use --to.`;
     return { target: current, why, skipped: [] };
   }
   const target = findRelease(tables, history, wanted);
@@ -96,7 +96,7 @@ function mayBeBackAlready(
   left: JudgedRelease,
   current: JudgedRelease,
 ): HoldfastError {
-  const reason = `it may have been rolled back from ${left.info.name} before the history began`;
+  const reason = `it may have been rolled back from ${left.info.name} before release history was recorded`;
   const hint =
     `Nothing was changed. To finish that rollback, add --to ${current.reference}. ` +
     `To choose another release, see holdfast services releases ${service}.`;
@@ -163,7 +163,7 @@ function olderThanHistory({ id, url, createdAt }: Readonly<DeploymentRow>): Judg
     registeredAt: iso(createdAt),
     status: "standby",
     health: "unproven",
-    healthReason: "it is older than the history",
+    healthReason: "it predates the release history",
     calls: { succeeded: 0, failed: 0, stalled: 0 },
   };
   const stored: StoredRelease = {
@@ -183,7 +183,7 @@ function requireRegistered(history: ServiceReleases, target: JudgedRelease): voi
     const reason = "it ran in the engine's own process. Start that process with the earlier code";
     throw invalid(`Cannot roll back to ${target.info.name}: ${reason}`, { field: "to" });
   }
-  if (status === "overwritten") throw notServed(history, target, `other code was registered at ${url}`);
+  if (status === "overwritten") throw notServed(history, target, `different code was registered at ${url}`);
 }
 
 /** Runs discovery on the target's address. Throws if the address does not respond, or if it now serves different code. */
@@ -196,8 +196,8 @@ export async function verifyServed(
   const manifest = await discoverAgain(engine, row).catch((error: unknown) => {
     if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
     const hint =
-      `Nothing was changed. Start release ${target.info.name} again; if it has another address now: holdfast deployments move ${row.id} URL. ` +
-      `Until then, holdfast services pause ${history.service} --because TEXT stops the damage.${alternatives(history, target)}`;
+      `Nothing was changed. Start release ${target.info.name} again. If its address has changed, run: holdfast deployments move ${row.id} URL. ` +
+      `To stop further failures in the meantime, run: holdfast services pause ${history.service} --reason TEXT.${alternatives(history, target)}`;
     throw new HoldfastError(error.code, error.details, { hint });
   });
   if (reportsOtherRelease(target.stored, row.manifest, manifest.release))

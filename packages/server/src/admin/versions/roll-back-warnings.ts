@@ -23,7 +23,7 @@ export function warningsOf(
   const left = leftBy(legs[0]).info.deployment;
   const staying = [...tables.services].flatMap(([name, { deployment }]) => {
     if (isAlong(name) || deployment === target.info.deployment) return [];
-    if (isServed(name)) return [`Service ${name} has moved to ${deployment}, and stays there.`];
+    if (isServed(name)) return [`Service ${name} has moved to ${deployment} and is not rolled back.`];
     if (deployment !== left) return [];
     return [
       `The earlier deployment does not serve ${name}, which stays on ${deployment}.`,
@@ -45,7 +45,7 @@ export function warningsOf(
     ...unprovenHandlers(legs[0]),
     ...risksOf(engine, legs),
     ...(isNameLost
-      ? [`${target.info.url} no longer reports a release name, so other code may be running there.`]
+      ? [`${target.info.url} no longer reports a release name, so different code may be running there.`]
       : []),
     ...(isCurrentHealthy
       ? [
@@ -71,7 +71,9 @@ function stoppedWork(engine: ReleaseSource, service: string, found: EndpointMani
   );
   return [
     ...(next === undefined ? [] : callsWithoutHandler(engine, next)).map((warning) => `${warning}.`),
-    ...schedules.map(({ name }) => `The schedule ${name} stops, because the target does not declare it.`),
+    ...schedules.map(
+      ({ name }) => `The schedule ${name} will stop, because the target release does not declare it.`,
+    ),
   ];
 }
 

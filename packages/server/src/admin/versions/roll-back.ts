@@ -64,7 +64,8 @@ async function begin(exchange: AdminExchange) {
   const given = readFields(jsonOf(exchange), FIELDS);
   const { dryRun = false, breaking = false, unchecked = false } = given;
   const reason = (given.reason ?? given.because ?? operator.reason ?? "").trim();
-  if (!dryRun && reason === "") throw invalid('A rollback needs a reason: "because"', { field: "because" });
+  if (!dryRun && reason === "")
+    throw invalid('a rollback requires a reason in the field "reason"', { field: "because" });
   const asked = requireReleases(engine, param(exchange, "service"));
   const chosen = chooseTarget(tables, asked, given.to).target;
   requireUnchanged(engine, asked, chosen.info.id, given.from);
@@ -142,7 +143,7 @@ function contended({ service, current: { info } }: ServiceReleases): HoldfastErr
     "deployment-contended",
     { url: info.url ?? info.deployment },
     {
-      hint: `Nothing was changed. New calls of ${service} go to release ${info.name} now. Review the plan again.`,
+      hint: `Nothing was changed. New calls to ${service} now go to release ${info.name}. Review the plan again.`,
     },
   );
 }

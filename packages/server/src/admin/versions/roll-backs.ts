@@ -172,7 +172,7 @@ export class RollBacks implements RollBackRunner {
     const entry = audit.entryOf(operator, {
       action: "roll back",
       target: services.join(", "),
-      detail: `${route}${unchecked ? "; also what cannot be checked" : ""}`,
+      detail: `${route}${unchecked ? "; including invocations that cannot be checked" : ""}`,
     });
     const newestReleases = Object.fromEntries(
       services.map((service) => {
@@ -197,7 +197,7 @@ export class RollBacks implements RollBackRunner {
       left = round.left;
       const { going, staying } = round.judged;
       const stay = staying.reduce((sum, { count }) => sum + count, 0);
-      const detail = `${order.audit.detail}; open invocations: ${going.count} moved, ${stay} stayed`;
+      const detail = `${order.audit.detail}; in-flight invocations: ${going.count} moved, ${stay} not moved`;
       await this.#deps.engine.propose({ kind: "keep-documents" }, [
         auditDocument({ ...order.audit, detail }),
       ]);

@@ -43,7 +43,7 @@ const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
 ]);
 
 export const REPLACEMENT_CAUTION =
-  "If you replace the code at this address again, invocations that started on the current code can stop in the same way. Run holdfast check first";
+  "If you replace the code at this address again, invocations that started on the current code can also become incompatible. Run holdfast check first";
 
 /**
  * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
@@ -90,7 +90,7 @@ function missingAt(tables: Tables, place: Place): Objection | undefined {
   if (moveTargetOf(tables, place) === undefined)
     return {
       ...handlerGone(place),
-      edit: "Deploy code that has this handler again. An invocation that has executed nothing then continues automatically",
+      edit: "Deploy code that restores this handler. Invocations that have not executed any step then resume automatically",
     };
   return {
     kind: "stops",
@@ -104,10 +104,10 @@ function unreachableEdit(tables: Tables, place: Place, away: ReadonlySet<string>
   const { deployment } = place;
   const target = moveTargetOf(tables, place);
   if (target !== undefined && !away.has(target))
-    return `Start its handlers again. Or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
+    return `Restart its handlers, or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
   if (tables.deployments.get(deployment)?.url.startsWith(IN_PROCESS_SCHEME) === true)
-    return "Start its handlers again";
-  return `Start its handlers again. If they have another address, run: holdfast deployments move ${deployment} URL`;
+    return "Restart its handlers";
+  return `Restart its handlers. If their address has changed, run: holdfast deployments move ${deployment} URL`;
 }
 
 /** Unlike `resume --on`, a move replays each journal first, and leaves incompatible invocations where they are. */
@@ -175,7 +175,7 @@ function objectionTo(
     return {
       kind: "stops",
       cause: "unreachable",
-      reason: `deployment ${deployment} cannot be reached`,
+      reason: `deployment ${deployment} is unreachable`,
       edit: unreachableEdit(tables, placeOf(row), away),
     };
   const judged = unfit.get(row.id);
@@ -185,8 +185,8 @@ function objectionTo(
   return {
     kind: "stops",
     cause: "replaced",
-    reason: "the code no longer fits what was recorded",
-    edit: `Restore the code that recorded it, or guard the change with ctx.since. ${REPLACEMENT_CAUTION}`,
+    reason: "the code is incompatible with the journal",
+    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${REPLACEMENT_CAUTION}`,
     detail: newestFailure(row)?.message ?? "",
   };
 }
@@ -203,8 +203,8 @@ export function countsOf(report: CheckReport | undefined, away: number): Unserve
 const WORDS: Readonly<Record<UnservedCause, string>> = {
   removed: "deployment removed",
   unreachable: "deployment unreachable",
-  "handler-gone": "handler gone",
-  mismatch: "code does not fit",
+  "handler-gone": "handler removed",
+  mismatch: "incompatible code",
 };
 
 export function totalOf(counts: UnservedCounts): number {
@@ -218,7 +218,7 @@ export function unservedProblem(counts: UnservedCounts, listedBy: string): Probl
   );
   return {
     code: "version-unserved",
-    message: `${unservedHeadline(totalOf(counts))} (${parts.join(", ")}). ${listedBy} lists them`,
+    message: `${unservedHeadline(totalOf(counts))} (${parts.join(", ")}). To list them, run ${listedBy}`,
   };
 }
 

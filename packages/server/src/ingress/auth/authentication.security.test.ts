@@ -251,7 +251,7 @@ describe("an ingress with JWT", () => {
     const expired = tokenOf("ES256", 0);
     for (const token of [expired, "forged", expired, "forged"]) await echo(token);
     assert.equal(warnings.length, 2);
-    assert.match(warnings[0] ?? "", /refused with 401: its exp has passed/);
+    assert.match(warnings[0] ?? "", /token with 401: the token has expired/);
     assert.doesNotMatch(warnings.join("\n"), new RegExp(`forged|${expired.split(".").join("|")}`));
     harness.engine.time += 60_000;
     await echo("forged");
@@ -292,7 +292,7 @@ describe("an ingress with JWT", () => {
     ],
     ["no JSON", (response) => response.end("<html>")],
     ["no keys", (response) => response.end('{"keys":[]}')],
-    ["more than anybody has", (response) => response.end(`"${"x".repeat(300_000)}"`)],
+    ["an oversized response", (response) => response.end(`"${"x".repeat(300_000)}"`)],
     ["half of it", (response) => void response.write("{", () => response.destroy())],
   ];
   for (const [what, give] of bad) {
@@ -315,7 +315,7 @@ describe("an invalid authentication configuration", () => {
   const rows: ReadonlyArray<readonly [what: string, given: Record<string, unknown>]> = [
     ["no tokens", { "ingress.auth": "token" }],
     ["a token as it is", { "ingress.auth": "token", "ingress.tokens": ["ada=canary"] }],
-    ["a token of nobody", { "ingress.auth": "token", "ingress.tokens": [`=${sha256("x")}`] }],
+    ["a token without a name", { "ingress.auth": "token", "ingress.tokens": [`=${sha256("x")}`] }],
     ["a line without a name", { "ingress.auth": "token", "ingress.tokens": [sha256("canary")] }],
     ["keys over plain http", { ...jwt, "ingress.jwt.jwksUrl": "http://issuer.test/keys" }],
     ["keys from a file", { ...jwt, "ingress.jwt.jwksUrl": "file:///keys" }],

@@ -46,7 +46,7 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
   const admit = (principal: string): string => {
     if (!rates.allows(principal)) {
       throw tooMany(
-        `more than ${options.principalRateMax} in a second`,
+        `more than ${options.principalRateMax} per second`,
         "ingress.principalRateMax",
         options.principalRateMax,
       );
@@ -57,7 +57,7 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
   const requireAllowance = (token: string, address: string): void => {
     if (failures.allows(address) || verifier.wasValid(token)) return;
     throw tooMany(
-      `more than ${options.failuresMax} with a wrong token in a minute`,
+      `more than ${options.failuresMax} per minute with an invalid token`,
       "ingress.authFailuresMax",
       options.failuresMax,
     );
@@ -89,7 +89,7 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
 /** Returns the same error for every invalid token, so that callers cannot learn how close a forgery came. */
 function unauthorized(): HoldfastError {
   const hint =
-    "Send Authorization: Bearer <token> with a token that this server knows, or that its issuer signed.";
+    "Send Authorization: Bearer <token> with a token that is configured on this server or signed by its JWT issuer.";
   return new HoldfastError("unauthorized", {}, { hint });
 }
 

@@ -21,14 +21,14 @@ export function fetchJson(url: URL): Promise<unknown> {
     const request = get(url, options, (response) => {
       if (response.statusCode !== 200) {
         response.destroy();
-        reject(new Error(`${url.host} answered ${response.statusCode}`));
+        reject(new Error(`${url.host} returned status ${response.statusCode}`));
         return;
       }
       const chunks: Uint8Array[] = [];
       let size = 0;
       response.on("data", (chunk: Uint8Array) => {
         size += chunk.length;
-        if (size > BYTES_MAX) response.destroy(new Error(`it is larger than ${BYTES_MAX} bytes`));
+        if (size > BYTES_MAX) response.destroy(new Error(`the response is larger than ${BYTES_MAX} bytes`));
         else chunks.push(chunk);
       });
       response.on("error", reject);
@@ -36,12 +36,12 @@ export function fetchJson(url: URL): Promise<unknown> {
         try {
           resolve(JSON.parse(Buffer.concat(chunks).toString("utf8")));
         } catch {
-          reject(new Error("it is no JSON"));
+          reject(new Error("the response is not valid JSON"));
         }
       });
     });
     request.on("error", (error) =>
-      reject(error.name === "TimeoutError" ? new Error(`no answer within ${TIMEOUT_MS} ms`) : error),
+      reject(error.name === "TimeoutError" ? new Error(`no response within ${TIMEOUT_MS} ms`) : error),
     );
   });
 }

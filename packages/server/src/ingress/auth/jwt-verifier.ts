@@ -69,7 +69,9 @@ export class JwtVerifier implements TokenVerifier {
     const now = this.#now();
     const jwt = screenJwt(token, this.#rules, now);
     if (!(await this.#checkSignature(token, digest, jwt, now)))
-      throw new TokenRefused("its signature is by no key of ingress.jwt.jwksUrl that fits its alg and kid");
+      throw new TokenRefused(
+        "the signature does not match any key at ingress.jwt.jwksUrl with the token's alg and kid",
+      );
     const expiresAt = jwt.expiresAt + this.#rules.clockSkewMs;
     const believedUntil = Math.min(expiresAt, this.#now() + BELIEVED_MS);
     return { principal: jwt.principal, believedUntil, expiresAt };

@@ -146,8 +146,8 @@ describe("a forged token", () => {
     ["with a path as key id", { header: { kid: "../../../../dev/null" }, signature: hmacWith("") }],
     ["with SQL as key id", { header: { kid: "x' UNION SELECT 'k" }, signature: bySelf }],
     ["with a property's name as key id", { header: { kid: "__proto__" }, signature: bySelf }],
-    ["with a key id that is no text", { header: { kid: { toString: 1 } } }],
-    ["with a key id without end", { header: { kid: "k".repeat(4_000) } }],
+    ["with a key id that is not a string", { header: { kid: { toString: 1 } } }],
+    ["with an oversized key id", { header: { kid: "k".repeat(4_000) } }],
     ["with another key's id", { header: { kid: "key-ES256" } }],
     ["with an extension that must be understood", { header: { crit: ["exp"] } }],
     ["with unencoded payload", { header: { b64: false } }],
@@ -209,38 +209,38 @@ describe("a token with a valid signature", () => {
   > = [
     ["for one of several audiences", { aud: ["elsewhere", AUDIENCE] }, "ada"],
     ["for our other name", { aud: "other-name" }, "ada"],
-    ["expired within the clocks' difference", { exp: second - 59 }, "ada"],
-    ["not yet valid within the clocks' difference", { nbf: second + 59 }, "ada"],
+    ["expired within the allowed clock skew", { exp: second - 59 }, "ada"],
+    ["not yet valid within the allowed clock skew", { nbf: second + 59 }, "ada"],
     ["expired", { exp: second - 61 }, undefined],
     ["not yet valid", { nbf: second + 61 }, undefined],
     ["issued in the future", { iat: second + 61 }, undefined],
-    ["without an end", { exp: undefined }, undefined],
-    ["with an end in text", { exp: String(second + 300) }, undefined],
-    ["with null for an end", { exp: null }, undefined],
-    ["with a negative end", { exp: -1 }, undefined],
-    ["with a beginning in text", { nbf: "0" }, undefined],
+    ["without an expiry", { exp: undefined }, undefined],
+    ["with a string expiry", { exp: String(second + 300) }, undefined],
+    ["with a null expiry", { exp: null }, undefined],
+    ["with a negative expiry", { exp: -1 }, undefined],
+    ["with a string nbf claim", { nbf: "0" }, undefined],
     ["of another issuer", { iss: "https://evil.test/" }, undefined],
     ["of an issuer that begins like ours", { iss: `${ISSUER}x` }, undefined],
     ["of several issuers", { iss: [ISSUER] }, undefined],
     ["of no issuer", { iss: undefined }, undefined],
-    ["for somebody else", { aud: "elsewhere" }, undefined],
-    ["for nobody", { aud: undefined }, undefined],
+    ["for another audience", { aud: "elsewhere" }, undefined],
+    ["without an audience", { aud: undefined }, undefined],
     ["for an empty list", { aud: [] }, undefined],
     ["for a list in a list", { aud: [[AUDIENCE]] }, undefined],
-    ["about nobody", { sub: undefined }, undefined],
-    ["about nobody in particular", { sub: "" }, undefined],
-    ["about a number", { sub: 7 }, undefined],
-    ["about somebody with a space", { sub: "samlp|acme|Ada Lovelace" }, "samlp|acme|Ada Lovelace"],
-    ["about somebody with an accent", { sub: "zoë@example.com" }, "zoë@example.com"],
-    ["about somebody in another script", { sub: "अदा 李 🦊" }, "अदा 李 🦊"],
-    ["about somebody with half a character", { sub: "ada\ud83e" }, undefined],
-    ["about somebody with a space at the end", { sub: "ada " }, undefined],
-    ["about somebody with a line break", { sub: "ada\r\nx-admin: 1" }, undefined],
-    ["about somebody with a line break of Unicode", { sub: "ada\u2028x" }, undefined],
-    ["about somebody without end", { sub: "a".repeat(300) }, undefined],
+    ["without a subject", { sub: undefined }, undefined],
+    ["with an empty subject", { sub: "" }, undefined],
+    ["with a numeric subject", { sub: 7 }, undefined],
+    ["whose subject has a space", { sub: "samlp|acme|Ada Lovelace" }, "samlp|acme|Ada Lovelace"],
+    ["whose subject has an accent", { sub: "zoë@example.com" }, "zoë@example.com"],
+    ["with a non-Latin subject", { sub: "अदा 李 🦊" }, "अदा 李 🦊"],
+    ["whose subject has a lone surrogate", { sub: "ada\ud83e" }, undefined],
+    ["whose subject has a trailing space", { sub: "ada " }, undefined],
+    ["whose subject has a line break", { sub: "ada\r\nx-admin: 1" }, undefined],
+    ["whose subject has a Unicode line separator", { sub: "ada\u2028x" }, undefined],
+    ["with an oversized subject", { sub: "a".repeat(300) }, undefined],
   ];
   for (const [what, claims, expected] of rows) {
-    it(`${what} is ${expected === undefined ? "refused" : "valid"}`, async () => {
+    it(`${what} is ${expected === undefined ? "rejected" : "valid"}`, async () => {
       assert.equal(await verifier().verify(tokenOf("EdDSA", now, { claims })), expected);
     });
   }
@@ -303,15 +303,15 @@ describe("the reason for a rejection", () => {
   freshForEachTest();
   const second = START / 1_000;
   const rows: ReadonlyArray<readonly [parts: TokenParts, reason: RegExp]> = [
-    [{ header: { alg: "HS256" } }, /^its alg is not supported$/],
-    [{ header: { alg: "ES256" } }, /ES256 is not among ingress\.jwt\.algorithms/],
+    [{ header: { alg: "HS256" } }, /^the alg header is not supported$/],
+    [{ header: { alg: "ES256" } }, /ES256 is not listed in ingress\.jwt\.algorithms/],
     [{ header: { typ: "canary" } }, /typ/],
-    [{ claims: { iss: "canary" } }, /iss is not ingress\.jwt\.issuer/],
-    [{ claims: { aud: "canary" } }, /aud is none of ingress\.jwt\.audiences/],
+    [{ claims: { iss: "canary" } }, /iss claim does not match ingress\.jwt\.issuer/],
+    [{ claims: { aud: "canary" } }, /aud claim is not listed in ingress\.jwt\.audiences/],
     [{ claims: { sub: "canary\n" } }, /sub/],
-    [{ claims: { exp: second - 61 } }, /exp has passed/],
-    [{ claims: { nbf: second + 61 } }, /nbf is still to come.*clockSkew/],
-    [{ signature: () => new Uint8Array(256) }, /signature is by no key/],
+    [{ claims: { exp: second - 61 } }, /token has expired/],
+    [{ claims: { nbf: second + 61 } }, /nbf claim .* in the future.*clockSkew/],
+    [{ signature: () => new Uint8Array(256) }, /signature does not match any key/],
   ];
   it("is reported without quoting the token", async () => {
     const own = verifier({ algorithms: ["RS256"] });
@@ -322,7 +322,7 @@ describe("the reason for a rejection", () => {
       assert.doesNotMatch(reasons.join("\n"), /canary|ada/);
     }
     assert.equal(await own.verify("canary.canary.canary"), undefined);
-    assert.deepEqual(reasons.slice(1), ["it is no signed JWT"]);
+    assert.deepEqual(reasons.slice(1), ["the token is not a signed JWT"]);
   });
 });
 

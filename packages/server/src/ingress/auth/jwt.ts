@@ -93,7 +93,7 @@ export function screenJwt(token: string, rules: JwtRules, now: number): Unverifi
 }
 
 function decode(token: string): { readonly header: Fields; readonly claims: Fields } {
-  const malformed = "it is no signed JWT";
+  const malformed = "the token is not a signed JWT";
   if (token.length > TOKEN_LENGTH_MAX || !token.split(".").every(isCanonical))
     throw new TokenRefused(malformed);
   try {
@@ -114,19 +114,19 @@ function isCanonical(part: string): boolean {
 function screenHeader(header: Fields, rules: JwtRules): Pick<UnverifiedJwt, "algorithm" | "keyId"> {
   const { alg, kid, typ } = header;
   const algorithm = jwtAlgorithm(alg);
-  if (algorithm === undefined) throw new TokenRefused("its alg is not supported");
+  if (algorithm === undefined) throw new TokenRefused("the alg header is not supported");
   if (!rules.algorithms.includes(algorithm))
-    throw new TokenRefused(`its alg ${algorithm} is not among ingress.jwt.algorithms`);
+    throw new TokenRefused(`the algorithm ${algorithm} is not listed in ingress.jwt.algorithms`);
   // Not supported: critical extensions, unencoded payloads and nested tokens.
   if (header["crit"] !== undefined || header["b64"] !== undefined || header["cty"] !== undefined)
-    throw new TokenRefused("its header has crit, b64 or cty, which are not supported");
+    throw new TokenRefused("the crit, b64 and cty headers are not supported");
   if (
     typ !== undefined &&
     !(typeof typ === "string" && TYPES.has(typ.toLowerCase().replace("application/", "")))
   )
-    throw new TokenRefused("its typ is neither JWT nor at+jwt");
+    throw new TokenRefused("the typ header must be JWT or at+jwt");
   if (kid !== undefined && !(typeof kid === "string" && kid.length <= KEY_ID_LENGTH_MAX))
-    throw new TokenRefused(`its kid is not a string of at most ${KEY_ID_LENGTH_MAX} characters`);
+    throw new TokenRefused(`the kid header must be a string of at most ${KEY_ID_LENGTH_MAX} characters`);
   return { algorithm, keyId: kid };
 }
 
@@ -137,19 +137,19 @@ function screenClaims(
 ): Pick<UnverifiedJwt, "principal" | "expiresAt"> {
   const { iss, aud, sub, exp, nbf, iat } = claims;
   const audiences: readonly unknown[] = Array.isArray(aud) ? aud : [aud];
-  if (iss !== rules.issuer) throw new TokenRefused("its iss is not ingress.jwt.issuer");
+  if (iss !== rules.issuer) throw new TokenRefused("the iss claim does not match ingress.jwt.issuer");
   if (!audiences.some((audience) => rules.audiences.includes(audience as string)))
-    throw new TokenRefused("its aud is none of ingress.jwt.audiences");
-  if (!isPrincipal(sub)) throw new TokenRefused("its sub cannot be the name of a caller");
+    throw new TokenRefused("the aud claim is not listed in ingress.jwt.audiences");
+  if (!isPrincipal(sub)) throw new TokenRefused("the sub claim is not a valid caller name");
   const expiresAt = timeOf(exp);
-  if (expiresAt === undefined) throw new TokenRefused("it has no exp");
-  if (expiresAt + rules.clockSkewMs <= now) throw new TokenRefused("its exp has passed");
+  if (expiresAt === undefined) throw new TokenRefused("the exp claim is missing or invalid");
+  if (expiresAt + rules.clockSkewMs <= now) throw new TokenRefused("the token has expired");
   for (const [name, begin] of Object.entries({ nbf, iat })) {
     if (begin === undefined) continue;
     const at = timeOf(begin);
     if (at === undefined || at - rules.clockSkewMs > now)
       throw new TokenRefused(
-        `its ${name} is still to come: the clocks differ by more than ingress.jwt.clockSkew`,
+        `the ${name} claim is invalid, or is in the future by more than ingress.jwt.clockSkew`,
       );
   }
   return { principal: sub, expiresAt };

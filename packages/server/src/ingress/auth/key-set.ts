@@ -95,7 +95,7 @@ export class KeySet {
       this.#fetchedAt = elapsed();
     } catch (error) {
       const reason = reasonOf(error);
-      onWarning(`the keys at ingress.jwt.jwksUrl could not be read and will be tried again: ${reason}`);
+      onWarning(`could not fetch the keys at ingress.jwt.jwksUrl, and will retry: ${reason}`);
     }
   }
 }
@@ -103,9 +103,9 @@ export class KeySet {
 /** Returns the keys in a key set (RFC 7517) that can verify a signature. Throws if there are none. */
 async function keysIn(document: unknown): Promise<readonly Key[]> {
   const given = (document as { readonly keys?: unknown } | null)?.keys;
-  if (!Array.isArray(given)) throw new Error("it is no set of keys");
+  if (!Array.isArray(given)) throw new Error("the response is not a JSON Web Key Set");
   const keys = (await Promise.all(given.slice(0, KEYS_MAX).map(importKey))).flat();
-  if (keys.length === 0) throw new Error("it has no key for an algorithm that is supported");
+  if (keys.length === 0) throw new Error("the key set contains no key for a supported algorithm");
   return keys;
 }
 

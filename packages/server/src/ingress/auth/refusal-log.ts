@@ -15,6 +15,6 @@ export function refusalLog(
     const now = elapsed();
     if (now - (toldAt.get(reason) ?? Number.NEGATIVE_INFINITY) < PERIOD_MS) return;
     toldAt.set(reason, now);
-    onWarning(`a caller's token was refused with 401: ${reason}`);
+    onWarning(`rejected a caller's token with 401: ${reason}`);
   };
 }

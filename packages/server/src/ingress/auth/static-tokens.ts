@@ -21,7 +21,7 @@ export class StaticTokens implements TokenVerifier {
     if (lines.length === 0) {
       throw new HoldfastError("config-invalid", {
         key: KEY,
-        reason: "ingress.auth is token and there is none",
+        reason: "at least one token is required when ingress.auth is token",
       });
     }
     this.#tokens = lines.map((line) => readTokenLine(line, KEY, "NAME=SHA256"));
@@ -38,7 +38,7 @@ export class StaticTokens implements TokenVerifier {
   }
 
   verify(): Promise<undefined> {
-    this.#onRefused("it is none of ingress.tokens");
+    this.#onRefused("the token is not listed in ingress.tokens");
     return Promise.resolve(undefined);
   }
 }
@@ -66,7 +66,7 @@ export function readTokenLine(line: string, key: string, form: string): StaticTo
   const name = line.slice(0, at);
   const digest = line.slice(at + 1);
   if (at > 0 && isPrincipal(name) && DIGEST.test(digest)) return { name, digest: Buffer.from(digest, "hex") };
-  const shown = at > 0 ? `the line of "${name.slice(0, 100)}"` : "a line";
-  const reason = `${shown} is not ${form}, where SHA256 is the digest of the token in 64 hex digits`;
+  const shown = at > 0 ? `the entry for "${name.slice(0, 100)}"` : "an entry";
+  const reason = `${shown} does not have the form ${form}, where SHA256 is the token's digest as 64 hex digits`;
   throw new HoldfastError("config-invalid", { key, reason });
 }

@@ -119,7 +119,7 @@ describe("discovery of a Restate endpoint", { concurrency: true }, () => {
 
   it("reports the status if the server rejects HTTP/1.1 with a status and supports nothing else", async () => {
     await using server = await overHttp1((response) => response.writeHead(505).end());
-    await assert.rejects(find(server.url), /answered 505/);
+    await assert.rejects(find(server.url), /returned status 505/);
   });
 
   it("rejects a Holdfast manifest that claims to be a Restate manifest", async () => {

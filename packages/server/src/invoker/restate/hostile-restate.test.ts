@@ -103,24 +103,24 @@ describe("an invalid response exhausts the retry policy and then pauses the invo
       [
         "a web page",
         answers(200, { "content-type": "text/html; charset=utf-8" }),
-        refused("answered 200 with text/html instead of application/vnd.restate.invocation.v7"),
+        refused("returned 200 with text/html instead of application/vnd.restate.invocation.v7"),
       ],
       ["another version", answers(200, otherVersion), refused("with [a-z/.]+.v5 instead of")],
       ["a redirect", answers(302, { location: "/elsewhere" }), refused("302: redirects are not followed")],
       ["401", answers(401), refused("401: .*identity key")],
       ["404", answers(404), refused("404: it does not serve this handler")],
-      ["413", answers(413), refused("413: .*larger")],
+      ["413", answers(413), refused("413: .*too large")],
       ["429", answers(429), refused("429: it is overloaded")],
-      ["500", answers(500), refused("answered 500")],
-      ["502", answers(502), refused("gateway answered 502")],
+      ["500", answers(500), refused("returned 500")],
+      ["502", answers(502), refused("gateway returned 502")],
       ["503", answers(503), refused("503: it is overloaded")],
       [
-        "an answer that ends at once",
+        "a response that ends immediately",
         (attempt) => {
           attempt.answer();
           attempt.stream.end();
         },
-        /^connection-lost: .*ended its response without saying how/,
+        /^connection-lost: .*ended its response without reporting the attempt/,
       ],
       [
         "a stream that is reset",
@@ -134,15 +134,23 @@ describe("an invalid response exhausts the retry policy and then pauses the invo
       ["a command type that does not exist", says(header(0x04ff, 0, 0)), violates("0x04ff")],
       ...notOfSdks.map((message) => {
         const name = messageTypeName(message.type);
-        return [name, says(frameOf(message.type, encodeMessage(message))), violates(`may not send ${name}`)];
+        return [
+          name,
+          says(frameOf(message.type, encodeMessage(message))),
+          violates(`is not allowed to send ${name}`),
+        ];
       }),
       [
         "a request for an acknowledgement that does not exist",
         says(header(MessageType.Run, 0x8000, 2), encodeMessage(run(1))),
         violates("Run has the flags 0x8000"),
       ],
-      ["a body that is no message", says(frameOf(MessageType.Run, Buffer.alloc(4, 0xff))), violates("")],
-      ["an empty suspension", says(header(MessageType.Suspension, 0, 0)), violates("waits for nothing")],
+      ["a body that is not a message", says(frameOf(MessageType.Run, Buffer.alloc(4, 0xff))), violates("")],
+      [
+        "an empty suspension",
+        says(header(MessageType.Suspension, 0, 0)),
+        violates("lists no completions or signals"),
+      ],
     ];
   for (const [name, misbehave, reason] of cases) {
     it(name, async () => {
@@ -164,7 +172,7 @@ describe("an error that a retry cannot fix pauses the invocation immediately:", 
     assert.equal(world.row(id).attempt, 1);
     assert.equal(
       world.reason(id),
-      "message-too-large: A message of 100001 bytes is larger than the limit session.messageBytesMax (100000)",
+      "message-too-large: A message of 100001 bytes exceeds the limit session.messageBytesMax (100000)",
     );
   });
 

@@ -63,7 +63,7 @@ describe("over HTTP/1.1", () => {
     await settle();
     clock.runOut(CONNECT_TIMEOUT_MS);
     await until(() => events.length > 0, "the end of the wait");
-    assert.deepEqual(events, ["broken unreached: no connection within 10000 ms"]);
+    assert.deepEqual(events, ["broken unreached: the connection timed out after 10000 ms"]);
     assert.equal(transport.isReachable, false);
   });
 

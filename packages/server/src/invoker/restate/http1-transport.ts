@@ -91,7 +91,7 @@ class Http1Exchange implements Exchange {
     }
     this.#request = request;
     this.#stopWaiting = this.#options.clock.after(CONNECT_TIMEOUT_MS, () =>
-      this.fail(`no connection within ${CONNECT_TIMEOUT_MS} ms`),
+      this.fail(`the connection timed out after ${CONNECT_TIMEOUT_MS} ms`),
     );
     request.on("socket", (socket) => this.#watch(socket));
     request.on("drain", () => this.#tell(() => this.#listener.onWritable()));

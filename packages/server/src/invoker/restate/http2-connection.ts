@@ -108,7 +108,7 @@ export class Http2Connection {
     // Only in-flight work keeps the process alive. Connections do not.
     socket.unref();
     this.#stopTimer = options.clock.after(CONNECT_TIMEOUT_MS, () =>
-      this.close(`no HTTP/2 connection within ${CONNECT_TIMEOUT_MS} ms`),
+      this.close(`the HTTP/2 connection timed out after ${CONNECT_TIMEOUT_MS} ms`),
     );
   }
 
@@ -174,7 +174,7 @@ export class Http2Connection {
   #opened(): void {
     this.#stopTimer();
     if (this.#streamsMax === 0) {
-      this.close("the endpoint takes no streams (SETTINGS_MAX_CONCURRENT_STREAMS is 0)");
+      this.close("the endpoint does not accept streams (SETTINGS_MAX_CONCURRENT_STREAMS is 0)");
       return;
     }
     this.#state = "open";
@@ -194,7 +194,7 @@ export class Http2Connection {
     this.#stopTimer = this.#options.clock.after(PING_TIMEOUT_MS, () => {
       // Reset the connection. Otherwise the OS would keep retransmitting old data, even after newer attempts have run.
       this.#tcp.resetAndDestroy();
-      this.close(`the endpoint did not answer a PING within ${PING_TIMEOUT_MS} ms`);
+      this.close(`the endpoint did not respond to a PING within ${PING_TIMEOUT_MS} ms`);
     });
     this.#session.ping((error) => {
       // If the connection is broken, the "close" event reports it.
@@ -245,7 +245,7 @@ function openSocket(
   });
   socket.once("secureConnect", () => {
     if (socket.alpnProtocol !== "h2")
-      socket.destroy(new Error("the endpoint does not speak HTTP/2 over TLS"));
+      socket.destroy(new Error("the endpoint does not support HTTP/2 over TLS"));
   });
   return { socket, tcp };
 }

@@ -100,7 +100,7 @@ export class Http2Exchange implements Exchange {
 
   #reason(rstCode: number | undefined): string {
     if (rstCode === constants.NGHTTP2_ENHANCE_YOUR_CALM && !this.#hasHead)
-      return "it took no more on this connection, which held too much already (ENHANCE_YOUR_CALM)";
+      return "the endpoint rejected the stream because the connection is overloaded (ENHANCE_YOUR_CALM)";
     if (rstCode !== undefined && rstCode !== constants.NGHTTP2_NO_ERROR)
       return `the stream was reset (${resetName(rstCode)})`;
     return this.#error === undefined ? "the connection was closed" : connectionTrouble(this.#error);

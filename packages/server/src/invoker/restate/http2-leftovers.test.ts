@@ -69,7 +69,7 @@ describe("over HTTP/2", () => {
     const refused = ask(transport, WHOLE).events;
     await until(() => refused.length > 0, "the refusal");
     assert.deepEqual(refused, [
-      "broken unreached: it took no more on this connection, which held too much already (ENHANCE_YOUR_CALM)",
+      "broken unreached: the endpoint rejected the stream because the connection is overloaded (ENHANCE_YOUR_CALM)",
     ]);
     const taken = ask(transport, WHOLE).events;
     await until(() => taken.includes("end"), "an answer on another connection");

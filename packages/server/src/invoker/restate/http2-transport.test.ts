@@ -133,7 +133,7 @@ describe("exchanges over HTTP/2", () => {
     const endpoint = await serve({ maxConcurrentStreams: 0 });
     const { events } = ask(dial(endpoint.url));
     await until(() => events.length > 0, "the refusal");
-    assert.match(events.join(), /^broken unreached: the endpoint takes no streams/);
+    assert.match(events.join(), /^broken unreached: the endpoint does not accept streams/);
   });
 
   it("finish on a connection that the endpoint has closed to new streams", async () => {
@@ -208,7 +208,7 @@ describe("an HTTP/2 connection", () => {
     clock.runOut(PING_INTERVAL_MS);
     clock.runOut(PING_TIMEOUT_MS);
     await until(() => heard.events.length === 2, "the break");
-    assert.match(heard.events.at(-1) ?? "", /^broken reached: .*(did not answer a PING|reset)/);
+    assert.match(heard.events.at(-1) ?? "", /^broken reached: .*(did not respond to a PING|reset)/);
   });
 
   const strangers: ReadonlyArray<{ readonly name: string; readonly welcome: (socket: Socket) => void }> = [
@@ -231,7 +231,7 @@ describe("an HTTP/2 connection", () => {
     await until(() => clock.waits.includes(10_000), "the attempt to connect");
     clock.runOut(10_000);
     await until(() => events.length > 0, "the end of patience");
-    assert.deepEqual(events, ["broken unreached: no HTTP/2 connection within 10000 ms"]);
+    assert.deepEqual(events, ["broken unreached: the HTTP/2 connection timed out after 10000 ms"]);
   });
 
   it("is never opened to a denied address, whether given as an IP address or a host name", async () => {

@@ -42,13 +42,13 @@ export function readAwaitingOn(body: Uint8Array): AwaitingMessage | undefined {
 /** Decodes the message in a frame. Throws a `ProtocolError` that describes the problem. */
 export function readIncoming({ type, flags, body }: RestateFrame, version: number): Incoming {
   if (!isSentBySdks(type)) {
-    throw new ProtocolError("message-type-unknown", `An SDK may not send ${messageTypeName(type)}`);
+    throw new ProtocolError("message-type-unknown", `An SDK is not allowed to send ${messageTypeName(type)}`);
   }
   if (flags !== 0 && !(flags === WANTS_ACK && mayWantAck(type, version))) {
     // This version has no such acknowledgement, so the SDK would wait forever.
     throw new ProtocolError(
       "value-invalid",
-      `${messageTypeName(type)} has the flags 0x${flags.toString(16)}, which this version of the protocol has no meaning for`,
+      `${messageTypeName(type)} has the flags 0x${flags.toString(16)}, which this protocol version does not define`,
     );
   }
   return hasFutures(version) ? readWithFutures(type, body) : readWithoutFutures(type, body);

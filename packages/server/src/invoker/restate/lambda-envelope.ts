@@ -55,9 +55,9 @@ export async function unwrapAnswer(bytes: Uint8Array, compresses: boolean): Prom
   const envelope = parsed(bytes);
   const { statusCode, headers = {}, body = "", isBase64Encoded = false } = envelope;
   if (!Number.isInteger(statusCode) || (statusCode as number) < 100 || (statusCode as number) > 999)
-    throw new NoLambdaAnswer("it has no statusCode");
-  if (!isObject(headers)) throw new NoLambdaAnswer("its headers are no object");
-  if (typeof body !== "string") throw new NoLambdaAnswer("its body is no text");
+    throw new NoLambdaAnswer("statusCode is missing or invalid");
+  if (!isObject(headers)) throw new NoLambdaAnswer("headers is not an object");
+  if (typeof body !== "string") throw new NoLambdaAnswer("body is not a string");
   const names = lowerCased(textsOf(headers));
   const raw = Buffer.from(body, isBase64Encoded === true ? "base64" : "utf8");
   return {
@@ -72,9 +72,9 @@ function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   try {
     value = JSON.parse(Buffer.from(bytes).toString("utf8"));
   } catch {
-    throw new NoLambdaAnswer("it is not JSON");
+    throw new NoLambdaAnswer("it is not valid JSON");
   }
-  if (!isObject(value)) throw new NoLambdaAnswer("it is no object");
+  if (!isObject(value)) throw new NoLambdaAnswer("it is not a JSON object");
   return value;
 }
 
@@ -92,11 +92,11 @@ function packed(body: Uint8Array): Promise<Uint8Array> {
 }
 
 function unpacked(body: Uint8Array, compresses: boolean): Promise<Uint8Array> {
-  if (!compresses) throw new NoLambdaAnswer("its body is compressed, which it was not asked to be");
+  if (!compresses) throw new NoLambdaAnswer("the body is compressed, but compression was not requested");
   return new Promise((resolve, reject) => {
     zlib.zstdDecompress(body, { maxOutputLength: LAMBDA_ANSWER_BYTES_MAX }, (error, result) => {
       if (error === null) resolve(result);
-      else reject(new NoLambdaAnswer("its body cannot be decompressed within the limit"));
+      else reject(new NoLambdaAnswer("the body cannot be decompressed within the size limit"));
     });
   });
 }

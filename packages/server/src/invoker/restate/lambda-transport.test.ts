@@ -123,14 +123,14 @@ describe("a request to a function", () => {
     assert.ok((envelopes[0]?.body.length ?? 0) < 10_000);
     assert.equal((await ask(Buffer.from("x"), true)).text, "5");
     assert.equal(envelopes[1]?.headers["accept-encoding"], "zstd");
-    await assert.rejects(ask(large, false), /compressed, which it was not asked to be/);
+    await assert.rejects(ask(large, false), /compressed, but compression was not requested/);
     assert.equal(envelopes[2]?.headers["accept-encoding"], undefined);
   });
 
   it("is not sent if it is too large", async () => {
     await assert.rejects(
       ask(Buffer.alloc(LAMBDA_REQUEST_BYTES_MAX + 1)),
-      /67108865 bytes .* 67108864 bytes at most/,
+      /67108865 bytes, .* is 67108864 bytes/,
     );
     assert.equal(asked.length, 0);
   });
@@ -140,7 +140,7 @@ describe("a request to a function", () => {
     respond = (response) => void closed.push(once(response, "close"));
     // On a busy machine, a request can time out before it reaches the server.
     while (closed.length === 0)
-      await assert.rejects(ask(new Uint8Array(1), false, 50), /no answer within 50 ms/);
+      await assert.rejects(ask(new Uint8Array(1), false, 50), /no response within 50 ms/);
     await Promise.all(closed);
   });
 });
@@ -149,16 +149,16 @@ describe("an invalid function response", () => {
   freshForEachTest();
 
   const cases: ReadonlyArray<readonly [what: string, answer: unknown, reason: RegExp]> = [
-    ["a page", "<html>secret</html>", /it is not JSON/],
-    ["a list", [1], /it is no object/],
-    ["no status", { headers: {}, body: "" }, /it has no statusCode/],
-    ["a status that is none", { statusCode: 99 }, /it has no statusCode/],
-    ["headers that are none", { statusCode: 200, headers: [1] }, /its headers are no object/],
-    ["a body that is no text", { statusCode: 200, body: {} }, /its body is no text/],
+    ["a page", "<html>secret</html>", /it is not valid JSON/],
+    ["a list", [1], /it is not a JSON object/],
+    ["no status", { headers: {}, body: "" }, /statusCode is missing or invalid/],
+    ["a status that is none", { statusCode: 99 }, /statusCode is missing or invalid/],
+    ["headers that are none", { statusCode: 200, headers: [1] }, /headers is not an object/],
+    ["a body that is not a string", { statusCode: 200, body: {} }, /body is not a string/],
     [
       "what cannot be decompressed",
       { statusCode: 200, headers: { "content-encoding": "zstd" }, body: "secret" },
-      /its body cannot be decompressed/,
+      /the body cannot be decompressed/,
     ],
   ];
   for (const [what, answer, reason] of cases) {
@@ -182,7 +182,7 @@ describe("an invalid function response", () => {
     const bomb = zstdCompressSync(Buffer.alloc(LAMBDA_ANSWER_BYTES_MAX + 1));
     const headers = { "content-encoding": "zstd" };
     respond = says({ statusCode: 200, headers, body: base64(bomb), isBase64Encoded: true });
-    await assert.rejects(ask(new Uint8Array(1), true), /cannot be decompressed within the limit/);
+    await assert.rejects(ask(new Uint8Array(1), true), /cannot be decompressed within the size limit/);
     respond = (response) => {
       const chunk = Buffer.alloc(1024 * 1024, 32);
       const more = (): void => {
@@ -194,7 +194,7 @@ describe("an invalid function response", () => {
         .on("error", () => {});
       more();
     };
-    await assert.rejects(ask(new Uint8Array(1), true), /its answer is larger than 67108864 bytes/);
+    await assert.rejects(ask(new Uint8Array(1), true), /the response is larger than 67108864 bytes/);
   });
 
   it("includes a broken connection", async () => {

@@ -100,8 +100,8 @@ class LambdaExchange implements Exchange, ExchangeListener {
     if (this.#bodyBytes > LAMBDA_REQUEST_BYTES_MAX) {
       // The listener must not be called synchronously from `end`.
       await Promise.resolve();
-      const limit = `a function is given ${LAMBDA_REQUEST_BYTES_MAX} bytes at most`;
-      this.#fail(`the journal has ${this.#bodyBytes} bytes with its state, and ${limit}`, true);
+      const limit = `the limit for a Lambda request is ${LAMBDA_REQUEST_BYTES_MAX} bytes`;
+      this.#fail(`the journal and state total ${this.#bodyBytes} bytes, but ${limit}`, true);
       return;
     }
     const body = Buffer.concat(this.#body);
@@ -145,7 +145,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     this.#answerBytes += chunk.length;
     this.#answer.push(chunk);
     if (this.#answerBytes > LAMBDA_ANSWER_BYTES_MAX)
-      this.#fail(`its answer is larger than ${LAMBDA_ANSWER_BYTES_MAX} bytes`, true);
+      this.#fail(`the response is larger than ${LAMBDA_ANSWER_BYTES_MAX} bytes`, true);
   }
 
   onEnd(): void {
@@ -154,7 +154,7 @@ class LambdaExchange implements Exchange, ExchangeListener {
     this.#answer = [];
     if (this.#status === 200) {
       this.#unwrap(answer).catch((error: unknown) => {
-        this.#fail(`what it answered is no function's answer: ${messageOf(error)}`, true);
+        this.#fail(`the response is not a valid Lambda response: ${messageOf(error)}`, true);
       });
       return;
     }

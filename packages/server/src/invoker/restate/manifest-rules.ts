@@ -19,7 +19,9 @@ export function inputRuleOf(owner: string, input: unknown): { readonly inputRule
   if (required !== undefined && required !== null && typeof required !== "boolean")
     throw new RuleProblem(`${owner} has an input.required that is not true or false`);
   if (isGiven(contentType) && !(typeof contentType === "string" && MEDIA_RANGE.test(contentType)))
-    throw new RuleProblem(`${owner} has the input.contentType ${shown(contentType)}, which is no media type`);
+    throw new RuleProblem(
+      `${owner} has the input.contentType ${shown(contentType)}, which is not a media type`,
+    );
   return {
     inputRule: {
       ...(typeof required === "boolean" ? { isRequired: required } : {}),
@@ -35,7 +37,7 @@ export function outputRuleOf(owner: string, output: unknown): { readonly outputR
   const { contentType, setContentTypeIfEmpty: always } = output;
   if (isGiven(contentType) && !isHeaderValue(contentType)) {
     throw new RuleProblem(
-      `${owner} has the output.contentType ${shown(contentType)}, which cannot be a header's value`,
+      `${owner} has the output.contentType ${shown(contentType)}, which is not a valid header value`,
     );
   }
   if (isGiven(always) && typeof always !== "boolean")
@@ -67,10 +69,10 @@ function isHeaderValue(value: unknown): boolean {
 function schemaOf(what: string, { jsonSchema }: Json): { readonly jsonSchema?: unknown } {
   if (!isGiven(jsonSchema)) return {};
   if (!isObject(jsonSchema) && typeof jsonSchema !== "boolean")
-    throw new RuleProblem(`${what} that is neither an object nor true or false`);
+    throw new RuleProblem(`${what} that is not an object or a boolean`);
   const reference = foreignReference(jsonSchema);
   if (reference !== undefined)
-    throw new RuleProblem(`${what} that refers to ${shown(reference)}; it may refer to its own parts only`);
+    throw new RuleProblem(`${what} that refers to ${shown(reference)}; only local references are supported`);
   return { jsonSchema };
 }
 

@@ -29,7 +29,7 @@ const EMPTY = new Uint8Array(0);
 export function unsendableReason(journal: readonly JournalEntry[]): string | undefined {
   const entry = journal.find(({ type }) => UNKNOWN_TO_RESTATE.has(type));
   if (entry === undefined) return undefined;
-  return `The journal holds ${messageTypeName(entry.type)}, which Restate's SDKs do not know; resume it on a deployment of the Holdfast SDK`;
+  return `The journal contains ${messageTypeName(entry.type)}, which Restate's SDKs do not support; resume the invocation on a deployment that uses the Holdfast SDK`;
 }
 
 /**

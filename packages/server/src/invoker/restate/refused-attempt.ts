@@ -26,43 +26,40 @@ export function refusalOf(
     const type = headers["content-type"];
     if (type === expectedType) return undefined;
     const shown = mediaType(type);
-    return refuse(`The endpoint answered 200 with ${shown} instead of ${expectedType}`, counted);
+    return refuse(`The endpoint returned 200 with ${shown} instead of ${expectedType}`, counted);
   }
   switch (status) {
     case 429:
     case 503: {
       const delayMs = retryAfterMs(headers["retry-after"], nowMs);
       return refuse(
-        `The endpoint answered ${status}: it is overloaded or not ready`,
+        `The endpoint returned ${status}: it is overloaded or not ready`,
         delayMs === undefined ? counted : { ...counted, delayMs },
       );
     }
     case 502:
     case 504:
-      return refuse(`A gateway answered ${status}: the endpoint behind it cannot be reached`, counted);
+      return refuse(`A gateway returned ${status}: the upstream endpoint is unreachable`, counted);
     case 401:
     case 403:
       return refuse(
-        `The endpoint answered ${status}: it runs handlers only for engines whose identity key it was given; \`holdfast version --server\` shows this one's`,
+        `The endpoint returned ${status}: add this server's key to the endpoint's identity keys (\`holdfast version --server\` shows the key)`,
         counted,
       );
     case 404:
-      return refuse(
-        "The endpoint answered 404: it does not serve this handler, or not at this path",
-        counted,
-      );
+      return refuse("The endpoint returned 404: it does not serve this handler at this path", counted);
     case 413:
-      return refuse("The endpoint answered 413: what it was sent is larger than it takes", counted);
+      return refuse("The endpoint returned 413: the request is too large", counted);
     case 415:
       // The handler itself did not fail, so this does not count as a failed attempt.
       return refuse(
-        "The endpoint answered 415: its SDK does not speak the version of the protocol that it was registered with; register it again",
+        "The endpoint returned 415: its SDK does not support the protocol version that it was registered with; register it again",
         { isCounted: false },
       );
     default:
       if (status >= 300 && status < 400)
-        return refuse(`The endpoint answered ${status}: redirects are not followed`, counted);
-      return refuse(`The endpoint answered ${status} instead of running the handler`, counted);
+        return refuse(`The endpoint returned ${status}: redirects are not followed`, counted);
+      return refuse(`The endpoint returned ${status} instead of running the handler`, counted);
   }
 }
 

@@ -159,7 +159,7 @@ describe("frames are decoded", () => {
     assert.throws(() => push("0401 0000 00000009"), ProtocolError);
     assert.throws(
       () => new RestateFrameReader(8).push(hex("0401 0000 ffffffff"), () => {}),
-      /4294967295 bytes is larger than the limit session.messageBytesMax \(8\)/,
+      /4294967295 bytes exceeds the limit session.messageBytesMax \(8\)/,
     );
   });
 });

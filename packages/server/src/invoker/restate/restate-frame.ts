@@ -75,7 +75,7 @@ export class RestateFrameReader {
     if (this.#length > this.#bodyBytesMax) {
       throw new ProtocolError(
         "frame-too-large",
-        `A message of ${this.#length} bytes is larger than the limit session.messageBytesMax (${this.#bodyBytesMax})`,
+        `A message of ${this.#length} bytes exceeds the limit session.messageBytesMax (${this.#bodyBytesMax})`,
       );
     }
     this.#body = new Uint8Array(Math.min(this.#length, FIRST_BODY_BYTES));

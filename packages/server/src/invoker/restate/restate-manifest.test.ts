@@ -165,7 +165,7 @@ describe("a Restate manifest", () => {
     [
       "only later versions",
       manifest({ minProtocolVersion: 7 }),
-      /versions 7 to 7 .* this server 5 to 6/,
+      /versions 7 to 7, but this server supports 5 to 6/,
       "META0012",
     ],
     [
@@ -179,7 +179,7 @@ describe("a Restate manifest", () => {
     ["a service of an unknown type", withService({ ty: "THING" }), /unknown type "THING"/],
     ["a reserved name", withService({ name: "ReStateful" }), /"ReStateful" is reserved/, "META0005"],
     ["a name for the API's description", withService({ name: "OpenAPI" }), /reserved/],
-    ["a name that is none", withService({ name: "a/b" }), /cannot be a service's name/],
+    ["a name that is none", withService({ name: "a/b" }), /is not a valid service name/],
     [
       "a service twice",
       manifest({
@@ -211,19 +211,19 @@ describe("a Restate manifest", () => {
       withService({ ingressPrivate: true, handlers: [{ name: "greet", ingressPrivate: false }] }),
       /cannot be public/,
     ],
-    ["a negative duration", withHandler({ abortTimeout: -1 }), /abortTimeoutMs -1/],
+    ["a negative duration", withHandler({ abortTimeout: -1 }), /abortTimeoutMs .* not -1/],
     ["an unknown end of a retry policy", withService({ retryPolicyOnMaxAttempts: "SHRUG" }), /PAUSE or KILL/],
     [
-      "an input that is no media type",
+      "an input that is not a media type",
       withHandler({ input: { contentType: "json" } }),
-      /which is no media type/,
+      /which is not a media type/,
     ],
     [
-      "an output that is no header",
+      "an output that is not a valid header value",
       withHandler({ output: { contentType: "a\r\nb" } }),
-      /cannot be a header's value/,
+      /is not a valid header value/,
     ],
-    ["a schema that is none", withHandler({ input: { jsonSchema: "string" } }), /neither an object nor/],
+    ["a schema that is none", withHandler({ input: { jsonSchema: "string" } }), /not an object or a boolean/],
     [
       "a schema that refers elsewhere",
       withHandler({ output: { jsonSchema: { items: [{ $ref: "http://elsewhere.invalid/x" }] } } }),

@@ -125,14 +125,14 @@ function endpointOf(
   if (!isVersion(min) || !isVersion(max) || min > max) {
     throw incompatibleWithRestate(
       url,
-      `its manifest has the protocol versions ${shown(min)} to ${shown(max)}, which are no range`,
+      `its manifest has an invalid range of protocol versions: ${shown(min)} to ${shown(max)}`,
       MALFORMED,
     );
   }
   if (max < PROTOCOL_VERSION_MIN || min > versionMax) {
     throw incompatibleWithRestate(
       url,
-      `its SDK speaks the versions ${min} to ${max} of the protocol, and this server ${PROTOCOL_VERSION_MIN} to ${versionMax}; update the older one, or raise restate.protocolVersionMax`,
+      `its SDK supports protocol versions ${min} to ${max}, but this server supports ${PROTOCOL_VERSION_MIN} to ${versionMax}; upgrade the older of the two, or increase restate.protocolVersionMax`,
       NO_COMMON_VERSION,
     );
   }
@@ -155,7 +155,7 @@ function serviceOf(url: string, service: unknown): Json {
   if (typeof name === "string" && name.toLowerCase().startsWith("restate")) {
     throw incompatibleWithRestate(
       url,
-      `the service name "${shown(name)}" is reserved: no name may begin with "restate"`,
+      `the service name "${shown(name)}" is reserved: names must not start with "restate"`,
       RESERVED_NAME,
     );
   }
@@ -181,7 +181,7 @@ function handlerOf(service: Json, handler: unknown): Json {
     );
   }
   if (kind !== "run" && isGiven(handler["workflowCompletionRetention"]))
-    throw new RuleProblem(`${owner} has a workflowCompletionRetention, but is no workflow's main handler`);
+    throw new RuleProblem(`${owner} has a workflowCompletionRetention, but is not a workflow's main handler`);
   if (kind === "run" && isGiven(handler["idempotencyRetention"]))
     throw new RuleProblem(`${owner} has an idempotencyRetention, but is a workflow's main handler`);
   if (service["ingressPrivate"] === true && handler["ingressPrivate"] === false)

@@ -221,7 +221,7 @@ describe("a Restate protocol version 7 suspension", () => {
       const { exchange, heard, begin } = open([input], { version });
       begin();
       exchange.listener.onData(frameOf(MessageType.Suspension, hex(body)));
-      assert.match(heard.lost ?? "", /^protocol-violation: Suspension waits for nothing/);
+      assert.match(heard.lost ?? "", /^protocol-violation: The Suspension message lists no completions/);
     }
   });
 

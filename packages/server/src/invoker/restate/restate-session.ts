@@ -277,7 +277,9 @@ export class RestateSession implements Session, ExchangeListener {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#exchange.cancel();
-    const where = this.#reader.isBetweenFrames ? "without saying how the attempt ended" : "within a message";
+    const where = this.#reader.isBetweenFrames
+      ? "without reporting the attempt's outcome"
+      : "in the middle of a message";
     this.#listener.onLost("connection-lost", `The endpoint ended its response ${where}`, true);
   }
 
@@ -285,7 +287,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#stopDraining?.();
     if (this.#isOver) return;
     this.#isOver = true;
-    const what = this.#hasHead ? "The session was cut off" : "The endpoint cannot be reached";
+    const what = this.#hasHead ? "The session was interrupted" : "The endpoint is unreachable";
     this.#listener.onLost("connection-lost", `${what}: ${reason}`, isReached);
   }
 }

@@ -171,7 +171,7 @@ export async function askOnWire(
   { url, path, body }: { readonly url: string; readonly path: string; readonly body: Uint8Array },
 ): Promise<WholeAnswer> {
   if ("isGone" in wire) throw unreachable(url, wire.reason);
-  if (!(wire instanceof RestateWire)) throw unreachable(url, "it is not served by an SDK of Restate");
+  if (!(wire instanceof RestateWire)) throw unreachable(url, "it does not use a Restate SDK");
   try {
     return await wire.ask(path, body, ASK_TIMEOUT_MS);
   } catch (error) {

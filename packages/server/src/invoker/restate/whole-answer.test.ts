@@ -48,7 +48,7 @@ describe("a response", () => {
     exchange.listener.onData(Buffer.alloc(BYTES_MAX + 1));
     await assert.rejects(answer, {
       name: "NoAnswer",
-      message: "its answer is larger than 10 bytes",
+      message: "the response is larger than 10 bytes",
       isTooLarge: true,
     });
     assert.deepEqual([clock.waits, exchange.log], [[], ["end", "cancel"]]);
@@ -57,7 +57,7 @@ describe("a response", () => {
   it("times out if it does not arrive", async () => {
     const { clock, exchange, answer } = ask();
     clock.runOut(TIMEOUT_MS);
-    await assert.rejects(answer, { name: "NoAnswer", message: "no answer within 1000 ms", code: "" });
+    await assert.rejects(answer, { name: "NoAnswer", message: "no response within 1000 ms", code: "" });
     assert.deepEqual(exchange.log, ["end", "cancel"]);
   });
 
@@ -98,7 +98,7 @@ it("no request is sent to a deployment at a denied address", async () => {
     await assert.rejects(asked, (error: Error) => {
       assert.match(
         error.message,
-        /cannot be reached: .*"127\.0\.0\.1", which deployments\.deniedNetworks lists/,
+        /cannot be reached: .*"127\.0\.0\.1", which is listed in deployments\.deniedNetworks/,
       );
       return true;
     });

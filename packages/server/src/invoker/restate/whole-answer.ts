@@ -66,7 +66,7 @@ export function askWhole(
         size += chunk.length;
         chunks.push(chunk);
         if (size > bytesMax)
-          giveUp(new NoAnswer(`its answer is larger than ${bytesMax} bytes`, { isTooLarge: true }));
+          giveUp(new NoAnswer(`the response is larger than ${bytesMax} bytes`, { isTooLarge: true }));
       },
       onEnd: () => {
         stopWaiting();
@@ -78,7 +78,7 @@ export function askWhole(
       },
     });
     const stopWaiting = clock.after(timeoutMs, () =>
-      giveUp(new NoAnswer(`no answer within ${timeoutMs} ms`)),
+      giveUp(new NoAnswer(`no response within ${timeoutMs} ms`)),
     );
   });
 }

@@ -141,7 +141,7 @@ export class ServerProcess {
       whyUnfit: () => this.#fitness.whyUnfit(),
       hasSuccessor: machine.hasSuccessor,
       onRole: () => {},
-      onWarning: (message) => message.includes("lets another one lead") && events.gaveWay(),
+      onWarning: (message) => message.includes("handing over leadership") && events.gaveWay(),
       onFailed: (reason) => events.ended(reason),
     });
   }
