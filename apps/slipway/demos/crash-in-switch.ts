@@ -22,7 +22,7 @@ async function lookAtOnce(stage: Stage): Promise<{ readonly live?: string; reado
 export const crashInSwitch: Demo = {
   number: 3,
   name: "crash-in-switch",
-  promise: "A switch of visitors happens as a whole or not at all, whenever Slipway is killed.",
+  promise: "A traffic switch is atomic, even if Slipway is killed during the switch.",
   play: async (stage) => {
     const settings = { keepWarm: "10m" };
     const versions = new Map<string, string>();
@@ -39,17 +39,21 @@ export const crashInSwitch: Demo = {
       await switched;
       await stage.start();
       const { live, latest } = await lookAtOnce(stage);
-      stage.see(`Killed ${moment} ms after a click: history and host name agree.`, latest, live);
+      stage.see(
+        `Killed ${moment} ms after a promotion request: the history matches the live deployment.`,
+        latest,
+        live,
+      );
     }
     await visitors.leave();
     const history = (await stage.client.history({ project: "shop" })).toReversed();
     const isChain = history.every(({ fromId }, index) => index === 0 || fromId === history[index - 1]?.toId);
-    stage.see("Each switch begins where the one before has ended, and none was made twice.", isChain);
+    stage.see("Each switch starts from the target of the previous switch, and none was repeated.", isChain);
     const { live = "" } = await stage.environment("shop");
-    await stage.awaitThat("Visitors see the version that is live.", async () => {
+    await stage.awaitThat("Requests reach the live version.", async () => {
       const visit = await stage.ask("shop");
       return visit.answer?.version === versions.get(live);
     });
-    stage.see("No visitor has noticed any of the crashes.", visitors.failures, []);
+    stage.see("No request failed during the crashes.", visitors.failures, []);
   },
 };

@@ -6,23 +6,33 @@ const RACES = 6;
 export const deletion: Demo = {
   number: 13,
   name: "deletion",
-  promise: "A deleted project can be restored for three days. Then it is gone as a whole.",
+  promise: "A deleted project can be restored for three days. After that, it is permanently removed.",
   play: async (stage) => {
     const { client } = stage;
     const statusOf = async (project: string): Promise<number> => (await stage.ask(project)).status;
     await stage.deploy("shop", { version: "one" });
     const { dueAt } = await client.deleteProject("shop");
-    stage.see("A project is deleted: it has three days.", Math.round((dueAt - Date.now()) / HOUR_MS), 72);
-    await stage.awaitThat("Visitors are told so.", async () => (await statusOf("shop")) === 503);
+    stage.see(
+      "A project is scheduled for deletion in three days.",
+      Math.round((dueAt - Date.now()) / HOUR_MS),
+      72,
+    );
+    await stage.awaitThat(
+      "Requests to the project return 503.",
+      async () => (await statusOf("shop")) === 503,
+    );
     await client.restoreProject("shop");
-    await stage.awaitThat("It is restored, and live again.", async () => (await statusOf("shop")) === 200);
+    await stage.awaitThat(
+      "The project is restored and is live again.",
+      async () => (await statusOf("shop")) === 200,
+    );
 
     await client.deleteProject("shop", { after: "2s" });
-    stage.tell("It is deleted again, this time within two seconds.");
-    await stage.awaitThat("It is gone.", async () => (await client.projects()).length === 0);
-    stage.see("So are its deployments.", await client.deployments(), []);
+    stage.tell("The project is scheduled for deletion again, this time in two seconds.");
+    await stage.awaitThat("The project is deleted.", async () => (await client.projects()).length === 0);
+    stage.see("Its deployments are deleted too.", await client.deployments(), []);
 
-    stage.tell(`${RACES} projects are restored in the moment of their deletion.`);
+    stage.tell(`${RACES} projects are restored just as their deletion is due.`);
     const names = Array.from({ length: RACES }, (_, index) => `race-${index}`);
     for (const name of names) await stage.deploy(name, { version: name });
     const restored = await Promise.all(
@@ -36,7 +46,7 @@ export const deletion: Demo = {
       }),
     );
     const saved = restored.filter((name) => name !== undefined);
-    await stage.awaitThat("Each was restored or deleted, and none was both.", async () => {
+    await stage.awaitThat("Each project was either restored or deleted, never both.", async () => {
       const left = (await client.projects()).map(({ name }) => name).toSorted();
       return JSON.stringify(left) === JSON.stringify(saved.toSorted());
     });

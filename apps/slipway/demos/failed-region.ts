@@ -4,7 +4,7 @@ export const failedRegion: Demo = {
   number: 6,
   name: "failed-region",
   promise:
-    "A version that does not start in a region changes nothing for visitors, unless its owner allows one region to be late.",
+    "A version that fails to start in one region gets no traffic, unless its settings allow one region to lag.",
   play: async (stage) => {
     const { client } = stage;
     const regions = ["fra", "iad"];
@@ -15,29 +15,29 @@ export const failedRegion: Demo = {
     stage.tell("A new version crashes in one of its two regions.");
     const failed = await stage.deploy("shop", { version: "two", settings: { regions }, before });
     stage.see(
-      "It fails, and says why.",
+      "The deployment fails and reports the reason.",
       [failed.status, failed.failure?.code],
       ["failed", "region_unhealthy"],
     );
     stage.see(
-      "It was given up after three starts, not at the end of its time.",
+      "The deployment failed after three starts, without waiting for the timeout.",
       /it was started 3 times/.test(failed.failure?.message ?? ""),
     );
     await stage.awaitThat(
-      "Nothing of it runs any more, in any region.",
+      "Its instances are stopped in all regions.",
       async () => (await client.deployment(failed.id)).instances.length === 0,
     );
-    stage.see("The version before is live.", (await stage.environment("shop")).live, first.id);
+    stage.see("The previous version is still live.", (await stage.environment("shop")).live, first.id);
 
-    stage.tell('It is deployed again with "ready": "all but one".');
+    stage.tell('The version is deployed again with "ready": "all but one".');
     const settings = { regions, ready: "all but one" };
     const partly = await stage.deploy("shop", { version: "three", settings, before });
-    stage.see("It is live in the other region.", partly.isLive);
+    stage.see("The deployment is live in the healthy region.", partly.isLive);
     stage.release("mended");
-    await stage.awaitThat("When the fault is mended, the late region follows by itself.", async () =>
+    await stage.awaitThat("After the fault is fixed, the other region catches up automatically.", async () =>
       (await client.deployment(partly.id)).instances.every(({ status }) => status === "healthy"),
     );
     await visitors.leave();
-    stage.see(`None of ${visitors.visits.length} visits got an error.`, visitors.failures, []);
+    stage.see(`None of the ${visitors.visits.length} requests failed.`, visitors.failures, []);
   },
 };

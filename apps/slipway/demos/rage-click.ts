@@ -5,7 +5,7 @@ const CLICKS = 200;
 export const rageClick: Demo = {
   number: 1,
   name: "rage-click",
-  promise: "However often somebody clicks, visitors are switched once.",
+  promise: "Repeated clicks on Promote switch traffic only once.",
   play: async (stage) => {
     const { client } = stage;
     const one = await stage.deploy("shop", { version: "one" });
@@ -13,14 +13,14 @@ export const rageClick: Demo = {
     stage.see("Two versions of a shop were deployed, and the second one is live.", two.isLive);
     const before = await client.history({ project: "shop" });
 
-    stage.tell(`Somebody clicks ${CLICKS} times on "promote" for the first version.`);
+    stage.tell(`A user clicks "Promote" ${CLICKS} times for the first version.`);
     const clicks = Array.from({ length: CLICKS }, () => client.promote(one.id));
     const outcomes = (await Promise.all(clicks)).map(({ outcome }) => outcome);
     const count = (outcome: string): number => outcomes.filter((each) => each === outcome).length;
-    stage.see("One click has switched the visitors.", count("switch"), 1);
-    stage.see("All others were told that it is live already.", count("unchanged"), CLICKS - 1);
+    stage.see("One click switched the traffic.", count("switch"), 1);
+    stage.see("All other clicks reported that the version is already live.", count("unchanged"), CLICKS - 1);
     stage.see(
-      "The history has one switch more.",
+      "The history has one new switch.",
       (await client.history({ project: "shop" })).length,
       before.length + 1,
     );

@@ -4,11 +4,11 @@ export const restart: Demo = {
   number: 17,
   name: "restart",
   promise:
-    "A deployment outlives a restart of Slipway in order, as for an update, and repeats nothing that was finished.",
+    "A deployment survives a graceful restart of Slipway, as in an upgrade, and repeats no completed step.",
   play: async (stage) => {
     const id = await stage.begin("shop", { version: "one", build: stage.heldBuild("build") });
     await stage.awaitThat("A deployment is being built.", () => stage.buildsOf("build").length === 1);
-    stage.tell("Slipway is stopped in order, and started again.");
+    stage.tell("Slipway is shut down gracefully and restarted.");
     await stage.stop();
     await stage.start();
     stage.release("build");

@@ -29,7 +29,7 @@ export const runDemos: RunDemos = async (context, name, seed) => {
   }
   const chosen = name === ALL ? DEMOS : demos.filter((demo) => demo.name === name);
   if (chosen.length === 0)
-    throw new UsageError(`There is no demonstration "${name}". ${context.command("demo")} lists them.`);
+    throw new UsageError(`Unknown demo "${name}". To list the demos, run: ${context.command("demo")}`);
   // If a network namespace is not available, the demo reports that itself.
   if (chosen[0]?.needsOwnNetwork && !isInOwnNetwork() && ownNetworkMissing() === undefined)
     return (await runInOwnNetwork([MAIN, "demo", name])) as ExitCode;

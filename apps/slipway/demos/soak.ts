@@ -12,7 +12,7 @@ export function soak(minutes: number): Demo {
   return {
     number: 20,
     name: "soak",
-    promise: "Deployments and crashes cost no visitor a request, also under load.",
+    promise: "No request fails during deployments and crashes, even under load.",
     play: async (stage) => {
       await stage.deploy("shop", { version: "0" });
       const visitors = stage.visit("shop", VISITS_PER_SECOND);
@@ -30,16 +30,19 @@ export function soak(minutes: number): Demo {
           `Version ${number} is live${number % 2 === 0 ? ", after a crash" : ""}.`,
           failure?.message ?? isLive,
         );
-        await stage.awaitThat("Visitors see it.", () => visitors.latest?.version === String(number));
+        await stage.awaitThat(
+          "Requests reach the new version.",
+          () => visitors.latest?.version === String(number),
+        );
         await next;
       }
       await visitors.leave();
       const times = visitors.visits.map(({ ms }) => ms).toSorted((a, b) => a - b);
       const slowest = times.at(-1) ?? 0;
       stage.tell(
-        `The slowest of ${times.length} visits took ${slowest} ms, half of them less than ${times[times.length >> 1]} ms.`,
+        `The slowest of ${times.length} requests took ${slowest} ms. The median was ${times[times.length >> 1]} ms.`,
       );
-      stage.see("None of them got an error.", visitors.failures, []);
+      stage.see("No request failed.", visitors.failures, []);
     },
   };
 }

@@ -76,7 +76,7 @@ export class Stage implements AsyncDisposable {
    * output.
    */
   see(sentence: string, actual: unknown, expected: unknown = true): void {
-    assert.deepEqual(actual, expected, `It is not so: ${sentence}\n${this.#output}`);
+    assert.deepEqual(actual, expected, `Check failed: ${sentence}\n${this.#output}`);
     this.#tell(`  ✓ ${sentence}`);
   }
 
@@ -104,7 +104,7 @@ export class Stage implements AsyncDisposable {
       stream.setEncoding("utf8").on("data", (text: string) => (this.#output += text));
     await this.until("Slipway has started.", () => {
       if (slipway.exitCode !== null) throw new Error(`Slipway did not start:\n${this.#output}`);
-      return /visitors on port \d+/.test(this.#output);
+      return /traffic on port \d+/.test(this.#output);
     });
   }
 
@@ -134,7 +134,7 @@ export class Stage implements AsyncDisposable {
   /** The URL of the control API. It changes on every start. */
   get control(): string {
     const { control } = readRunFacts(this.data) ?? {};
-    if (control === undefined) throw new Error("Slipway does not run.");
+    if (control === undefined) throw new Error("Slipway is not running.");
     return control;
   }
 
@@ -148,7 +148,7 @@ export class Stage implements AsyncDisposable {
     const line = `slipway ${words.join(" ")}`;
     this.tell(`$ ${line}`);
     const { code, text } = await this.slipway(...words);
-    if (code !== 0) throw new Error(`${line} has failed:\n${text}`);
+    if (code !== 0) throw new Error(`${line} failed:\n${text}`);
   }
 
   git(folder: string, ...words: readonly string[]): Promise<Said> {
@@ -175,7 +175,7 @@ export class Stage implements AsyncDisposable {
   }
 
   get edgePort(): number {
-    return Number(/visitors on port (\d+)/.exec(this.#output)?.[1]);
+    return Number(/traffic on port (\d+)/.exec(this.#output)?.[1]);
   }
 
   /** Creates or updates an application's directory. */
@@ -192,7 +192,7 @@ export class Stage implements AsyncDisposable {
     });
     // Wait until the source is packed, so that the caller can change the directory again.
     await this.until(
-      `The source of ${id} has arrived.`,
+      `The source of ${id} has been uploaded.`,
       async () => (await this.client.deployment(id)).status !== "awaiting_upload",
     );
     return id;
@@ -204,7 +204,7 @@ export class Stage implements AsyncDisposable {
   }
 
   async ended(id: string): Promise<DeploymentDetail> {
-    return this.until(`${id} has ended.`, async () => {
+    return this.until(`${id} has finished.`, async () => {
       const detail = await this.client.deployment(id);
       return UNDER_WAY.includes(detail.status) ? undefined : detail;
     });
@@ -217,7 +217,8 @@ export class Stage implements AsyncDisposable {
       this.#over.signal.throwIfAborted();
       const found = await look();
       if (found !== false && found !== undefined) return found;
-      if (Date.now() > deadline) throw new Error(`It did not come to this: ${sentence}\n${this.#output}`);
+      if (Date.now() > deadline)
+        throw new Error(`Timed out waiting for this condition: ${sentence}\n${this.#output}`);
       await sleep(LOOK_MS);
     }
   }
@@ -225,7 +226,7 @@ export class Stage implements AsyncDisposable {
   async environment(project: string, name = PRODUCTION): Promise<EnvironmentView> {
     const found = (await this.client.projects()).find((each) => each.name === project);
     const environment = found?.environments.find((each) => each.name === name);
-    if (environment === undefined) throw new Error(`There is no ${name} of ${project}.`);
+    if (environment === undefined) throw new Error(`Project ${project} has no environment ${name}.`);
     return environment;
   }
 

@@ -11,34 +11,33 @@ const SOURCE = { name: "shop", origin: "laptop:/shop" };
 export const uploads: Demo = {
   number: 8,
   name: "uploads",
-  promise:
-    "A source from another machine may arrive before its deployment, after it, or twice, but not damaged.",
+  promise: "An upload can arrive before its deployment, after it, or twice. A corrupt upload is rejected.",
   play: async (stage) => {
     const { client } = stage;
     const early = await pack(stage, "early");
     const first = await client.createUpload(early.facts);
     await client.upload(first, early.content);
-    stage.tell("A source has been sent. Only then is its deployment made.");
+    stage.tell("The source is uploaded before its deployment is created.");
     const one = await stage.ended((await client.deploy({ upload: first.upload, ...SOURCE })).id);
-    stage.see("It is live.", one.isLive);
+    stage.see("The deployment is live.", one.isLive);
 
     const late = await pack(stage, "late");
     const second = await client.createUpload(late.facts);
     const { id, status } = await client.deploy({ upload: second.upload, ...SOURCE });
-    stage.see("Another deployment waits for its source.", status, "awaiting_upload");
+    stage.see("Another deployment is waiting for its source.", status, "awaiting_upload");
     await Promise.all([client.upload(second, late.content), client.upload(second, late.content)]);
-    stage.tell("The source is sent, twice at the same time.");
+    stage.tell("The source is uploaded twice concurrently.");
     const two = await stage.ended(id);
-    stage.see("It is live.", two.isLive);
-    stage.see("It was built once.", two.steps.filter(({ name }) => name === "build").length, 1);
+    stage.see("The deployment is live.", two.isLive);
+    stage.see("The source was built once.", two.steps.filter(({ name }) => name === "build").length, 1);
 
     const third = await client.createUpload({ ...late.facts, sha256: "0".repeat(64) });
     const damaged = await client.deploy({ upload: third.upload, ...SOURCE });
     await client.upload(third, late.content);
-    stage.tell("Something else arrives than was announced.");
+    stage.tell("An upload does not match its declared checksum.");
     const failed = await stage.ended(damaged.id);
-    stage.see("The deployment fails, and says so.", failed.failure?.code, "upload_corrupt");
-    stage.see("Visitors stay where they were.", (await stage.environment("shop")).live, two.id);
+    stage.see("The deployment fails and reports a corrupt upload.", failed.failure?.code, "upload_corrupt");
+    stage.see("Traffic stays on the previous deployment.", (await stage.environment("shop")).live, two.id);
   },
 };
 

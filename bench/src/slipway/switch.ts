@@ -67,7 +67,7 @@ async function measure(name: string, { post, settings, flaw }: Application): Pro
   writeFileSync(join(source, "slipway.json"), JSON.stringify(settings));
   const args = [SLIPWAY, "serve", "--data", data, "--edge-port", "0", "--control-port", "0"];
   await using slipway = new Child({ command: process.execPath, args });
-  await slipway.says(/visitors on port \d+/);
+  await slipway.says(/traffic on port \d+/);
   const deploy = async (number: number): Promise<string> => {
     writeFileSync(
       join(source, "version.json"),

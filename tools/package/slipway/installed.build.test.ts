@@ -62,7 +62,7 @@ describe("Slipway from its tarball", { timeout: TIMEOUT_MS, skip: process.platfo
       await server.kill();
       await slipway("end-apps");
     });
-    const [, port, control] = await server.says(/visitors on port (\d+), dashboard and commands on (\S+)\n/);
+    const [, port, control] = await server.says(/traffic on port (\d+), dashboard and API on (\S+)\n/);
     await server.says(/sample-app is live/);
     await server.says(/npx slipway deploy/);
     assert.match(await visit(port, "sample-app.localhost"), /It floats/);

@@ -38,12 +38,14 @@ interface Crash {
 export const connectors: Demo = {
   number: 22,
   name: "connectors",
-  promise: "One file deploys through MariaDB, S3, a registry and containers, and any of them may be killed.",
+  promise:
+    "One config file connects MariaDB, S3, a registry and containers. Deployments survive a crash of any of them.",
   startsSlipway: true,
   play: async (stage) => {
     const missing = missingPrograms();
-    if (missing.length > 0) throw new Error(["It cannot be shown here. It", ...missing].join("\n      "));
-    stage.tell("MariaDB, an S3 server, a registry and podman are started. Slipway gets this config.json:");
+    if (missing.length > 0)
+      throw new Error(["This demo cannot run on this machine. It", ...missing].join("\n      "));
+    stage.tell("Starting MariaDB, an S3 server, a registry and podman. Slipway uses this config.json:");
     const scene = {
       stage,
       ...(await startServers(stage)),
@@ -51,19 +53,19 @@ export const connectors: Demo = {
     };
     for (const line of readFileSync(join(stage.data, CONFIG_FILE), "utf8").split("\n"))
       stage.tell(`  ${line}`);
-    stage.see("slipway doctor reaches all four.", await connectorsWith(stage, true), CONNECTORS);
+    stage.see("slipway doctor connects to all four.", await connectorsWith(stage, true), CONNECTORS);
     await stage.start();
     const deployments = [await deployFirst(scene)];
     const visitors = new Visitors({ port: stage.edgePort, host: DOMAIN, perSecond: VISITS_PER_SECOND });
     try {
       for (const crash of crashesOf(scene)) deployments.push(await deployThrough(scene, crash));
       const switches = await stage.client.history({ project: PROJECT });
-      stage.see("Visitors were switched once for each deployment.", switches.length, deployments.length);
+      stage.see("Traffic was switched once for each deployment.", switches.length, deployments.length);
       await rollBack(scene);
     } finally {
       await visitors.leave();
     }
-    stage.see(`None of ${visitors.visits.length} visits has failed.`, visitors.failures, []);
+    stage.see(`None of the ${visitors.visits.length} requests failed.`, visitors.failures, []);
     await deleteAll(scene, deployments);
     await deployWithoutFile(scene);
   },
@@ -76,11 +78,14 @@ async function deployFirst(scene: Scene): Promise<string> {
   await stage.command("deploy", PROJECT);
   await stage.command("domain", "add", DOMAIN);
   const { id, image = "" } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
-  stage.see("MariaDB has its rows.", (await tablesWith(database, [id])).includes("deployment"));
-  stage.see("The bucket has its source.", store.objectsIn(NAME).length > 0);
-  stage.see("The registry has its image.", image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`));
-  stage.see("It runs in a container.", (await containersOf(scene)).includes(id));
-  await seeServed(scene, `${DOMAIN} leads to it, and it has been migrated.`);
+  stage.see(
+    "The deployment's rows are in MariaDB.",
+    (await tablesWith(database, [id])).includes("deployment"),
+  );
+  stage.see("The source is in the bucket.", store.objectsIn(NAME).length > 0);
+  stage.see("The image is in the registry.", image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`));
+  stage.see("The application runs in a container.", (await containersOf(scene)).includes(id));
+  await seeServed(scene, `${DOMAIN} routes to the deployment, and the migration has run.`);
   return id;
 }
 
@@ -95,7 +100,7 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
       column: "price",
       at: "check",
       kill: () => registry.kill(),
-      isNoticed: says(/cannot be reached/, "logs"),
+      isNoticed: says(/is unreachable/, "logs"),
       start: () => registry.restart(),
     },
     {
@@ -103,7 +108,7 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
       column: "customer",
       at: "check",
       kill: () => store.kill(),
-      isNoticed: says(/The store .* cannot be reached/, "status"),
+      isNoticed: says(/The store .* is unreachable/, "status"),
       start: () => store.start(),
     },
     {
@@ -111,10 +116,10 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
       column: "address",
       at: "migrate",
       kill: () => database.kill(),
-      isNoticed: says(/The database is away/, "status"),
+      isNoticed: says(/The database is unavailable/, "status"),
       start: async () => {
         await database.restart();
-        await stage.until("Slipway has its rows again.", () =>
+        await stage.until("Slipway has reconnected to the database.", () =>
           stage.client.projects().catch(() => undefined),
         );
       },
@@ -125,7 +130,7 @@ function crashesOf({ stage, database, store, registry, engine }: Scene): readonl
       at: "migrate",
       // `ps` blocks until the engine has recorded the start. If killed earlier, the engine would never learn the exit code.
       kill: () => engine.run("ps", "--all").then(() => engine.kill()),
-      isNoticed: says(/the container engine at .* does not answer/, "logs"),
+      isNoticed: says(/the container engine at .* does not respond/, "logs"),
       start: () => engine.start(),
     },
     {
@@ -143,60 +148,62 @@ async function deployThrough(scene: Scene, crash: Crash): Promise<string> {
   const { program, at, isNoticed } = crash;
   await orders.add(crash.column);
   const id = await orders.deployUntil(at);
-  const when = at === "check" ? "is being built" : "migrates";
+  const when = at === "check" ? "is being built" : "is running its migration";
   stage.tell(`${program} is killed with kill -9 while version ${orders.columns.length} ${when}.`);
   await crash.kill();
   orders.goOn();
   if (isNoticed !== undefined)
-    await stage.awaitThat("The deployment waits, and says why.", () => isNoticed(id));
+    await stage.awaitThat("The deployment waits and reports the reason.", () => isNoticed(id));
   await crash.start();
   const { isLive, failure, steps } = await stage.ended(id);
-  stage.see(`${program} is back, and the deployment is live.`, failure?.message ?? isLive);
+  stage.see(`${program} is running again, and the deployment is live.`, failure?.message ?? isLive);
   const done = steps.filter((step) => step.status === "done").map(({ name }) => name);
-  stage.see("Every step was done once.", done, [...new Set(done)]);
-  await seeServed(scene, "The domain leads to it, and its table has the new column once.");
+  stage.see("Each step completed exactly once.", done, [...new Set(done)]);
+  await seeServed(scene, "The domain routes to the new version, and the new column was added exactly once.");
   return id;
 }
 
 async function rollBack(scene: Scene): Promise<void> {
   await scene.stage.command("rollback");
   const version = scene.orders.columns.length - 1;
-  await seeServed(scene, `The domain leads to version ${version} again. The table stays as it is.`, version);
+  await seeServed(scene, `The domain routes to version ${version} again. The table is unchanged.`, version);
 }
 
 async function deleteAll(scene: Scene, deployments: readonly string[]): Promise<void> {
   const { stage, database, store } = scene;
   await stage.command("delete", PROJECT, "--after", "1s", "--yes");
-  await stage.awaitThat("The project is gone.", async () => (await stage.client.projects()).length === 0);
+  await stage.awaitThat("The project is deleted.", async () => (await stage.client.projects()).length === 0);
   const tables = await tablesWith(database, [PROJECT, ...deployments]);
   stage.see(
-    "MariaDB has nothing of it but the record of who did what.",
+    "Only the audit log and the deletion record remain in MariaDB.",
     tables.filter((name) => !KEPT.includes(name)),
     [],
   );
   await stage.awaitThat("The bucket is empty.", () => store.objectsIn(NAME).length === 0);
-  await stage.awaitThat("The engine has no container.", async () => (await containersOf(scene)) === "");
-  stage.tell("Its images stay in the registry and in the engine's cache: Slipway deletes nothing there.");
+  await stage.awaitThat("No containers remain.", async () => (await containersOf(scene)) === "");
+  stage.tell(
+    "The images remain in the registry and in the container engine's cache. Slipway does not delete them.",
+  );
 }
 
 async function deployWithoutFile(scene: Scene): Promise<void> {
   const { stage, database, store, registry, engine } = scene;
-  stage.tell("Slipway is stopped.");
+  stage.tell("Stopping Slipway.");
   await stage.stop();
   await stage.command("move-rows", "sqlite");
   await Promise.all([database, store, registry, engine].map((server) => server.kill()));
   stage.see(
-    "The four programs are ended, and doctor misses each.",
+    "The four servers are stopped, and doctor reports each as unreachable.",
     await connectorsWith(stage, false),
     CONNECTORS,
   );
-  stage.tell("config.json is taken away, and Slipway is started.");
+  stage.tell("Removing config.json and starting Slipway.");
   rmSync(join(stage.data, CONFIG_FILE));
   await stage.start();
   await stage.command("deploy", PROJECT);
   await stage.command("domain", "add", DOMAIN);
-  const { pid } = await seeServed(scene, "The same folder is built with Go, migrated, and live.");
-  stage.see("It runs as a process of this machine.", findAllWithin(stage.data).includes(pid));
+  const { pid } = await seeServed(scene, "The same directory is built with Go, migrated and deployed.");
+  stage.see("The application runs as a local process.", findAllWithin(stage.data).includes(pid));
 }
 
 /**

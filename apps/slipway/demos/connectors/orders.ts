@@ -56,7 +56,7 @@ export class Orders implements AsyncDisposable {
     const { client } = this.#stage;
     this.#pauseAt = point;
     const { id } = await client.deploy({ directory: this.folder });
-    await this.#stage.until(`${id} has come to "${point}".`, async () => {
+    await this.#stage.until(`${id} has reached "${point}".`, async () => {
       const { failure } = await client.deployment(id);
       if (failure !== undefined) throw new Error([failure.message, ...failure.lines].join("\n"));
       return this.#waiting.length > 0;

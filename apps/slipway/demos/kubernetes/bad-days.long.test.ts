@@ -32,18 +32,22 @@ async function deployThrough(scene, reason, mend) {
   const { stage, visitors, places } = scene;
   const version = String(++scene.version);
   const { id } = await stage.client.deploy({ directory: shopAt(stage, version) });
-  await stage.awaitThat(`A deployment says what it waits for: ${reason}`, async () => {
+  await stage.awaitThat(`The deployment reports what it is waiting for: ${reason}`, async () => {
     const { endedAt, failure, notes = [] } = await stage.client.deployment(id);
     if (endedAt !== undefined) throw new Error(`It has not waited. ${failure?.message ?? ""}`);
     return notes.some((note) => reason.test(note));
   });
   const seen = visitors.visits.length;
-  await stage.until("Visitors go on coming.", () => visitors.visits.length > seen + 20);
-  stage.see("The version before serves meanwhile.", visitors.latest.version, String(scene.version - 1));
+  await stage.until("Requests continue to arrive.", () => visitors.visits.length > seen + 20);
+  stage.see(
+    "The previous version keeps serving traffic.",
+    visitors.latest.version,
+    String(scene.version - 1),
+  );
   await mend();
   const { isLive, failure } = await stage.ended(id);
-  stage.see("It goes live by itself.", failure?.message ?? isLive);
-  await stage.awaitThat("Visitors get it, and the version before has ended.", async () => {
+  stage.see("The deployment goes live automatically.", failure?.message ?? isLive);
+  await stage.awaitThat("Requests reach the new version, and the previous version has stopped.", async () => {
     const pods = await Promise.all(places.map(readyPods));
     return visitors.latest.version === version && pods.every(({ length }) => length === 1);
   });
@@ -54,7 +58,7 @@ const DAYS = {
     const spare = await stage.own(() => KubernetesNode.start(east.cluster, "spare"));
     await east.node.kill();
     await stage.awaitThat(
-      "Slipway counts no healthy instance there.",
+      "Slipway reports no healthy instances there.",
       async () => !(await isHealthyIn(stage, [east])),
     );
     await stage.awaitThat(
@@ -65,7 +69,9 @@ const DAYS = {
 
   "a token expires": async (scene) => {
     await issueTokens(scene.stage, scene.places, -1);
-    await deployThrough(scene, /refuses Slipway's credentials/, () => issueTokens(scene.stage, scene.places));
+    await deployThrough(scene, /rejected Slipway's credentials/, () =>
+      issueTokens(scene.stage, scene.places),
+    );
   },
 
   "a namespace is deleted by hand": async (scene) => {
@@ -77,7 +83,7 @@ const DAYS = {
   "the API server restarts": async (scene) => {
     const { cluster } = scene.places[0];
     await cluster.killApiServer();
-    await deployThrough(scene, /east.*does not answer/, () => cluster.restartApiServer());
+    await deployThrough(scene, /east.*is unreachable/, () => cluster.restartApiServer());
   },
 
   "the API server has forgotten a watch": async ({ stage, places: [, west] }) => {
@@ -96,7 +102,7 @@ const DAYS = {
     const watched = await cluster.read(`${path}?watch=1&timeoutSeconds=5&resourceVersion=${resourceVersion}`);
     stage.see("A pod was replaced, and no watch can be resumed.", watched.includes('"code":410'));
     signal(pid, "SIGCONT");
-    await stage.awaitThat("Slipway knows the new pod, and not the old one.", async () => {
+    await stage.awaitThat("Slipway lists the new pod instead of the old one.", async () => {
       const { instances } = await stage.client.deployment((await stage.environment(PROJECT)).live);
       const hosts = instances.filter(({ region }) => region === "west").map(({ address }) => address?.host);
       return hosts.join() === pod.address;
@@ -106,7 +112,7 @@ const DAYS = {
   "one of two clusters is gone": async (scene) => {
     const { cluster, node } = scene.places[1];
     await Promise.all([cluster.killApiServer(), node.kill()]);
-    await deployThrough(scene, /west.*does not answer/, async () => {
+    await deployThrough(scene, /west.*is unreachable/, async () => {
       await cluster.restartApiServer();
       await scene.stage.own(() => KubernetesNode.start(cluster, node.name));
     });
@@ -129,10 +135,10 @@ test("keeps a live application available during cluster failures", { skip }, asy
   await stage.command("deploy", PROJECT);
   const scene = { stage, places, visitors: stage.visit(PROJECT, 20), version: 1 };
   for (const [name, day] of Object.entries(DAYS)) {
-    stage.tell(`A bad day: ${name}.`);
+    stage.tell(`Scenario: ${name}.`);
     await day(scene);
-    await stage.awaitThat("It is healthy in both clusters.", () => isHealthyIn(stage, places));
-    stage.see(`None of ${scene.visitors.visits.length} visits has failed.`, scene.visitors.failures, []);
+    await stage.awaitThat("The application is healthy in both clusters.", () => isHealthyIn(stage, places));
+    stage.see(`None of the ${scene.visitors.visits.length} requests failed.`, scene.visitors.failures, []);
   }
   await scene.visitors.leave();
   await deleteShop(stage, places, before);

@@ -125,7 +125,7 @@ test("Slipway runs in a cluster from its manifest and resumes in the next pod", 
   const slipway = (...words) => kubectl("exec", "slipway-0", "--", "slipway", ...words);
   const pods = (namespace) => readyPods({ cluster, namespace });
   const deploy = (version) => slipway("deploy", "--image", `${registryHost}/team/shop:${version}`);
-  await stage.awaitThat("Slipway's pod takes commands.", () => slipway("status").catch(() => false));
+  await stage.awaitThat("Slipway's pod accepts commands.", () => slipway("status").catch(() => false));
   await deploy(1);
   await slipway("domain", "add", DOMAIN);
   stage.see("MariaDB has the rows.", (await database.query("SELECT id FROM slipway.deployment")).length, 1);
@@ -133,12 +133,12 @@ test("Slipway runs in a cluster from its manifest and resumes in the next pod", 
   const exposed = ['--patch={"spec":{"type":"NodePort"}}', "--output=jsonpath={.spec.ports[0].nodePort}"];
   const door = { port: Number(await kubectl("patch", "service", "slipway", ...exposed)), host: DOMAIN };
   const served = await stage.awaitThat(
-    "The service leads through the edge to a pod.",
+    "The service routes through the edge proxy to a pod.",
     async () => (await ask(door)).answer,
   );
   const shop = await pods("apps");
   stage.see(
-    "It is the one in the namespace apps.",
+    "The pod is in the namespace apps.",
     [served.pod],
     shop.map(({ name }) => name),
   );
@@ -150,10 +150,10 @@ test("Slipway runs in a cluster from its manifest and resumes in the next pod", 
     "Its next pod is on the other node.",
     async () => (await pods("slipway"))[0]?.node === second.name,
   );
-  await stage.awaitThat("Visitors are served again.", async () => (await ask(door)).answer);
-  stage.see("The application's pod has gone on.", await pods("apps"), shop);
+  await stage.awaitThat("Requests are served again.", async () => (await ask(door)).answer);
+  stage.see("The application's pod kept running.", await pods("apps"), shop);
 
-  stage.tell("Slipway's node loses its power while a deployment waits for a node.");
+  stage.tell("Slipway's node loses power while a deployment waits for a node.");
   await kubectl("cordon", second.name);
   const waiting = deploy(2).catch(() => undefined);
   await stage.until("The release command has a pod.", async () =>
@@ -167,7 +167,7 @@ test("Slipway runs in a cluster from its manifest and resumes in the next pod", 
   // This taint is the only way to tell Kubernetes that the pod will never write to its volume again.
   await kubectl("taint", "node", second.name, "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute");
   await stage.awaitThat(
-    "The next pod ends the deployment, and visitors get it.",
+    "The next pod completes the deployment, and traffic reaches it.",
     async () => (await pods("slipway"))[0]?.node === first.name && (await ask(door)).answer?.version === "2",
   );
 });

@@ -13,7 +13,7 @@ test("23 kubernetes", { skip: missingPrograms().join("; ") || false }, async (t)
   const { code, stdout, stderr } = await new Child({ command: process.execPath, args: WORDS }).ended;
   for (const line of stdout.split("\n")) t.diagnostic(line);
   assert.equal(code, 0, stdout + stderr);
-  assert.match(stdout, /✓ None of \d+ visits has failed/);
+  assert.match(stdout, /✓ None of the \d+ requests failed/);
 });
 
 test("lists the missing programs and how to install them", () => {

@@ -27,13 +27,14 @@ export const kubernetes: Demo = {
   number: 23,
   name: "kubernetes",
   promise:
-    "Namespaces of a cluster are regions: one may be taken away, and switch, roll back and delete work as ever.",
+    "Cluster namespaces act as regions. Traffic survives the loss of one, and deploy, rollback and delete work as usual.",
   startsSlipway: true,
   needsOwnNetwork: true,
   play: async (stage) => {
     const missing = missingPrograms();
-    if (missing.length > 0) throw new Error(["It cannot be shown here. It", ...missing].join("\n      "));
-    stage.tell("Kubernetes with one node, and a registry are started. Slipway gets this config.json:");
+    if (missing.length > 0)
+      throw new Error(["This demo cannot run on this machine. It", ...missing].join("\n      "));
+    stage.tell("Starting a single-node Kubernetes cluster and a registry. Slipway uses this config.json:");
     const [{ cluster }, registry] = await Promise.all([
       startCluster(stage, "demo"),
       stage.own(() => RegistryServer.start(join(stage.folder, "registry"))),
@@ -44,9 +45,13 @@ export const kubernetes: Demo = {
     for (const line of (await configure(stage, places, registry)).split("\n")) stage.tell(`  ${line}`);
     const findings = JSON.parse((await stage.slipway("doctor", "--json")).text) as readonly Finding[];
     const allowed = findings.filter(
-      ({ isFine, text }) => isFine && text.includes("gives Slipway what it needs"),
+      ({ isFine, text }) => isFine && text.includes("with all required permissions"),
     );
-    stage.see("slipway doctor finds the rights that it needs in both.", allowed.length, places.length);
+    stage.see(
+      "slipway doctor confirms the required permissions in both namespaces.",
+      allowed.length,
+      places.length,
+    );
     await stage.start();
     const before = await Promise.all(places.map(objectsIn));
 
@@ -54,7 +59,7 @@ export const kubernetes: Demo = {
     await stage.command("deploy", PROJECT);
     const { image = "" } = await stage.client.deployment((await stage.environment(PROJECT)).live ?? "");
     stage.see(
-      "It was built as an image, which the registry has.",
+      "The application was built as an image and pushed to the registry.",
       image.startsWith(`${registry.host}/team/${PROJECT}@sha256:`),
     );
     const visitors = stage.visit(PROJECT, VISITS_PER_SECOND);
@@ -67,7 +72,7 @@ export const kubernetes: Demo = {
     await stage.command("rollback");
     await seeServed(stage, visitors, places, "1");
     await visitors.leave();
-    stage.see(`None of ${visitors.visits.length} visits has failed.`, visitors.failures, []);
+    stage.see(`None of the ${visitors.visits.length} requests failed.`, visitors.failures, []);
     await deleteShop(stage, places, before[0] ?? []);
   },
 };
@@ -82,7 +87,7 @@ async function seeServed(
     isHealthyIn(stage, places),
   );
   await stage.awaitThat(
-    "Visitors come through the edge to one of its pods, and the pods of other versions have ended.",
+    "The edge proxy routes requests to this version's pods, and the pods of other versions have stopped.",
     async () => {
       const pods = await Promise.all(places.map(readyPods));
       const isServed = pods.flat().some(({ name }) => name === visitors.latest?.pod);
@@ -93,17 +98,17 @@ async function seeServed(
 
 async function takeAway(stage: Stage, visitors: Visitors, places: readonly Place[]): Promise<void> {
   const lost = places.find(({ namespace }) => namespace === visitors.latest?.region);
-  if (lost === undefined) throw new Error("No region serves the visitors.");
+  if (lost === undefined) throw new Error("No region is serving traffic.");
   const { cluster, namespace } = lost;
   stage.tell(`$ kubectl delete namespace ${namespace}`);
   await cluster.kubectl(["delete", "namespace", namespace]);
-  await stage.awaitThat("Its visitors go to the other one.", () => visitors.latest?.region !== namespace);
+  await stage.awaitThat("Traffic moves to the other namespace.", () => visitors.latest?.region !== namespace);
   await stage.awaitThat(
-    "Slipway counts no healthy instance there.",
+    "Slipway reports no healthy instances in the deleted namespace.",
     async () => !(await isHealthyIn(stage, [lost])),
   );
-  stage.tell("The namespace is made again, empty but for Slipway's rights.");
+  stage.tell("The namespace is recreated with only Slipway's permissions.");
   await makeNamespace(lost);
-  await stage.awaitThat("Slipway fills it by itself.", () => isHealthyIn(stage, places));
-  await stage.awaitThat("Its visitors come back.", () => visitors.latest?.region === namespace);
+  await stage.awaitThat("Slipway recreates the instances automatically.", () => isHealthyIn(stage, places));
+  await stage.awaitThat("Traffic returns to the namespace.", () => visitors.latest?.region === namespace);
 }

@@ -189,7 +189,10 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     await kubectl("eu", "create secret generic extra --from-literal=WORD=hello");
     const [{ spec }] = await list("pods", `slipway/deployment=${first.id}`);
     assert.equal(JSON.stringify(spec).match(/slipway-absent-optional-object/g).length, 3);
-    assert.doesNotMatch((await stage.slipway("status", "wiki")).text, /has (changed|removed)/);
+    assert.doesNotMatch(
+      (await stage.slipway("status", "wiki")).text,
+      /(changed|removed) (spec|data|an item)/,
+    );
     assert.match((await deploy("wiki", {}, patch)).text, /Secret extra, which .* not granted/);
     await kubectl("eu", "annotate secret extra slipway/for=wiki");
     const granted = await deploy("wiki", {}, patch);

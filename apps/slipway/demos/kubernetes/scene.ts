@@ -151,10 +151,10 @@ export async function deleteShop(
   before: readonly string[],
 ): Promise<void> {
   await stage.command("delete", PROJECT, "--after", "1s", "--yes");
-  await stage.awaitThat("The project is gone.", async () => (await stage.client.projects()).length === 0);
+  await stage.awaitThat("The project is deleted.", async () => (await stage.client.projects()).length === 0);
   for (const place of places)
     stage.see(
-      `The namespace ${place.namespace} has no object that it did not have before.`,
+      `No objects were left behind in the namespace ${place.namespace}.`,
       await objectsIn(place),
       before,
     );

@@ -6,7 +6,7 @@ import { Company } from "./company.ts";
 
 /** Takes a backup while clients write, then restores it to a second Slipway, which must pass the usual end-of-day checks. */
 export async function backUpAndRestore(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("A backup is made while visitors write, and restored beside the original.");
+  tell("A backup is created while clients write, and is restored to a second Slipway server.");
   const sites = Object.values(company.production);
   const before = new Map(sites.map((site) => [site, [...site.items]]));
   const [greeting = ""] = await company.read(company.production.api, "/greeting");

@@ -48,10 +48,13 @@ test("wait checks discount an application's own time only if it keeps files, and
     ];
     return judgeWaits(waitsOf(site, { diary, absences: [{ from: 2_000, to: 3_000 }], dayOf: () => 4 }));
   };
-  assert.match(judge("api", 3_000), /^Nobody/);
+  assert.match(judge("api", 3_000), /^No request waited/);
   assert.throws(() => judge("api", 3_001), /2001 ms \(api, day 4\)$/);
-  assert.match(judge("ledger", 5_000), /^Nobody/);
-  assert.throws(() => judge("ledger", 5_001), /4001 ms .* 1500 of them .* 500 while no Slipway ran/);
+  assert.match(judge("ledger", 5_000), /^No request waited/);
+  assert.throws(
+    () => judge("ledger", 5_001),
+    /4001 ms .* including 1500 ms .* 500 ms while Slipway was down/,
+  );
 });
 
 test("two versions overlap when one starts before the other has stopped", () => {
@@ -77,7 +80,7 @@ test("clients record errors, aborted responses and incomplete downloads", async 
     site.calls.map(({ failure }) => failure !== undefined),
     [false, true, true, true],
   );
-  assert.match(site.failures().join("\n"), /503 starting\n.*\n.*not whole/);
+  assert.match(site.failures().join("\n"), /503 starting\n.*\n.*incomplete/);
 });
 
 test("the demo fails if an acknowledged item is lost", async (t) => {
@@ -86,5 +89,5 @@ test("the demo fails if an acknowledged item is lost", async (t) => {
   const crowd = new Crowd(site);
   company.crowds.set(site, crowd);
   await crowd.leaveItem();
-  await assert.rejects(company.close(site), /has lost 1 of 1 items/);
+  await assert.rejects(company.close(site), /lost 1 of 1 acknowledged items/);
 });

@@ -73,7 +73,7 @@ export class Company implements AsyncDisposable {
     const { length } = await this.expectItems(site, site.items);
     assert(
       length === site.items.length,
-      `${site.title} has acknowledged ${site.items.length} items, and has ${length}.`,
+      `${site.title} acknowledged ${site.items.length} items but stores ${length}.`,
     );
   }
 
@@ -81,17 +81,17 @@ export class Company implements AsyncDisposable {
   async expectItems(site: Site, items: readonly string[]): Promise<readonly string[]> {
     if (site.name === "orders") {
       const isDone = async (): Promise<boolean> => (await this.read(site, "/open")).length === 0;
-      await this.stage.until("The worker has done all orders.", isDone);
+      await this.stage.until("The worker has processed all orders.", isDone);
     }
     const kept = await this.read(site, "/items");
     const lost = items.filter((item) => !kept.includes(item)).length;
-    assert(lost === 0, `${site.title} has lost ${lost} of ${items.length} items that it had acknowledged.`);
+    assert(lost === 0, `${site.title} lost ${lost} of ${items.length} acknowledged items.`);
     return kept;
   }
 
   async read(site: Site, path: string): Promise<readonly string[]> {
     const lines = await this.crowds.get(site)?.read(path);
-    refuse("Requests have failed", site.failures());
+    refuse("Requests failed", site.failures());
     return lines ?? [];
   }
 
@@ -100,7 +100,7 @@ export class Company implements AsyncDisposable {
     assert.deepEqual(
       got,
       [greeting],
-      `${site.title} has to greet with "${greeting}", not with "${got.join("")}".`,
+      `Expected the greeting "${greeting}" from ${site.title}, but got "${got.join("")}".`,
     );
   }
 
@@ -123,27 +123,28 @@ export class Company implements AsyncDisposable {
   async endDay(): Promise<void> {
     const open = [...this.crowds].filter(([site]) => this.open.has(site));
     const live = Object.fromEntries(open.map(([{ url, live }]) => [url, live?.deployment]));
-    assert.deepEqual(await this.team.status(), live, "status does not say what the commands before it said.");
+    assert.deepEqual(
+      await this.team.status(),
+      live,
+      "The output of status contradicts the output of earlier commands.",
+    );
     const now = Date.now();
     for (const [, { heard }] of open) heard.clear();
     for (const [site, { streams, heard }] of open) {
-      await this.stage.until(
-        `The visitors of ${site.title} and their streams have reached what is live.`,
-        () => {
-          this.checkCalls(site);
-          const isVisited = site.calls.some(({ from }) => from > now);
-          return isVisited && streams.every((kind) => heard.get(kind) === site.live?.version);
-        },
-      );
+      await this.stage.until(`Requests and streams of ${site.title} reach the live version.`, () => {
+        this.checkCalls(site);
+        const isVisited = site.calls.some(({ from }) => from > now);
+        return isVisited && streams.every((kind) => heard.get(kind) === site.live?.version);
+      });
       site.isDisturbed = false;
     }
   }
 
   checkCalls(site: Site): void {
-    refuse("Requests have failed", site.failures());
-    refuse("Visitors got something else than was said to be live", site.contradictions());
+    refuse("Requests failed", site.failures());
+    refuse("Responses came from a version that was not reported as live", site.contradictions());
     const closed = this.crowds.get(site)?.closed.withoutReason ?? 0;
-    assert(closed === 0, `A stream of ${site.title} was closed, although nothing was done to it.`);
+    assert(closed === 0, `A stream of ${site.title} was closed unexpectedly.`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

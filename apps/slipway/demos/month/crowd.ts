@@ -149,10 +149,10 @@ export class Crowd {
     try {
       const body = await buffer(answer);
       const version = versionIn(body);
-      if (version === undefined) throw new Error("its answer names no version");
+      if (version === undefined) throw new Error("the response contains no version");
       const [content, end] = [body.subarray(0, -DIGEST_LENGTH), body.subarray(-DIGEST_LENGTH)];
       if (what.startsWith("GET /download") && digestOf(content) !== end.toString())
-        throw new Error("the download is not whole");
+        throw new Error("the download is incomplete");
       this.#note(call, answer, version);
       return body;
     } catch (error) {
@@ -178,7 +178,7 @@ export class Crowd {
     const head = new Promise<[IncomingMessage, Duplex?]>((resolve, reject) => {
       outgoing.once("response", (answer) => resolve([answer]));
       outgoing.once("upgrade", (answer, socket) => resolve([answer, socket]));
-      outgoing.once("timeout", () => outgoing.destroy(new Error("nothing came")));
+      outgoing.once("timeout", () => outgoing.destroy(new Error("the request timed out")));
       outgoing.on("error", reject);
     });
     try {

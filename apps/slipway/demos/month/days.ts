@@ -17,7 +17,7 @@ export type Day = (company: Company, tell: (sentence: string) => void) => Promis
 const WAYS: Readonly<Record<Way, string>> = {
   push: "is pushed",
   "shallow push": "is pushed from a shallow clone",
-  deploy: "is deployed from its folder",
+  deploy: "is deployed from its directory",
 };
 
 const FLAWS: Readonly<Record<Flaw, string>> = {
@@ -30,7 +30,7 @@ const FLAWS: Readonly<Record<Flaw, string>> = {
 };
 
 export const moveIn: Day = async (company, tell) => {
-  tell(`Variables are set, and then eight applications move in: ${NAMES.join(", ")}.`);
+  tell(`Variables are set, and eight applications are deployed: ${NAMES.join(", ")}.`);
   await company.team.command("env", "set", "GREETING=hello", "--project", "api");
   await company.team.command("env", "set", "GREETING=preview", "--project", "ledger", "--previews");
   await all(Object.values(company.production), async (site) => {
@@ -74,7 +74,7 @@ export const DAYS: readonly Day[] = [
 ];
 
 async function everybodyShips(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("All eight get a new version at once.");
+  tell("All eight applications deploy a new version concurrently.");
   await all(Object.values(company.production), (site) =>
     company.team.ship(site, company.oneOf("push", "deploy")),
   );
@@ -90,7 +90,7 @@ function ships(name: Name, way: Way, flaw?: Flaw): Day {
 function rollsBack(...names: [Name, ...Name[]]): Day {
   return async (company, tell) => {
     const site = company.production[company.oneOf(...names)];
-    tell(`${site.name} gets a new version, and is rolled back.`);
+    tell(`${site.name} gets a new version and is rolled back.`);
     await company.team.ship(site, "push");
     await company.team.rollBack(site);
   };
@@ -109,7 +109,9 @@ function preview(name: Name): Day {
   return async (company, tell) => {
     const { stage, team } = company;
     const site = new Site(name, "idea");
-    tell(`A branch of ${name} gets a preview with visitors, a bad commit and a good one, and is deleted.`);
+    tell(
+      `A branch of ${name} gets a preview, receives traffic, a bad commit and a good commit, and is deleted.`,
+    );
     await team.ship(site, "push");
     await company.welcome(site);
     if (name === "ledger") await company.expectGreeting(site, "preview");
@@ -118,7 +120,7 @@ function preview(name: Name): Day {
     await company.close(site);
     await team.deleteBranch(site);
     const { status } = await stage.ask(new URL(site.url).hostname.replace(/\.localhost$/, ""));
-    assert.equal(status, 404, `${site.title} is said to be removed, and its address answers ${status}.`);
+    assert.equal(status, 404, `${site.title} was reported as removed, but its URL returns ${status}.`);
   };
 }
 
@@ -151,11 +153,11 @@ async function shipUntil(
   const newest = async (): Promise<string | undefined> => (await stage.environment(site.name)).latest?.id;
   const before = await newest();
   const shipment = await team.begin(site, way, flaw);
-  const deployment = await stage.until(`A deployment of ${site.name} has begun.`, async () => {
+  const deployment = await stage.until(`A deployment of ${site.name} has started.`, async () => {
     const id = await newest();
     return id !== before && id;
   });
-  await stage.until(`The step "${step}" has begun.`, async () => {
+  await stage.until(`The step "${step}" has started.`, async () => {
     const { status, steps } = await stage.client.deployment(deployment);
     return steps.some(({ name }) => name === step) || !UNDER_WAY.includes(status);
   });
@@ -170,14 +172,14 @@ function kills(name: Name, what: Entry["what"], sentence: string): Day {
     tell(sentence);
     site.isDisturbed = true;
     const pid = newest();
-    assert(pid !== undefined && signal(pid, "SIGKILL"), `There is no such process of ${name}.`);
-    await company.stage.until("It has been started again.", () => ![pid, undefined].includes(newest()));
+    assert(pid !== undefined && signal(pid, "SIGKILL"), `No process of ${name} was found to kill.`);
+    await company.stage.until("The process has been restarted.", () => ![pid, undefined].includes(newest()));
   };
 }
 
 async function changeVariable(company: Company, tell: (sentence: string) => void): Promise<void> {
   const site = company.production.api;
-  tell("A variable of api is changed, and its source is deployed once more.");
+  tell("A variable of api is changed, and api is redeployed.");
   await company.team.command("env", "set", "GREETING=welcome", "--project", site.name);
   await company.expectGreeting(site, "hello");
   await company.team.redeploy(site);
@@ -188,12 +190,15 @@ async function runOneOff({ team, production }: Company, tell: (sentence: string)
   const { name, live, items } = production.ledger;
   tell("A one-off command adds a row to ledger.");
   const { text } = await team.command("run", name, "--", "node", "seed.mjs", "by hand");
-  assert(text.includes(`version ${live?.version}\n`), `It has to run in what is live:\n${text}`);
+  assert(
+    text.includes(`version ${live?.version}\n`),
+    `Expected the command to run in the live version:\n${text}`,
+  );
   items.push(digestOf(Buffer.from("by hand")));
 }
 
 async function update(company: Company, tell: (sentence: string) => void): Promise<void> {
-  tell("Slipway is stopped in order and started again, as for an update.");
+  tell("Slipway is shut down gracefully and restarted, as in an upgrade.");
   await company.restart("stop");
 }
 

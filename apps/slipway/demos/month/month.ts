@@ -17,7 +17,7 @@ export function month({ seed, judgesWaits }: MonthOptions): Demo {
     number: 21,
     name: "month",
     promise:
-      "Eight applications stay for a month. No request fails, none waits long, and every message is true.",
+      "Eight applications run for a simulated month. No request fails or waits long, and all command output is accurate.",
     settings: SETTINGS,
     play: async (stage) => {
       await using company = new Company(stage, seed);
@@ -28,7 +28,7 @@ export function month({ seed, judgesWaits }: MonthOptions): Demo {
         const number = beginnings.push(Date.now());
         await day(company, (sentence) => stage.tell(`Day ${number}: ${sentence}`));
         await company.endDay();
-        await stage.until("The worker of what is live runs.", () =>
+        await stage.until("The live version's worker is running.", () =>
           company.processOf(company.production.orders, "worker"),
         );
       }
@@ -55,9 +55,11 @@ function tellOutcome(company: Company): void {
   const downloads = calls.filter(({ what }) => what.startsWith("GET /download")).length;
   const closed = [...crowds.values()].reduce((sum, crowd) => sum + crowd.closed.all, 0);
   const items = withFiles.flatMap((site) => site.items).length;
-  stage.tell(`✓ None of ${calls.length} requests failed, and ${downloads} downloads arrived whole.`);
-  stage.tell("✓ Each was answered by the version that push, deploy, rollback, promote and status had named.");
-  stage.tell(`✓ Streams and WebSockets were closed ${closed} times, and reached the live version again.`);
-  stage.tell(`✓ All ${items} acknowledged rows, uploads and orders are there, each once.`);
-  stage.tell("✓ Where files are kept, no two versions ran at the same time.");
+  stage.tell(`✓ None of the ${calls.length} requests failed, and ${downloads} downloads completed intact.`);
+  stage.tell(
+    "✓ Every response came from the version that push, deploy, rollback, promote and status reported as live.",
+  );
+  stage.tell(`✓ Streams and WebSockets were closed ${closed} times and reconnected to the live version.`);
+  stage.tell(`✓ All ${items} acknowledged rows, uploads and orders are stored exactly once.`);
+  stage.tell("✓ No application with persistent files ran two versions concurrently.");
 }

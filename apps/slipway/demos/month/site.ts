@@ -94,7 +94,9 @@ export class Site {
           term.from <= call.to &&
           call.from <= term.to,
       );
-      return isInTerm ? [] : [this.#describe(call, `it was answered by version ${version}, ${deployment}`)];
+      return isInTerm
+        ? []
+        : [this.#describe(call, `the response came from version ${version}, ${deployment}`)];
     });
   }
 

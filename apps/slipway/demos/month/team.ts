@@ -76,12 +76,15 @@ export class Team {
     const cause = flaw === undefined ? undefined : CAUSES[flaw];
     if (cause !== undefined) {
       const isTold = text.includes(`${deployment} failed`) && text.includes(cause) && url === undefined;
-      assert(code === ExitCode.failed && isTold, `Version ${version} has to fail with "${cause}":\n${text}`);
+      assert(
+        code === ExitCode.failed && isTold,
+        `Expected version ${version} to fail with "${cause}":\n${text}`,
+      );
       return;
     }
-    assert(code === ExitCode.ok && url !== undefined, `Version ${version} has to go live:\n${text}`);
+    assert(code === ExitCode.ok && url !== undefined, `Expected version ${version} to go live:\n${text}`);
     if (site.url === "") site.url = url;
-    assert.equal(url, site.url, `The address of ${site.title} has changed:\n${text}`);
+    assert.equal(url, site.url, `The URL of ${site.title} changed:\n${text}`);
     site.saidLive({ version, deployment }, from);
   }
 
@@ -89,7 +92,7 @@ export class Team {
   async askAfter({ site, version, from, said }: Shipment, deployment: string): Promise<void> {
     await Promise.all([said, this.#stage.ended(deployment)]);
     const { text } = await this.command("status", deployment, "--json");
-    assert((JSON.parse(text) as DeploymentDetail).isLive, `Version ${version} has to go live:\n${text}`);
+    assert((JSON.parse(text) as DeploymentDetail).isLive, `Expected version ${version} to go live:\n${text}`);
     site.saidLive({ version, deployment }, from);
   }
 
@@ -98,7 +101,7 @@ export class Team {
     const { code, text } = await said;
     assert(
       code === ExitCode.overtaken && text.includes(`${deployment} was cancelled`),
-      `It has to be cancelled:\n${text}`,
+      `Expected the deployment to be cancelled:\n${text}`,
     );
   }
 
@@ -124,8 +127,8 @@ export class Team {
   async deleteBranch(site: Site): Promise<void> {
     const { code, text } = await this.#push(site, this.#folderOf(site), `:refs/heads/${site.branch}`);
     assert(
-      code === ExitCode.ok && text.includes(" is removed."),
-      `${site.title} has to be removed:\n${text}`,
+      code === ExitCode.ok && text.includes(" was removed."),
+      `Expected ${site.title} to be removed:\n${text}`,
     );
   }
 
@@ -140,7 +143,7 @@ export class Team {
   /** Runs a command and asserts that it succeeds. */
   async command(...words: readonly string[]): Promise<Said> {
     const said = await this.#stage.slipway(...words);
-    assert.equal(said.code, ExitCode.ok, `slipway ${words.join(" ")} has failed:\n${said.text}`);
+    assert.equal(said.code, ExitCode.ok, `slipway ${words.join(" ")} failed:\n${said.text}`);
     return said;
   }
 
@@ -149,7 +152,7 @@ export class Team {
     site.isDisturbed = true;
     const { text } = await this.command(...words);
     const expected = `${to.deployment} is live, in place of ${site.live?.deployment}.`;
-    assert(text.includes(expected), `slipway ${words.join(" ")} has to say "${expected}":\n${text}`);
+    assert(text.includes(expected), `Expected slipway ${words.join(" ")} to print "${expected}":\n${text}`);
     site.saidLive(to, from);
   }
 
@@ -163,6 +166,6 @@ export class Team {
 
   async #git(folder: string, ...words: readonly string[]): Promise<void> {
     const { code, text } = await this.#stage.git(folder, ...words);
-    assert.equal(code, 0, `git ${words.join(" ")} has failed:\n${text}`);
+    assert.equal(code, 0, `git ${words.join(" ")} failed:\n${text}`);
   }
 }

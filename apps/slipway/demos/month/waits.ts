@@ -52,9 +52,9 @@ export function tellWaits(waits: readonly Wait[]): readonly string[] {
   const withFiles = waits.filter(({ keepsFiles }) => keepsFiles);
   const without = waits.filter(({ keepsFiles }) => !keepsFiles);
   return [
-    `The longest wait without files: ${longest(without, "all")}`,
-    `The longest wait with files: ${longest(withFiles, "all")}`,
-    `The longest wait for Slipway's own work there: ${longest(withFiles, "rest")}`,
+    `Longest wait without persistent files: ${longest(without, "all")}`,
+    `Longest wait with persistent files: ${longest(withFiles, "all")}`,
+    `Longest wait caused by Slipway, with persistent files: ${longest(withFiles, "rest")}`,
   ];
 }
 
@@ -68,17 +68,17 @@ export function judgeWaits(waits: readonly Wait[]): string {
     ({ where }) => where,
   );
   refuse(
-    `Visitors have waited too long, with a load of ${loadavg()[0]?.toFixed(1)} on ${availableParallelism()} processors`,
+    `Requests waited too long, at a load average of ${loadavg()[0]?.toFixed(1)} on ${availableParallelism()} processors`,
     [...long.values()].map((each) => longest(each, "rest")),
   );
-  return "Nobody waited more than two seconds. Where files are kept, the application's own time and a restart of Slipway come on top.";
+  return "No request waited more than two seconds. With persistent files, this excludes the application's own time and Slipway restarts.";
 }
 
 function longest(waits: readonly Wait[], part: "all" | "rest"): string {
   const { all, own, absent, where } = waits.reduce((one, other) => (other[part] > one[part] ? other : one));
   return [
     `${all} ms (${where})`,
-    ...(own === 0 ? [] : [`${own} of them for its own stop, release command and start`]),
-    ...(absent === 0 ? [] : [`${absent} while no Slipway ran`]),
+    ...(own === 0 ? [] : [`including ${own} ms for the application's shutdown, release command and startup`]),
+    ...(absent === 0 ? [] : [`${absent} ms while Slipway was down`]),
   ].join(", ");
 }

@@ -51,7 +51,7 @@ function parseManifest(content: string): unknown {
     return JSON.parse(content);
   } catch {
     const fault =
-      jsonFault(content, { disallowComments: true }) ?? "it has a character that JSON does not allow.";
+      jsonFault(content, { disallowComments: true }) ?? "it contains a character that JSON does not allow.";
     throw detectFailed(`package.json is not valid JSON: ${fault}`);
   }
 }

@@ -30,12 +30,12 @@ export function readProcfile(directory: string, warn: (warning: string) => void)
     const [, kind, command] = PROCESS.exec(line) ?? [];
     if (kind !== undefined && command !== undefined) {
       if (processes.has(kind.toLowerCase()))
-        warn(`${place} is passed over: an earlier one has the same name.`);
+        warn(`${place} is ignored, because an earlier line has the same name.`);
       else processes.set(kind.toLowerCase(), command);
     } else if (MEANT_TO_RUN.test(line) && !/^(?!web\b)[\w-]+\s*:$/i.test(line)) {
-      throw detectFailed(`${place} has to be a name, a colon and a command, such as: web: node server.js`);
+      throw detectFailed(`${place} must have the form NAME: COMMAND. For example: web: node server.js`);
     } else {
-      warn(`${place} is passed over: it is not a name, a colon and a command.`);
+      warn(`${place} is ignored, because it does not have the form NAME: COMMAND.`);
     }
   }
   return processes;

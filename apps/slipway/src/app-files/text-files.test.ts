@@ -51,13 +51,13 @@ describe("the text files of an application", () => {
     const { warnings, findStart } = planBuild({ root, folder: "", settings: {} });
     assert.equal(findStart().command, "serve");
     assert.deepEqual(
-      warnings.map((text) => /^Procfile: line (\d) .*passed over/.exec(text)?.[1]),
+      warnings.map((text) => /^Procfile: line (\d) .*ignored/.exec(text)?.[1]),
       ["5", "3", "4"],
     );
     assert.doesNotMatch(warnings.join(), /hush/);
     const source = findSource(root, "/data");
     assert.equal(source.leaveOut("a.log", false), true);
-    assert.match(source.notices.join(), /^\.gitignore: line 1 .*passed over/);
+    assert.match(source.notices.join(), /^\.gitignore: line 1 .*are ignored/);
     assert.deepEqual(recodeForTools(root), []);
   });
 
@@ -73,9 +73,9 @@ describe("the text files of an application", () => {
 
   it("are rejected with the line number and cause, without revealing secrets", (t) => {
     for (const [name, content, cause] of [
-      ["Procfile", "\nweb serve --key hush", /line 2 .* a colon/],
-      ["Procfile", "web: serve\nmail-worker send hush", /line 2 .* a colon/],
-      ["Procfile", "web: serve\n  --key hush", /line 2 .* a colon/],
+      ["Procfile", "\nweb serve --key hush", /line 2 .* NAME: COMMAND/],
+      ["Procfile", "web: serve\nmail-worker send hush", /line 2 .* NAME: COMMAND/],
+      ["Procfile", "web: serve\n  --key hush", /line 2 .* NAME: COMMAND/],
       ["package.json", "{}\nh\0u\0s\0h\0\r\n\0", /line 2 .*PowerShell/],
       ["package.json", '{\n"token": hush }', /line 2/],
       ["package.json", '{ "token": "hush",\n}', /line 2.*comma/],

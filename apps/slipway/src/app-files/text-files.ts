@@ -38,7 +38,7 @@ export function readText(path: string): string | undefined {
 export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
   const text = decodeFile(path);
   const fault = zeroBytesFault(text ?? "");
-  if (fault !== undefined) onPassedOver(`${basename(path)}: line ${fault} Such lines are passed over.`);
+  if (fault !== undefined) onPassedOver(`${basename(path)}: line ${fault} The affected lines are ignored.`);
   return text?.split("\n").map((line) => (line.includes("\0") ? "" : line)) ?? [];
 }
 

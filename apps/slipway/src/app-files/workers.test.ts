@@ -40,13 +40,13 @@ describe("the workers of an application", () => {
 
   it("are rejected with a cause that does not quote the command", (t) => {
     for (const [processes, cause] of [
-      [["./mail hunter2"], /has to be an object/],
+      [["./mail hunter2"], /must be an object/],
       [{ mail: 2 }, /"mail" in slipway.json has no command/],
-      [{ queue: 1, mail: ["hunter2"] }, /"mail" has to have a command line.* line 4/],
-      [{ mail: " " }, /has to have a command line/],
+      [{ queue: 1, mail: ["hunter2"] }, /"mail" must have a command line.* line 4/],
+      [{ mail: " " }, /must have a command line/],
       [{ queue: -1 }, /from 0 to 20/],
-      [{ queue: { count: 2 } }, /no setting "count"/],
-      [{ "../mail": "./mail" }, /needs a name/],
+      [{ queue: { count: 2 } }, /unknown setting "count"/],
+      [{ "../mail": "./mail" }, /must have a name/],
       [{ web: "./serve" }, /"start" and "instances"/],
     ]) {
       assert.throws(
@@ -58,7 +58,7 @@ describe("the workers of an application", () => {
   });
 
   it("require a web process that is not one of the workers", (t) => {
-    const alone = /the worker "bot", and no web process/;
+    const alone = /The worker "bot" requires a web process/;
     assert.throws(() => workersOf(t, { Procfile: "bot: ./bot" }), alone);
     assert.throws(() => workersOf(t, { Procfile: "bot: node ./index.js", "index.js": "" }), alone);
     const manifest = JSON.stringify({ scripts: { start: "node main.js" } });

@@ -34,13 +34,13 @@ export function findWorkers(
     .filter((name) => !NO_WORKERS.has(name))
     .map((name) => {
       if (!WORKER_NAME.test(name))
-        throw detectFailed(`Procfile: the name "${name}" has more than 40 letters.`);
+        throw detectFailed(`Procfile: the name "${name}" is longer than 40 characters.`);
       const own = processes.find((each) => each.name === name);
       const start = own?.start ?? procfile.get(name);
       if (start !== undefined)
         return { name, start, count: own?.count ?? (own === undefined && BY_HAND.has(name) ? 0 : 1) };
       throw detectFailed(
-        `The process "${name}" in slipway.json has no command. Give it a "start", or a line in the Procfile.`,
+        `The process "${name}" in slipway.json has no command. Set its "start" field, or add it to the Procfile.`,
       );
     });
 }
@@ -58,7 +58,7 @@ export function refuseWorkersAlone(workers: readonly Worker[], web: string | und
   const worker = workers.find((each) => each.count > 0 && isWeb(each));
   if (worker === undefined) return;
   throw detectFailed(
-    `There is the worker "${worker.name}", and no web process. Workers run only beside one: add a line "web:" to the Procfile, or ` +
-      '"start" to slipway.json, with a program that answers on the port in PORT.',
+    `The worker "${worker.name}" requires a web process, but none is defined. Add a "web:" line to the Procfile or ` +
+      '"start" to slipway.json, with a command that listens on $PORT.',
   );
 }

@@ -65,7 +65,7 @@ export class LimitWatch implements Disposable {
     const late = (): void =>
       this.#end(
         "build_timeout",
-        `The build was not done after ${minutes === 0 ? `${limits.timeMs} ms` : `${minutes} minutes`}, and was ended.`,
+        `The build timed out after ${minutes === 0 ? `${limits.timeMs} ms` : `${minutes} minute${minutes === 1 ? "" : "s"}`}.`,
       );
     this.#timers = [
       setTimeout(late, limits.timeMs),
@@ -101,11 +101,14 @@ export class LimitWatch implements Disposable {
       if (this.#memoryBytes > memoryBytes) {
         this.#end(
           "build_oom",
-          `The build took more than ${inMegabytes(memoryBytes)} of memory, and was ended.`,
+          `The build was killed for exceeding its memory limit of ${inMegabytes(memoryBytes)}.`,
         );
       }
       if ((await sizeOnDisk(this.#directory)) > diskBytes) {
-        this.#end("build_too_large", `The build wrote more than ${inMegabytes(diskBytes)}, and was ended.`);
+        this.#end(
+          "build_too_large",
+          `The build was killed for exceeding its disk limit of ${inMegabytes(diskBytes)}.`,
+        );
       }
       const end = performance.now();
       this.#measureAt = end + Math.max(MEASURE_INTERVAL_MS, MEASURE_PAUSE * (end - begin));

@@ -42,7 +42,7 @@ describe("the log of a build", () => {
     log.end();
     const lines = readFileSync(path, "utf8").trimEnd().split("\n");
     assert.ok(statSync(path).size < 20_000);
-    assert.ok(lines.some((line) => line.startsWith("… The log is cut here")));
+    assert.ok(lines.some((line) => line.startsWith("… The log was truncated")));
     assert.equal(lines.at(-1), "line 99999");
     assert.equal(lines.length, shown);
   });

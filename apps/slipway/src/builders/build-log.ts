@@ -100,7 +100,7 @@ export class BuildLog {
     this.#append(written);
     if (fitting === -1) return;
     const megabytes = (this.#options.bytesMax / BYTES_PER_MB).toLocaleString("en-US");
-    this.#append([`… The log is cut here, because it has ${megabytes} MB. The build goes on.`]);
+    this.#append([`… The log was truncated at ${megabytes} MB. The build continues.`]);
     this.#leaveOut(lines.slice(fitting));
   }
 
@@ -115,7 +115,10 @@ export class BuildLog {
     if (this.#leftOut === 0) return;
     const last = this.#last.slice(-Math.min(this.#leftOut, LAST_LINES));
     const between = this.#leftOut - last.length;
-    this.#append([`… ${between.toLocaleString("en-US")} lines are left out. The last ones:`, ...last]);
+    this.#append([
+      `… ${between.toLocaleString("en-US")} ${between === 1 ? "line" : "lines"} omitted. The log ends with:`,
+      ...last,
+    ]);
   }
 
   /** Returns the lines that best explain a failure: the first apparent error and the final lines. */

@@ -112,7 +112,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
         );
         await Promise.race([
           building,
-          until(() => /answers 500.* sent again/.test(own.output.join()), "a retry"),
+          until(() => /responded with 500.* Retrying the push/.test(own.output.join()), "a retry"),
         ]);
         registry.setFull("team/shop", false);
         const { image } = await building;
@@ -136,7 +136,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
         );
         await assert.rejects(own.images.adopt({ image }, "five", signal), {
           code: "registry_denied",
-          message: /with the login in/,
+          message: /using the login in/,
         });
       },
     );
@@ -178,7 +178,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     const failed = assert.rejects(own.builder.build(wanted(await own.put(files)), signal), {
       code: "build_command_failed",
     });
-    await until(() => /begins again/.test(own.output.join()), "a retry");
+    await until(() => /Retrying the build/.test(own.output.join()), "a retry");
     status = 404;
     await failed;
   });

@@ -36,8 +36,8 @@ function mainPackage(directory: string, module: string): string {
   if (only !== undefined) return `./cmd/${only}`;
   throw detectFailed(
     commands.length === 0
-      ? 'The Go module has no program: neither its root nor a folder in cmd has a "package main".'
-      : `The Go module has several programs (${commands.join(", ")}). Name one in slipway.json: ` +
+      ? 'The Go module has no "package main" in its root or in a subdirectory of cmd.'
+      : `The Go module has several main packages (${commands.join(", ")}). Choose one in slipway.json: ` +
           `{ "build": "go build -o app ./cmd/${commands[0]}", "start": "./app" }.`,
   );
 }

@@ -135,7 +135,7 @@ describe("the builder", () => {
     const scripts = { build: "echo leak in the hull && exit 4", start: "x" };
     await assert.rejects(build({ "package.json": JSON.stringify({ scripts }) }), (error) => {
       assert.ok(error instanceof Error);
-      assert.equal(error.message, "npm run build ended with exit code 4.");
+      assert.equal(error.message, "npm run build exited with code 4.");
       assert.match(JSON.stringify("data" in error ? error.data : undefined), /leak in the hull/);
       return true;
     });

@@ -125,7 +125,7 @@ export class LocalBuilder implements Builder {
       if (built.image === undefined) await this.#cache.add(request, built);
       return built;
     } catch (error) {
-      throw isDiskFull(error) ? diskFull(`The disk with ${workDirectory} is full.`) : error;
+      throw isDiskFull(error) ? diskFull(`The disk that contains ${workDirectory} is full.`) : error;
     } finally {
       this.#watches.delete(watch);
       log.end();
@@ -245,7 +245,7 @@ export class LocalBuilder implements Builder {
 }
 
 function reuse(built: Built, log: BuildLog): Built {
-  log.write(["The same source was built before with the same variables: that build is used."]);
+  log.write(["Reusing an earlier build with the same source and variables."]);
   warn(log, built.warnings);
   return built;
 }
@@ -255,7 +255,7 @@ function warn(log: BuildLog, warnings: readonly string[] = []): void {
 }
 
 function tooLarge({ message }: TerminalError): TerminalError {
-  return new TerminalError(`What was built is too large: ${message}`, {
+  return new TerminalError(`The build output is too large: ${message}`, {
     code: "build_too_large",
     status: 422,
   });

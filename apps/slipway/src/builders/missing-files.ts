@@ -22,10 +22,10 @@ export function explainMissingFiles(root: string, folder: string, command: strin
     .find((path) => !existsSync(join(root, folder, path)) && isIgnored(rules, posix.join(folder, path)));
   if (missing === undefined) return;
   const variables = command.includes(`--env-file=${missing}`)
-    ? "set its variables for the environment and leave out --env-file, or "
+    ? "set its variables with env set and remove --env-file, or "
     : "";
   throw detectFailed(
-    `"${command}" needs ${missing}, which is not uploaded because .gitignore lists it. Let the build make it, or ${variables}add ` +
+    `"${command}" needs ${missing}, which is not uploaded because .gitignore lists it. Generate the file during the build, or ${variables}add ` +
       `"!${missing}" to .slipwayignore.`,
   );
 }

@@ -21,6 +21,6 @@ it("names the file that requests another Node version, and the running version",
   writeFileSync(join(root, "server.js"), "");
   writeFileSync(join(root, ".nvmrc"), "v16.20.2 # old\r\n");
   assert.deepEqual(planBuild({ root, folder: "", settings: {} }).warnings, [
-    `.nvmrc asks for Node v16.20.2, but Slipway builds and runs with its own, ${process.versions.node}.`,
+    `.nvmrc requests Node v16.20.2, but Slipway builds and runs applications with Node ${process.versions.node}.`,
   ]);
 });

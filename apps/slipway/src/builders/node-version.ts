@@ -28,7 +28,7 @@ export function otherNodeWarnings(
     .slice(0, 1)
     .map(
       ([name, wanted]) =>
-        `${name} asks for Node ${wanted}, but Slipway builds and runs with its own, ${own}.`,
+        `${name} requests Node ${wanted}, but Slipway builds and runs applications with Node ${own}.`,
     );
 }
 

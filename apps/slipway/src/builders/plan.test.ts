@@ -148,7 +148,7 @@ describe("the build plan", () => {
     assert.equal(plan(t, vite, { "dist/shop/browser/index.html": "" }).start, `${SITE} dist/shop/browser`);
     const named = { ...vite, "slipway.json": { static: "my site" } };
     assert.equal(plan(t, named, { "my site/index.html": "" }).start, `${SITE} 'my site'`);
-    assert.throws(() => plan(t, named), /no index\.html in "my site", which slipway\.json names/);
+    assert.throws(() => plan(t, named), /"my site" has no index\.html\. Check the "static" setting/);
   });
 
   it("starts a server that has an HTML page next to it", (t) => {
@@ -201,7 +201,7 @@ describe("the build plan", () => {
     const several = { ...module, "cmd/shop/main.go": main, "cmd/import/main.go": main };
     assert.deepEqual(plan(t, several).steps, ["go build -o .slipway/program ./cmd/shop"]);
     const unclear = { ...module, "cmd/a/main.go": main, "cmd/b/main.go": main };
-    assert.throws(() => plan(t, unclear), /several programs \(a, b\)\. Name one in slipway\.json/);
+    assert.throws(() => plan(t, unclear), /several main packages \(a, b\)\. Choose one in slipway\.json/);
   });
 
   it("first builds the front end of a server written in another language", (t) => {
@@ -235,7 +235,7 @@ describe("the build plan", () => {
 
   it("reports what is missing when a build produces nothing to start", (t) => {
     const files = { "package.json": { scripts: { build: "vite build" } } };
-    assert.throws(() => plan(t, files), /nothing that can be started\. Looked for/);
+    assert.throws(() => plan(t, files), /No start command was detected\. Looked for/);
     assert.throws(
       () => plan(t, files, { ".svelte-kit/output/server/index.js": "" }),
       /SvelteKit needs @sveltejs\/adapter-node/,
@@ -254,6 +254,9 @@ describe("the build plan", () => {
       () => check("node --env-file=.env server.js"),
       /needs \.env, which is not uploaded .* variables/,
     );
-    assert.throws(() => check("node dist/main.js"), /needs dist\/main\.js, .* Let the build make it/);
+    assert.throws(
+      () => check("node dist/main.js"),
+      /needs dist\/main\.js, .* Generate the file during the build/,
+    );
   });
 });

@@ -24,7 +24,7 @@ export interface Plan extends Required<
 }
 
 const LOOKED_FOR = [
-  'a package.json with a "start" script or with a "build" script that makes a site',
+  'a package.json with a "start" script or with a "build" script that generates a site',
   "a server.js or index.js",
   "an index.html",
   "a requirements.txt, pyproject.toml or manage.py",
@@ -36,12 +36,12 @@ const LOOKED_FOR = [
 /** Hints for the error message, each shown if the given file or directory exists. */
 const HINTS = [
   [".svelte-kit/output", "SvelteKit needs @sveltejs/adapter-node, or adapter-static for a site. "],
-  ["Procfile.txt", "Procfile.txt has to be called Procfile. "],
-  ["slipway.json.txt", "slipway.json.txt has to be called slipway.json. "],
-  ["Procfile", 'The Procfile has no line such as "web: node server.js". '],
+  ["Procfile.txt", "Rename Procfile.txt to Procfile. "],
+  ["slipway.json.txt", "Rename slipway.json.txt to slipway.json. "],
+  ["Procfile", 'The Procfile has no web process, such as "web: node server.js". '],
   [
     "Dockerfile",
-    'A Dockerfile is used if Slipway runs with --containers, unless slipway.json says "dockerfile": false. ',
+    'A Dockerfile is used only if Slipway runs with --containers and slipway.json does not set "dockerfile": false. ',
   ],
 ] as const;
 
@@ -107,7 +107,7 @@ function namedStart({ settings, root, folder }: Place, procfile: Procfile): Star
     const site = findSite(directory, [settings.static]);
     if (site !== undefined) return siteStart(site);
     throw detectFailed(
-      `There is no index.html in "${settings.static}", which slipway.json names as "static".`,
+      `The directory "${settings.static}" has no index.html. Check the "static" setting in slipway.json.`,
     );
   }
   const web = procfile.get("web");
@@ -148,9 +148,9 @@ function nothingToStart({ root, folder }: Place): TerminalError {
   if (applications.length > 0) {
     const names = applications.join(", ");
     return detectFailed(
-      `This is a workspace, and has no program of its own. Deploy the folder of an application: ${names}.`,
+      `This directory is a workspace root, not an application. Deploy one of its applications: ${names}.`,
     );
   }
   const hint = HINTS.find(([path]) => existsSync(join(directory, path)))?.[1] ?? "";
-  return detectFailed(`There is nothing that can be started. ${hint}Looked for: ${LOOKED_FOR}.`);
+  return detectFailed(`No start command was detected. ${hint}Looked for: ${LOOKED_FOR}.`);
 }

@@ -40,8 +40,8 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
     (has("Pipfile") || project?.includes("[tool.poetry") === true)
   ) {
     throw detectFailed(
-      "Python's packages are installed from a requirements.txt, or from the [project] of a pyproject.toml. Poetry and Pipenv can " +
-        'write a requirements.txt. Or say in slipway.json how to "install".',
+      "Slipway installs Python packages from requirements.txt or from the [project] table of pyproject.toml. Export a " +
+        'requirements.txt from Poetry or Pipenv, or set "install" in slipway.json.',
     );
   }
   const steps = (commands: readonly string[]): readonly Step[] =>

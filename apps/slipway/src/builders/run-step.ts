@@ -70,7 +70,7 @@ function commandFailed(exitCode: number, { command, log }: RunOptions): Terminal
   const isOutOfMemory = exitCode === KILLED || lastLines.some((line) => line.includes("heap out of memory"));
   const reason = isOutOfMemory
     ? "ran out of memory"
-    : `ended with exit code ${exitCode}${exitCode === NOT_FOUND ? ": a program that it needs is not installed" : ""}`;
+    : `exited with code ${exitCode}${exitCode === NOT_FOUND ? ": a required program is not installed" : ""}`;
   return new TerminalError(`${command} ${reason}.`, {
     code: isOutOfMemory ? "build_oom" : "build_command_failed",
     status: UNPROCESSABLE,

@@ -158,19 +158,19 @@ describe("the source of an application", () => {
       (path: string): (() => unknown) =>
       () =>
         findSource(path, "/data");
-    assert.throws(refused(join(root, "gone")), /There is no directory/);
-    assert.throws(refused(join(root, "notes.txt")), /is a file\. Name the directory/);
+    assert.throws(refused(join(root, "gone")), /The directory .* does not exist/);
+    assert.throws(refused(join(root, "notes.txt")), /is a file\. Specify the directory/);
     assert.throws(
       refused(root),
-      /nothing that can be started\. Looked for: a package\.json with a "start" script/,
+      /No start command was detected\. Looked for: a package\.json with a "start" script/,
     );
     writeFileSync(join(root, "package.json"), '{ "dependencies": { "a": "1" } }');
-    assert.throws(refused(root), /nothing that can be started/);
+    assert.throws(refused(root), /No start command was detected/);
     const workspace = {
       "package.json": { workspaces: ["apps/*"] },
       "apps/web/package.json": app["package.json"],
     };
-    assert.throws(refused(folder(t, workspace)), /Deploy the folder of an application: apps\/web/);
+    assert.throws(refused(folder(t, workspace)), /Deploy one of its applications: apps\/web/);
     writeFileSync(join(root, "package.json"), "{");
     assert.throws(refused(root), /package\.json is not valid JSON/);
     writeFileSync(join(root, "slipway.json"), '{ "biuld": "make" }');

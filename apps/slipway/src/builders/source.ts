@@ -114,8 +114,9 @@ export async function settingsOfFolder(
 
 function requireDirectory(directory: string): void {
   const status = statSync(directory, { throwIfNoEntry: false });
-  if (status === undefined) throw notFound(`There is no directory ${directory}.`);
-  if (!status.isDirectory()) throw notFound(`${directory} is a file. Name the directory that it is in.`);
+  if (status === undefined) throw notFound(`The directory ${directory} does not exist.`);
+  if (!status.isDirectory())
+    throw notFound(`${directory} is a file. Specify the directory that contains it.`);
 }
 
 /** Returns the source root (the workspace root or the application's own directory) and the application's path within it. */

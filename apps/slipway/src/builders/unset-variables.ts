@@ -14,7 +14,7 @@ export function unsetVariablesWarning(directory: string, set: readonly string[])
   const given = new Set([...GIVEN_BY_SLIPWAY, ...set, ...namesIn(join(directory, ".env"))]);
   const unset = [...new Set(namesIn(join(directory, example)))].filter((name) => !given.has(name));
   if (unset.length === 0) return undefined;
-  return `${example} names variables that are not set: ${unset.join(", ")}. To set one: env set NAME`;
+  return `${example} lists variables that are not set: ${unset.join(", ")}. To set one: env set NAME`;
 }
 
 /**

@@ -24,7 +24,7 @@ export function askAtInterrupt({ context, view, deployment, leave }: InterruptOp
     lines.once("SIGINT", leave);
     view.hold();
     try {
-      const question = `\n  Cancel ${deployment}? [y] yes  [n] leave it alone and stop watching  [Enter] go on watching: `;
+      const question = `\n  Cancel ${deployment}? [y] yes  [n] no, stop watching  [Enter] keep watching: `;
       const answer = (await lines.question(question, { signal: asking.signal })).trim().toLowerCase();
       if (answer.startsWith("y")) await context.client.cancel(deployment);
       else if (answer.startsWith("n")) leave();
@@ -41,7 +41,7 @@ export function askAtInterrupt({ context, view, deployment, leave }: InterruptOp
     isAsking = true;
     ask()
       // Either the deployment has finished in the meantime, which is shown elsewhere, or Slipway has stopped.
-      .catch((error: unknown) => asking.signal.aborted || view.print(`  Not cancelled: ${String(error)}`))
+      .catch((error: unknown) => asking.signal.aborted || view.print(`  Failed to cancel: ${String(error)}`))
       .finally(() => (isAsking = false));
   };
   process.on("SIGINT", onInterrupt);

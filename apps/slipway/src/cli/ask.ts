@@ -8,7 +8,7 @@ import type { Caller } from "./caller.ts";
 /** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass `flag`. */
 export async function confirm(caller: Caller, question: string, flag = "--yes"): Promise<boolean> {
   if (caller.terminal.keys === undefined)
-    throw new UsageError(`${question}\nThere is no terminal on which to ask. To say yes, add ${flag}.`);
+    throw new UsageError(`${question}\nCannot prompt without a terminal. To confirm, add ${flag}.`);
   const lines = createInterface({ input: caller.input, output: process.stdout });
   try {
     return /^y(es)?$/i.test((await lines.question(`${printable(question)} [y/N] `)).trim());
@@ -22,9 +22,11 @@ export function textOf({ printError }: Caller, bytes: Uint8Array): string {
   const { text, guessedLine } = decodeText(bytes);
   if (guessedLine === undefined) return text;
   if (/[^\P{Cc}\s]/u.test(plainLines(text)))
-    throw new UsageError("That is no text. A variable can have it as Base64. Nothing was set.");
+    throw new UsageError(
+      "The input is binary data. Encode it as Base64 to store it in a variable. Nothing was set.",
+    );
   printError(
-    `Line ${guessedLine} is not UTF-8, and is read as Windows-1252. If it is not that, save it as UTF-8 and repeat this.`,
+    `Line ${guessedLine} is not valid UTF-8 and was read as Windows-1252. If that is wrong, save the input as UTF-8 and retry.`,
   );
   return text;
 }
@@ -41,7 +43,7 @@ export async function readSecret(caller: Caller, name: string): Promise<string> 
     for await (const piece of input as AsyncIterable<Uint8Array>) pieces.push(piece);
     return textOf(caller, Buffer.concat(pieces)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
   }
-  printError(`Value of ${name}, which is not shown. End with Enter:`);
+  printError(`Enter the value of ${name} (input is hidden):`);
   keys.setRawMode(true);
   keys.setEncoding("utf8");
   try {
@@ -50,7 +52,7 @@ export async function readSecret(caller: Caller, name: string): Promise<string> 
       // Pasted text arrives in a single chunk.
       if (/[\r\n][^\r\n]/.test(text))
         throw new UsageError(
-          "That has several lines. Pipe it in, or add < FILE to the command. Nothing was changed.",
+          "The value has multiple lines. Pipe it in, or add < FILE to the command. Nothing was changed.",
         );
       for (const character of text) {
         if (character === "\r" || character === "\n") return typed;

@@ -2,7 +2,7 @@ import type { Command, Option } from "commander";
 
 /** Renders all commands as Markdown for docs/slipway/commands.md. */
 export function commandsDocument(program: Command): string {
-  const shared = ["## Options of all commands", "", ...optionTable(program.options)];
+  const shared = ["## Global options", "", ...optionTable(program.options)];
   const parts = program.commands.flatMap((command) =>
     command.commands.length === 0 ? [command] : command.commands,
   );
@@ -37,7 +37,7 @@ function pathOf(command: Command): string {
 
 function optionTable(options: readonly Option[]): readonly string[] {
   const rows = options.map(({ flags, description }) => `| \`${cell(flags)}\` | ${cell(description)} |`);
-  return ["| | |", "|---|---|", ...rows];
+  return ["| Option | Description |", "|---|---|", ...rows];
 }
 
 function cell(text: string): string {

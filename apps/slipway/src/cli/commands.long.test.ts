@@ -28,7 +28,7 @@ describe("npm start", () => {
     const exitCode = await slipway.exited;
     assert.equal(exitCode, 0, slipway.output);
     assert.match(slipway.output, /built 2 pages/);
-    assert.match(slipway.output, /visit .*http:\/\/sample-app\.localhost answers 200/);
+    assert.match(slipway.output, /visit .*http:\/\/sample-app\.localhost returned 200/);
     assert.match(slipway.output, /sample-app is live: http:\/\/sample-app\.localhost:\d+/);
     assert.doesNotMatch(slipway.output, /awaited/, "no result is still awaited when the engine closes");
     await untilNothingRuns(data);
@@ -90,7 +90,7 @@ it("git push deploys, reports progress, and fails if the deployment fails", asyn
   }
   await using data = new TestData();
   const slipway = data.start("serve");
-  const [, port] = await slipway.says(/visitors on port (\d+)/);
+  const [, port] = await slipway.says(/traffic on port (\d+)/);
   await slipway.says(/Dashboard/);
   const folder = new TemporaryDirectory().path;
   const git = (...args: readonly string[]) =>
@@ -118,14 +118,14 @@ it("git push deploys, reports progress, and fails if the deployment fails", asyn
   for (let pushes = 0; pushes < 2; pushes++) {
     await assert.rejects(git("push", "slipway", "next"), ({ stderr }: { readonly stderr: string }) => {
       assert.equal(stderr.match(/remote: +│ no wood/g)?.length, 1, stderr);
-      assert.match(stderr, /! \[remote rejected\] next -> next \(the deployment has failed\)/);
+      assert.match(stderr, /! \[remote rejected\] next -> next \(the deployment failed\)/);
       return true;
     });
   }
   await commit({ "package.json": '{"scripts":{"start":"node server.js"}}' });
   await git("push", "slipway", "next");
   assert.equal((await fetchPage(Number(port), "shop-next.localhost")).body, "open");
-  assert.match((await git("push", "slipway", ":next")).stderr, /preview shop-next\.localhost is removed/);
+  assert.match((await git("push", "slipway", ":next")).stderr, /preview shop-next\.localhost was removed/);
   assert.equal(await slipway.terminate(), 0);
   await untilNothingRuns(data);
 });

@@ -48,9 +48,13 @@ export function findSlipway(options: ConnectionOptions, environment: Environment
   if (named !== undefined && !isItsPort)
     return { client: new SlipwayClient({ url: named, ...access }), url: named, isHere: named === atPort };
   if (waitsFor !== undefined && pid !== undefined && isAlive(pid))
-    throw new DatabaseError("database_away", waitsFor, `Slipway (process ${pid}) starts when it is back.`);
+    throw new DatabaseError(
+      "database_away",
+      waitsFor,
+      `Slipway (process ${pid}) will start when the database is available.`,
+    );
   if (control === undefined || pid === undefined)
-    throw new NotRunningError(`Slipway does not run on ${dataDirectory}.`);
+    throw new NotRunningError(`Slipway is not running on ${dataDirectory}.`);
   return {
     client: new SlipwayClient({ url: control, pid, ...(own === undefined ? {} : { token: own }), ...access }),
     url: control,
@@ -103,6 +107,6 @@ export function isNotRunning(error: unknown): boolean {
 function addressOf(url: string): string {
   const address = URL.parse(/^[a-z]+:\/\//i.test(url) ? url : `http://${url}`);
   if (address === null || !/^https?:$/.test(address.protocol))
-    throw new UsageError(`--url is "${url}"; it has to be an address such as https://slipway.example.com`);
+    throw new UsageError(`--url must be a URL such as https://slipway.example.com, but is "${url}".`);
   return address.href.replace(/\/+$/, "");
 }

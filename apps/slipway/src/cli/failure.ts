@@ -25,9 +25,9 @@ export async function explainFailure(error: unknown, context: CommandContext): P
   if (isNotRunning(error)) {
     const where = namedAddress(options, caller.environment);
     const absent = isConnectionLost(error)
-      ? `The connection to Slipway${at(where)} was lost. A deployment, rollback or promotion that it had accepted continues, also after a restart. ` +
-        `Before you repeat the command, check with: ${context.command("status")}`
-      : `Slipway does not run${at(where)}.`;
+      ? `The connection to Slipway${at(where)} was lost. An accepted deployment, rollback or promotion continues, even after a restart. ` +
+        `Before you retry the command, check its status: ${context.command("status")}`
+      : `Slipway is not running${at(where)}.`;
     const message = error instanceof NotRunningError ? error.message : absent;
     const { program, flags } = context.words;
     const start = flags === "" ? program.replace(/ --$/, "") : `${program}${flags}`;
@@ -62,7 +62,7 @@ export async function leftRunning(context: CommandContext): Promise<readonly str
   const { isServing } = await import("../platform/left-running.ts");
   const { options, caller } = context;
   if (!(await isServing(dataDirectoryOf(options, caller.environment, caller.folder)))) return [];
-  return [`Applications go on without Slipway. To end them: ${context.command("end-apps")}`];
+  return [`Applications keep running without Slipway. To stop them: ${context.command("end-apps")}`];
 }
 
 function at(url: string | undefined): string {

@@ -112,7 +112,7 @@ export class Foreground {
     platform.images.servedAt(new URL(address).host);
     lock.describe({ ...facts, control: address, token });
     const first = config.apiHost === undefined ? undefined : await platform.tokens.createFirst();
-    if (first !== undefined) view.print(`Token for dashboard and API, shown only this once: ${first.token}`);
+    if (first !== undefined) view.print(`Dashboard and API token (shown only once): ${first.token}`);
     const foreground = new Foreground({ config, command, terminal, view, lock, platform, api, address });
     onDeployment = (deployment) => void foreground.#show(deployment, "deploying");
     for (const deployment of early) onDeployment(deployment);
@@ -139,9 +139,11 @@ export class Foreground {
   /** Resumes interrupted deployments and starts the requested one. Resolves with true if all of them go live. */
   async #deployWhatIsDue(): Promise<boolean> {
     const { platform, view, address, terminal } = this.#parts;
-    view.print(`Slipway: visitors on port ${platform.edgePort}, dashboard and commands on ${address}`);
+    view.print(`Slipway: traffic on port ${platform.edgePort}, dashboard and API on ${address}`);
     if (platform.leftovers > 0)
-      view.print(`  ended ${platform.leftovers} processes that an earlier run left behind`);
+      view.print(
+        `  stopped ${platform.leftovers} ${platform.leftovers === 1 ? "process" : "processes"} left over from an earlier run`,
+      );
 
     const open = await platform.views.deployments({ status: UNDER_WAY });
     const resumed = open
@@ -243,7 +245,7 @@ export class Foreground {
           await platform.whenServed(host, live, AbortSignal.timeout(SERVED_TIMEOUT_MS));
           return [{ name, url: platform.urlOf(host), live }];
         } catch (error) {
-          view.print(`\n${failureReport(`${live} is not back`, error, terminal.style)}\n`);
+          view.print(`\n${failureReport(`${live} did not restart`, error, terminal.style)}\n`);
           return [undefined];
         }
       }),
@@ -293,7 +295,7 @@ export class Foreground {
       this.#deploy(latest.directory).catch((error: unknown) => this.#complain("Nothing was deployed", error));
     }
     if (key === "r" && latest !== undefined) {
-      this.#rollBack(latest.project).catch((error: unknown) => this.#complain("Not rolled back", error));
+      this.#rollBack(latest.project).catch((error: unknown) => this.#complain("Rollback failed", error));
     }
   }
 
@@ -301,7 +303,7 @@ export class Foreground {
     const { platform, view } = this.#parts;
     const { host, environmentId } = await platform.views.place(project);
     const { outcome, from, to } = await platform.environments.rollBack(environmentId, { actor: "local" });
-    if (outcome === "switch") view.print(`${host} leads to ${to} again, in place of ${from}.`);
+    if (outcome === "switch") view.print(`Rolled back ${host} from ${from} to ${to}.`);
   }
 
   #complain(what: string, error: unknown): void {
@@ -312,10 +314,12 @@ export class Foreground {
     const { view, platform, api, lock, command } = this.#parts;
     view.close();
     const open = await platform.presence.ifThere(platform.views.deployments({ status: UNDER_WAY }));
-    for (const { id } of open ?? []) view.print(`${id} goes on at the next start.`);
+    for (const { id } of open ?? []) view.print(`${id} will resume when Slipway restarts.`);
     if (command.keepApps)
-      view.print(`Applications go on without Slipway. To end them: ${commandText(this.#words, "end-apps")}`);
-    else if (!command.once) view.print("Applications end, and are started again at the next start.");
+      view.print(
+        `Applications keep running without Slipway. To stop them: ${commandText(this.#words, "end-apps")}`,
+      );
+    else if (!command.once) view.print("Stopping applications. They will start again when Slipway restarts.");
     await api.close();
     await platform.close({ keep: command.keepApps });
     lock.release();

@@ -14,11 +14,11 @@ test("kill -9 of the launcher stops Slipway and releases the data directory", as
   await using data = new TestData();
   const args = [LAUNCHER, "serve", "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
   const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
-  await launcher.says(/visitors on port/);
+  await launcher.says(/traffic on port/);
   assert.notEqual(readRunFacts(data.directory).pid, launcher.pid);
   launcher.signal("SIGKILL");
   await launcher.ended; // Resolves only after Slipway exits, because Slipway holds the same output open.
-  await data.start("serve").says(/visitors on port/);
+  await data.start("serve").says(/traffic on port/);
 });
 
 test(
@@ -29,7 +29,7 @@ test(
     const ports = ["--edge-port", "0", "--control-port", "0"];
     const args = [LAUNCHER, "serve", "--data", data.directory, ...ports, "--token=hunter2"];
     const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
-    await launcher.says(/visitors on port/);
+    await launcher.says(/traffic on port/);
     const lines = [launcher.pid, readRunFacts(data.directory).pid].map((pid) =>
       readFileSync(`/proc/${pid}/cmdline`, "utf8"),
     );
@@ -47,9 +47,9 @@ test(
     const options = ["--data", data.directory, "--edge-port", "0", "--control-port", "0"];
     const args = ["--prefix", join(import.meta.dirname, "../../../.."), "start", "--", "serve", ...options];
     const npm = new Child({ command: "npm", args, environment: { TMPDIR: data.temporary } });
-    await npm.says(/visitors on port/);
+    await npm.says(/traffic on port/);
     process.kill(npm.pid, "SIGKILL");
     await npm.ended; // Resolves when Slipway has closed the same output.
-    await data.start("serve").says(/visitors on port/);
+    await data.start("serve").says(/traffic on port/);
   },
 );

@@ -49,10 +49,10 @@ it(
     for (const pid of findInstances(data.directory).supervisors)
       assert.match(readFileSync(`/proc/${pid}/cmdline`, "utf8"), /\0Infinity\0/);
     assert.equal((await fetchPage(port, HOST)).status, 200);
-    await data.start("status").says(/Applications go on without Slipway.*end-apps/);
-    assert.deepEqual(await endApps(), [0, "Ended the edge and 2 instances."]);
+    await data.start("status").says(/Applications keep running without Slipway.*end-apps/);
+    assert.deepEqual(await endApps(), [0, "Stopped the edge proxy and 2 instances."]);
     await untilNothingRuns(data);
-    assert.deepEqual(await endApps(), [0, `Nothing runs on ${data.directory}.`]);
+    assert.deepEqual(await endApps(), [0, `Nothing is running on ${data.directory}.`]);
 
     await (await startLive(data, "--linger", "")).slipway.kill();
     rmSync(data.directory, { recursive: true });
@@ -67,7 +67,7 @@ it("startup does not report a project that is pending deletion as missing", OPTI
   await slipway.terminate();
   const next = data.start("serve");
   await next.says(/Dashboard/);
-  assert.doesNotMatch(next.output, /is not back/);
+  assert.doesNotMatch(next.output, /did not restart/);
 });
 
 it(

@@ -19,15 +19,15 @@ describe("the command line", () => {
   it("reports invalid arguments and suggests corrections", async () => {
     await using harness = await CommandHarness.open();
     const cases = [
-      [["deplyo"], /neither a command nor a folder "deplyo"\. Did you mean "deploy"\?/],
+      [["deplyo"], /"deplyo" is not a command or a directory\. Did you mean "deploy"\?/],
       [["status", "--jsno"], /unknown option '--jsno'/],
-      [["--edge-port", "http"], /--edge-port is "http"; it has to be a whole number/],
-      [["delete", "shop", "--after", "soon"], /--after is "soon"/],
+      [["--edge-port", "http"], /--edge-port is "http", but must be an integer/],
+      [["delete", "shop", "--after", "soon"], /--after must be a duration .* "soon"/],
       [["rollback"], /Nothing has been deployed/],
       [["move-rows", "mysql://ada:hu@sh@db/x"], /'mysql:\/\/ada:…@db\/x' is invalid/],
       [["serve", "--databse=mysql://ada:hush@db/x"], /unknown option '--databse=mysql:\/\/ada:…@db\/x'/],
       [["rollback", "--version", "3"], /unknown option '--version'/],
-      [["status", "--url", "ftp://x"], /--url is "ftp:/],
+      [["status", "--url", "ftp://x"], /--url must be a URL .* "ftp:/],
     ] as const;
     for (const [words, message] of cases) {
       const { code, errors } = await harness.run(...words);
@@ -43,7 +43,7 @@ describe("the command line", () => {
   it("reports an invalid settings directory when deploying an image", async () => {
     await using harness = await CommandHarness.open();
     const { code, errors } = await harness.run("deploy", import.meta.filename, "--image", "r.example/api");
-    assert.match(errors, /is a file\. Name the directory/);
+    assert.match(errors, /is a file\. Specify the directory/);
     assert.equal(code, 1);
   });
 
@@ -66,7 +66,7 @@ describe("the command line", () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     const { code, errors } = await harness.run("list", "--url", url);
     assert.equal(code, 4);
-    assert.match(errors, new RegExp(`does not run at ${url}`));
+    assert.match(errors, new RegExp(`is not running at ${url}`));
     const { errors: forPrograms } = await harness.run("list", "--url", url, "--json");
     assert.equal(JSON.parse(forPrograms).code, "not_running");
   });
@@ -78,13 +78,13 @@ describe("the command line", () => {
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const { code, errors } = await harness.run("rollback", "--url", url);
     assert.equal(code, 4);
-    assert.match(errors, /was lost.*had accepted continues.*slipway status --url/);
+    assert.match(errors, /was lost.*accepted deployment.*continues.*slipway status --url/);
   });
 
   it("reports a missing token", async () => {
     await using harness = await CommandHarness.open({ host: "127.0.0.1" });
     for (const command of ["status", "list"])
-      assert.match((await harness.run(command)).errors, /token is needed/);
+      assert.match((await harness.run(command)).errors, /requires a token/);
   });
 
   it("finds Slipway at the port that it was started with", async () => {
@@ -97,7 +97,7 @@ describe("the command line", () => {
     const free = String(await freePort());
     assert.match(
       (await harness.run("list", "--control-port", free)).errors,
-      new RegExp(`run at .*:${free}\\.`),
+      new RegExp(`running at .*:${free}\\.`),
     );
     assert.equal((await harness.run("list", "--control-port", "http")).code, 2);
   });
@@ -132,7 +132,7 @@ describe("the command line", () => {
     });
     const failed = await third.running;
     assert.equal(failed.code, 1);
-    assert.match(failed.output, /failed: There is no folder\.\n.*Look at the path/);
+    assert.match(failed.output, /failed: There is no folder\.\n.*Check the path/);
 
     await world.deploy({ project: "shop" });
     const fourth = await deploy();
@@ -140,7 +140,7 @@ describe("the command line", () => {
     await world.deployments.sourceArrived(fourth.id, SOURCE);
     await world.advance("10s");
     const held = await fourth.running;
-    assert.match(held.output, /is built, and not live/);
+    assert.match(held.output, /was built but is not live/);
     assert.equal(held.code, 3);
   });
 
@@ -161,7 +161,7 @@ describe("the command line", () => {
     assert.deepEqual([code, output.trim()], [0, `${image} is live, in place of ${folder}.`]);
     assert.match(
       errors,
-      /Warning: \S+ has written files to its folder, which the image would not see: orders\.txt/,
+      /Warning: \S+ has written files to its working directory that the image cannot access: orders\.txt/,
     );
     assert.doesNotMatch((await harness.run("promote", folder)).errors, /Warning/);
   });
@@ -172,7 +172,7 @@ describe("the command line", () => {
     const context = new CommandContext(harness.caller(), { url: `http://127.0.0.1:${await freePort()}` });
     await assert.rejects(watchDeployment(context, begun, 1), {
       name: "NotRunningError",
-      message: `Slipway has stopped. ${begun.id} goes on at its next start.`,
+      message: `Slipway has stopped. ${begun.id} will resume when Slipway restarts.`,
     });
   });
 
@@ -191,12 +191,12 @@ describe("the command line", () => {
       await world.advance("10s");
       return output;
     };
-    const said = /deployed as shop, which goes on.*\n.* slipway delete shop\n/;
-    assert.doesNotMatch(await deploy("shop"), /goes on/);
+    const said = /previously deployed as shop\. .*\n.* slipway delete shop\n/;
+    assert.doesNotMatch(await deploy("shop"), /previously deployed as/);
     assert.match(await deploy("store", { isFine: false }), said);
     assert.match(await deploy("store"), said, "it has not been live yet");
-    assert.doesNotMatch(await deploy("store"), /goes on/);
-    assert.doesNotMatch(await deploy("store", { project: "another" }), /goes on/);
+    assert.doesNotMatch(await deploy("store"), /previously deployed as/);
+    assert.doesNotMatch(await deploy("store", { project: "another" }), /previously deployed as/);
   });
 
   it("rolls back while a replacement is stuck, and cancels a rollback that is stuck", async () => {
@@ -210,7 +210,7 @@ describe("the command line", () => {
     region.slow.add(third);
     await world.advance("1s");
     const { code, output, errors } = await harness.run("rollback");
-    assert.match(errors, new RegExp(`waits until ${third} is live.* slipway cancel ${third}`));
+    assert.match(errors, new RegExp(`Waiting for ${third} to go live.* slipway cancel ${third}`));
     assert.match(output, new RegExp(`^${first} is live`));
     assert.equal(code, 0);
 
@@ -236,9 +236,9 @@ describe("the command line", () => {
       [["rollback"], `${first} is live, in place of ${second}.`],
       [["promote", second], `${second} is live, in place of ${first}.`],
       [["stop", "shop"], "shop has stopped."],
-      [["wake"], `${second} runs.`],
-      [["delete", "shop", "--yes"], "shop is off the net, and is deleted in "],
-      [["restore", "shop"], "shop is not deleted."],
+      [["wake"], `${second} is running.`],
+      [["delete", "shop", "--yes"], "shop is offline and will be deleted in "],
+      [["restore", "shop"], "shop was restored."],
     ] as const;
     for (const [words, text] of steps) {
       const { code, output, errors } = await harness.run(...words);
@@ -250,8 +250,8 @@ describe("the command line", () => {
   it("prints accurate messages for a project that has never been live", async () => {
     await using harness = await CommandHarness.open();
     await harness.run("env", "set", "A=1", "--project", "shop");
-    assert.match((await harness.run("stop")).output, /^Nothing was live in shop/);
-    assert.match((await harness.run("redeploy")).errors, /^Nothing has been deployed there yet/);
+    assert.match((await harness.run("stop")).output, /^shop has no live deployment/);
+    assert.match((await harness.run("redeploy")).errors, /^The environment has no deployments yet/);
   });
 
   it("sets variables from the command line, a pipe or a file, and never shows a secret", async () => {
@@ -267,7 +267,10 @@ describe("the command line", () => {
     assert.equal((await harness.run("env", "import", "no-such-file")).code, 2);
     const { states } = harness.api.world.machine.certificates;
     const domain = ["domain", "add", "www.shop.example"];
-    assert.match((await harness.run(...domain)).output, /leads there\. Its certificate is being ordered\./);
+    assert.match(
+      (await harness.run(...domain)).output,
+      /Added www\.shop\.example\. A certificate has been requested\./,
+    );
     states.set("www.shop.example", {
       problem: "Nobody answers.",
       hint: "Open port 80.",
@@ -284,10 +287,7 @@ describe("the command line", () => {
     assert.match((await harness.run("status")).output, /Certificates\nwww\.shop\.example: Nobody answers\./);
     harness.isTerminal = false;
     await harness.run(...domain);
-    assert.match(
-      (await harness.run("domain", "list")).output,
-      /www\.shop\.example +certificate is being ordered\n/,
-    );
+    assert.match((await harness.run("domain", "list")).output, /www\.shop\.example +certificate pending\n/);
     assert.match((await harness.run("audit")).output, /domain add +shop/);
     assert.match((await harness.run("tokens", "create", "ci")).output, /^slipway_\S+\n$/);
     assert.match((await harness.run("tokens", "list")).output, /ci +deploy +never +\(all\)/);
@@ -304,7 +304,7 @@ describe("the command line", () => {
     ] as const) {
       writeFileSync(harness.folder.file(".env"), bytes);
       const { output, errors } = await harness.run("env", "import", ".env", "--plain", "--project", project);
-      assert.match(output, /^TOWN\..* is new.*Left out.*: PORT\./);
+      assert.match(output, /^TOWN\..* is new.*Skipped.*: PORT\./);
       assert.equal(/Line 2 .*Windows-1252/.test(errors), project === "notepad");
       assert.match((await harness.run("env", "list", "--project", project)).output, /TOWN +Köln/);
     }
@@ -332,7 +332,7 @@ describe("the command line", () => {
     await harness.api.world.deploy();
     const { code, errors } = await harness.run("delete", "shop");
     assert.equal(code, 2);
-    assert.match(errors, /is deleted with all its files on .* 20\d\d at [\d:]+\.\n.*brings it back/);
+    assert.match(errors, /will be deleted with all its files on .* 20\d\d at [\d:]+\.\n.*To restore it/);
     assert.equal((await harness.api.client.projects())[0]?.deletion, undefined);
   });
 
@@ -348,12 +348,9 @@ describe("the command line", () => {
     assert.match((await harness.run("list")).output, new RegExp(`${id} +production +live`));
     const [region] = harness.api.world.machine.regions;
     region.ending.add(id);
-    assert.match((await harness.run("status")).output, /shop +production +ends again and again/);
-    assert.match((await harness.run("list")).output, /production +live, but it ends again and again/);
+    assert.match((await harness.run("status")).output, /shop +production +keeps crashing/);
+    assert.match((await harness.run("list")).output, /production +live, but keeps crashing/);
     region.ending.clear();
-    assert.match(
-      (await harness.run("status", id)).output,
-      new RegExp(`deploy it again +slipway redeploy ${id}`),
-    );
+    assert.match((await harness.run("status", id)).output, new RegExp(`redeploy +slipway redeploy ${id}`));
   });
 });

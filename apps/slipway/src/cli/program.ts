@@ -22,7 +22,8 @@ import { ExitCode } from "./exit-code.ts";
 import { explainFailure } from "./failure.ts";
 import type { Runner, Work } from "./runner.ts";
 
-const KEY_AS_OPTION = "error: a key is no option. To set it as a variable: env set NAME < FILE";
+const KEY_AS_OPTION =
+  "error: the argument looks like a key, not an option. To set it as a variable: env set NAME < FILE";
 
 /** Runs a command line and prints any errors. Resolves with the exit code. */
 export async function runCommandLine(words: readonly string[], own: Caller): Promise<number> {
@@ -72,10 +73,10 @@ export function createProgram(
 ): Command {
   const program = new Command(caller.program)
     .description(
-      "Slipway deploys applications. Without a command it starts, and deploys the sample or a folder.",
+      "Slipway deploys applications. Without a command, it starts the server and deploys the sample or a directory.",
     )
-    .helpOption("-h, --help", "explain a command")
-    .helpCommand("help [command]", "explain a command")
+    .helpOption("-h, --help", "show help for a command")
+    .helpCommand("help [command]", "show help for a command")
     .configureOutput({
       writeOut: (text) => caller.terminal.screen.write(text),
       writeErr: (text) => caller.printError(text.trimEnd()),
@@ -92,12 +93,12 @@ export function createProgram(
   addDeploy(program, run);
   addSwitches(program, run);
   addRun(program, run);
-  program.commandsGroup("Look:");
+  program.commandsGroup("Inspect:");
   addLook(program, run);
   addRecords(program, run);
   addDoctor(program, run);
   addDemo(program, run);
-  program.commandsGroup("Set up:");
+  program.commandsGroup("Configure:");
   addSettings(program, run);
   addTokens(program, run);
 
@@ -110,15 +111,15 @@ export function createProgram(
 /** Adds the global options, which may appear before or after a command. */
 function addSharedOptions(program: Command): void {
   program
-    .optionsGroup("Which Slipway:")
-    .option("--data <folder>", "where it keeps everything (SLIPWAY_DATA; default: ~/.slipway)")
-    .option("--url <address>", "one on another machine (SLIPWAY_URL)")
-    .option("--token <token>", "for that one (SLIPWAY_TOKEN, which other users of this machine cannot see)")
-    .option("--json", "print the result for programs")
-    .optionsGroup("How it starts:")
+    .optionsGroup("General options:")
+    .option("--data <folder>", "data directory (SLIPWAY_DATA; default: ~/.slipway)")
+    .option("--url <address>", "URL of a remote Slipway server (SLIPWAY_URL)")
+    .option("--token <token>", "token for --url (prefer SLIPWAY_TOKEN, which other local users cannot see)")
+    .option("--json", "print the result as JSON")
+    .optionsGroup("Server options:")
     .option(
       "--config <FILE>",
-      `has these settings as JSON (SLIPWAY_CONFIG; default: ${CONFIG_FILE} in the data directory)`,
+      `JSON file with these settings (SLIPWAY_CONFIG; default: ${CONFIG_FILE} in the data directory)`,
     );
   for (const { flag, variable, help, standard } of Object.values(SETTINGS)) {
     const [name, value] = flag.split(" ");

@@ -78,7 +78,7 @@ async function sendToBucket(
       if (error.status < 500 && error.status !== 429) refusals += 1;
       if (refusals === TRIES_MAX || tries === TRIES_WHILE_AWAY_MAX) throw error;
       const seconds = Math.min(2 ** (tries - 1), PAUSE_S_MAX);
-      onNotice(`${error.message} Trying again in ${seconds} s.`);
+      onNotice(`${error.message} Retrying in ${seconds} s.`);
       await sleep(seconds * 1_000);
       upload = await client.renewUpload(first.upload).catch(() => first);
     }

@@ -26,7 +26,9 @@ export async function findTarget(
   const found = project.environments.find(({ name }) => name === environment);
   if (found === undefined) {
     const names = project.environments.map(({ name }) => name).join(", ");
-    throw new UsageError(`${project.name} has no environment "${environment}". It has: ${names}.`);
+    throw new UsageError(
+      `${project.name} has no environment "${environment}". Available environments: ${names}.`,
+    );
   }
   return {
     kind: "environment",
@@ -45,7 +47,7 @@ export async function findPlace(
   if (target.kind === "environment") return target;
   const projects = await context.client.projects();
   throw new UsageError(
-    `There is no project "${word}". There are: ${projects.map(({ name }) => name).join(", ")}.`,
+    `There is no project "${word}". Available projects: ${projects.map(({ name }) => name).join(", ")}.`,
   );
 }
 
@@ -62,7 +64,7 @@ export async function sayWhatComesFirst(context: CommandContext, target: Target)
   const awaited = project?.environments.find(({ name }) => name === place?.environment)?.awaited;
   if (awaited === undefined) return;
   caller.printError(
-    `This waits until ${awaited} is live or has stopped. To stop it now: ${context.command(`cancel ${awaited}`)}`,
+    `Waiting for ${awaited} to go live or stop. To cancel it: ${context.command(`cancel ${awaited}`)}`,
   );
 }
 
@@ -70,5 +72,7 @@ export function onlyOne(projects: readonly ProjectView[]): ProjectView {
   const [first, second] = projects;
   if (first === undefined) throw new UsageError("Nothing has been deployed.");
   if (second === undefined) return first;
-  throw new UsageError(`Which project? There are: ${projects.map(({ name }) => name).join(", ")}.`);
+  throw new UsageError(
+    `Specify a project. Available projects: ${projects.map(({ name }) => name).join(", ")}.`,
+  );
 }

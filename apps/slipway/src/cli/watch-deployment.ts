@@ -96,7 +96,9 @@ function leftAlone(context: CommandContext, id: string, signal: AbortSignal): Ex
     context.caller.printError(`${id} has been deleted.`);
     return ExitCode.failed;
   }
-  context.caller.printError(`${id} goes on. To see it: ${context.command(`status ${id}`)}`);
+  context.caller.printError(
+    `${id} continues in the background. To check its status: ${context.command(`status ${id}`)}`,
+  );
   return ExitCode.interrupted;
 }
 
@@ -123,22 +125,22 @@ async function readPatiently(
   for (;;) {
     try {
       const detail = await context.client.deployment(id);
-      if (awaySince !== undefined) say("Slipway is back.");
-      if (reason !== undefined) say("The database is back.");
+      if (awaySince !== undefined) say("Reconnected to Slipway.");
+      if (reason !== undefined) say("The database is available again.");
       return detail;
     } catch (error) {
       if (error instanceof SlipwayError && error.code === "not_found") return undefined;
       const outage = outageIn(error);
       if (outage === undefined && !isNotRunning(error)) throw error;
       if (signal.aborted) return undefined;
-      if (outage !== undefined && outage !== reason) say(`${outage} ${id} waits for it.`);
+      if (outage !== undefined && outage !== reason) say(`${outage} ${id} is waiting for the database.`);
       if (outage === undefined && awaySince === undefined)
-        say("Slipway has stopped. This waits for its next start.");
+        say("Slipway has stopped. Waiting for it to restart.");
       reason = outage;
       awaySince = outage === undefined ? (awaySince ?? Date.now()) : undefined;
     }
     if (awaySince !== undefined && Date.now() - awaySince >= patienceMs)
-      throw new NotRunningError(`Slipway has stopped. ${id} goes on at its next start.`);
+      throw new NotRunningError(`Slipway has stopped. ${id} will resume when Slipway restarts.`);
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
     // After a restart, Slipway has a new PID and possibly a new port.
     context.lookAgain();

@@ -80,7 +80,10 @@ describe("workers and one-off commands", { concurrency: 2 }, () => {
     assert.deepEqual(workers[1].instances[0].lastExit.lastLines, ["no mailbox"]);
     assert.deepEqual((await client.log(first, { source: "worker.clock" })).lines, ["clock ticks"]);
     assert.deepEqual((await client.log(first, { source: "fra" })).lines, []);
-    await assert.rejects(client.log(first, { source: "worker.x/../fra" }), /It has: web, clock, mail/);
+    await assert.rejects(
+      client.log(first, { source: "worker.x/../fra" }),
+      /Available processes: web, clock, mail/,
+    );
 
     writeFileSync(app.busy, "");
     app.set({ regions: ["iad"], processes: {} });
@@ -125,7 +128,7 @@ describe("workers and one-off commands", { concurrency: 2 }, () => {
       `late ${first} ends`,
       `clock ${second} begins`,
     ]);
-    assert.match((await late.ended).stderr, new RegExp(`ended with ${first}`));
+    assert.match((await late.ended).stderr, new RegExp(`terminated because ${first} was stopped`));
 
     const orphan = run(data, ["sh", "long.sh", "orphan"]);
     await once(orphan.child.stdout, "data"); // By then, the caller knows that the command has started.

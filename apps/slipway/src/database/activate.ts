@@ -156,7 +156,7 @@ export async function conclude(
       : { deployment, from: ["queued", "building", "deploying", "verifying"], to: "stopped", at },
   );
   if (isConcluded) return { ...result, outcome: isSuperseded ? "superseded" : "held" };
-  throw new TerminalError(`${deployment} has already ended.`, { code: "ended", status: 409 });
+  throw new TerminalError(`${deployment} is no longer in progress.`, { code: "ended", status: 409 });
 }
 
 /**
@@ -285,7 +285,7 @@ async function record(
 async function environmentRow(reader: Reader, id: string) {
   const row = await reader.selectFrom("environment").selectAll().where("id", "=", id).executeTakeFirst();
   if (row !== undefined) return row;
-  throw new TerminalError(`There is no environment ${id} any more.`, { code: "not_found", status: 404 });
+  throw new TerminalError(`The environment ${id} no longer exists.`, { code: "not_found", status: 404 });
 }
 
 async function numbered(reader: Reader, id: string) {
@@ -295,5 +295,5 @@ async function numbered(reader: Reader, id: string) {
     .where("id", "=", id)
     .executeTakeFirst();
   if (row !== undefined) return row;
-  throw new TerminalError(`There is no deployment ${id} any more.`, { code: "not_found", status: 404 });
+  throw new TerminalError(`The deployment ${id} no longer exists.`, { code: "not_found", status: 404 });
 }

@@ -44,7 +44,7 @@ export class Database implements AsyncDisposable {
     await read.destroy();
     throw error instanceof Error
       ? error
-      : new Error("The database's schema could not be brought up to date.", { cause: error });
+      : new Error("The database schema migration failed.", { cause: error });
   }
 
   /**

@@ -100,13 +100,13 @@ export async function hasReleased(reader: Reader, deployment: string): Promise<b
 }
 
 function replacedBy(newer: string): DeploymentFailure {
-  return { code: "superseded_by_newer", message: `${newer} has taken its place.` };
+  return { code: "superseded_by_newer", message: `Replaced by the newer deployment ${newer}.` };
 }
 
 /** Adds a note that the release command has run, because its effects, such as a migration, cannot be undone. */
 function afterRelease(failure: DeploymentFailure | undefined): DeploymentFailure | undefined {
   if (failure === undefined) return undefined;
-  const more = "Its release command had run before: what that has changed stays changed.";
+  const more = "Its release command had already run, and those changes were not reverted.";
   return { ...failure, message: `${failure.message} ${more}` };
 }
 

@@ -104,10 +104,10 @@ function hasOnlyBaseCommand({ Entrypoint, Cmd }: z.infer<typeof configSchema>): 
 async function configurationOf(reader: ImageReader, top: Manifest, image: string) {
   const { config, parts } = top.config === undefined ? await ownPlatform(reader, top, image) : top;
   const bytes = config === undefined ? new Uint8Array() : await reader.document(config.digest);
-  if (bytes === undefined) throw imageNotFound(`The registry lacks the configuration of ${image}.`);
+  if (bytes === undefined) throw imageNotFound(`The configuration of ${image} is missing from the registry.`);
   const { data } = configuration.safeParse(jsonIn(bytes));
   if (data === undefined)
-    throw imageInvalid(`${image} is no image that can run. Is it a chart, or a signature?`);
+    throw imageInvalid(`${image} is not a runnable image. It may be a Helm chart or a signature.`);
   if (platformOf(data) !== PLATFORM) throw otherPlatform(image, [platformOf(data)]);
   return { ...data, layers: parts.slice(1) };
 }
@@ -124,7 +124,8 @@ async function ownPlatform(reader: ImageReader, index: Manifest, image: string):
       platforms.filter((each) => !each.startsWith("unknown/")),
     );
   const manifest = await reader.manifest(part.digest);
-  if (manifest === undefined) throw imageNotFound(`The registry lacks the part of ${image} for ${PLATFORM}.`);
+  if (manifest === undefined)
+    throw imageNotFound(`The ${PLATFORM} manifest of ${image} is missing from the registry.`);
   return manifest;
 }
 
@@ -133,9 +134,9 @@ function platformOf({ os, architecture }: { readonly os: string; readonly archit
 }
 
 function otherPlatform(image: string, platforms: readonly string[]): TerminalError {
-  const own = platforms.join(", ") || "no platform";
+  const own = platforms.join(", ") || "an unknown platform";
   return imageInvalid(
-    `${image} is for ${own}, and this machine runs ${PLATFORM}. Build it with --platform ${PLATFORM}.`,
+    `${image} is built for ${own}, but this machine runs ${PLATFORM}. Build it with --platform ${PLATFORM}.`,
   );
 }
 

@@ -85,7 +85,7 @@ export function digestOf(bytes: Uint8Array): string {
 }
 
 export function hexOf(digest: string): string {
-  if (!DIGEST.test(digest)) throw new Error(`"${digest}" is no digest.`);
+  if (!DIGEST.test(digest)) throw new Error(`"${digest}" is not a valid digest.`);
   return digest.slice("sha256:".length);
 }
 

@@ -35,6 +35,6 @@ export async function certificatesOf(registry: string, environment: Environment)
 
 function read(file: string): Promise<string> {
   return readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
-    throw denied(`${file} cannot be read (${code}). Make it readable for Slipway's user.`);
+    throw denied(`${file} cannot be read (${code}). Make it readable by the user that runs Slipway.`);
   });
 }

@@ -132,8 +132,8 @@ export class RegistryLogins {
         else if (data !== undefined) resolve({ username: data.username, password: data.secret });
         else {
           const why =
-            error?.code === "ENOENT" ? "is not on Slipway's PATH" : `has given no credentials for ${server}`;
-          reject(new RegistryUnavailableError(`${program}, which ${this.file} names, ${why}.`));
+            error?.code === "ENOENT" ? "is not on Slipway's PATH" : `returned no credentials for ${server}`;
+          reject(new RegistryUnavailableError(`${program}, which is configured in ${this.file}, ${why}.`));
         }
       });
       child.stdin?.on("error", () => undefined).end(server);

@@ -75,7 +75,7 @@ export class RegistrySession {
       await this.#signIn(answer.headers.get("www-authenticate") ?? "");
       if (asked.body !== undefined && !(asked.body instanceof Uint8Array))
         throw new RegistryUnavailableError(
-          `The token for ${this.#options.registry} has expired in an upload.`,
+          `The token for ${this.#options.registry} expired during an upload.`,
         );
       answer = await this.#send(path, asked);
     }
@@ -109,7 +109,10 @@ export class RegistrySession {
       environment,
     ));
     const silence = new AbortController();
-    const timer = setTimeout(() => silence.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
+    const timer = setTimeout(
+      () => silence.abort(new Error(`no response for ${silenceMs / 1_000} s`)),
+      silenceMs,
+    );
     async function* watched(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const piece of content) {
         timer.refresh();
@@ -139,7 +142,10 @@ export class RegistrySession {
     request: AbortController,
   ): AsyncGenerator<Uint8Array> {
     const { silenceMs = SILENCE_MS } = this.#options;
-    const timer = setTimeout(() => request.abort(new Error(`nothing for ${silenceMs / 1_000} s`)), silenceMs);
+    const timer = setTimeout(
+      () => request.abort(new Error(`no response for ${silenceMs / 1_000} s`)),
+      silenceMs,
+    );
     try {
       for await (const piece of body) {
         timer.refresh();
@@ -166,14 +172,14 @@ export class RegistrySession {
     const realm = URL.parse(field("realm"));
     const isSafe = realm?.protocol === "https:" || (isLoopback(registry) && isLoopback(realm?.host ?? ""));
     if (realm === null || !isSafe)
-      throw denied(`${registry} wants Slipway to sign in at an address without https.`);
+      throw denied(`${registry} requires authentication at a URL that does not use HTTPS.`);
     const answer = await this.#requestToken(realm, field("service"), login).catch((error: unknown) => {
       throw this.#unreachable(realm, error);
     });
     if (answer.status >= 300) throw this.#refusal(answer);
     const { data } = issued.safeParse(jsonIn(answer.bytes));
     const token = data?.token ?? data?.access_token ?? "";
-    if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} has given no token.`);
+    if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} did not return a token.`);
     this.#authorization = `Bearer ${token}`;
   }
 
@@ -204,12 +210,12 @@ export class RegistrySession {
     const message = complaints.safeParse(jsonIn(bytes)).data?.errors[0]?.message;
     const said =
       message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, SHOWN_CHARACTERS)})`;
-    const answers = `${url.host} answers ${status}${said}`;
+    const answers = `${url.host} responded with ${status}${said}`;
     if (status >= 500 || status === 408 || status === 429) return new RegistryUnavailableError(`${answers}.`);
     if (status !== 401 && status !== 403) return denied(`${answers} for ${repository}.`);
     if (this.#lookup.storeFailure !== undefined) return this.#lookup.storeFailure;
     const why = this.#lookup.credentials
-      ? `with the login in ${logins.file}`
+      ? `using the login in ${logins.file}`
       : `and ${logins.file} has no login for ${registry}`;
     return denied(`${answers} for ${repository}, ${why}.`);
   }
@@ -220,11 +226,11 @@ export class RegistrySession {
     if (error instanceof TerminalError) return error;
     const code = codeOf(error);
     const reason = NO_TLS.test(code)
-      ? "it does not speak https"
+      ? "it does not support HTTPS"
       : code === "ABORT_ERR"
         ? reasonOf((error as Error).cause)
         : code || (error as Error).message;
-    const message = `${host} cannot be reached: ${reason}.`;
+    const message = `${host} is unreachable: ${reason}.`;
     return LASTING.test(code) ? unavailable(message) : new RegistryUnavailableError(message);
   }
 }

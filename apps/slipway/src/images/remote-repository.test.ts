@@ -69,7 +69,10 @@ describe("an external registry", () => {
     const answer = (url) =>
       url.startsWith("https://r.example") ? challenge("http://r.example/token") : assert.fail(url);
     const repository = repositoryOf("r.example/api", answer, { auths: { "r.example": { auth: AUTH } } });
-    await assert.rejects(repository.manifest("1"), { code: "registry_denied", message: /without https/ });
+    await assert.rejects(repository.manifest("1"), {
+      code: "registry_denied",
+      message: /does not use HTTPS/,
+    });
   });
 
   it("distinguishes transient from permanent failures", async () => {
@@ -81,7 +84,7 @@ describe("an external registry", () => {
     for (const status of [429, 500, 503, 507])
       await assert.rejects(answering(status), {
         name: "RegistryUnavailableError",
-        message: `r.example answers ${status} (no room).`,
+        message: `r.example responded with ${status} (no room).`,
       });
     await assert.rejects(answering(401), { code: "registry_denied", message: /has no login for r.example/ });
     await assert.rejects(answering(413), { code: "registry_denied", message: /no room/ });
@@ -92,7 +95,7 @@ describe("an external registry", () => {
       new Promise((_, reject) => (signal.onabort = () => reject(signal.reason)));
     await assert.rejects(repositoryOf("r.example/api", never, {}, 5).manifest("1"), {
       name: "RegistryUnavailableError",
-      message: "r.example cannot be reached: nothing for 0.005 s.",
+      message: "r.example is unreachable: no response for 0.005 s.",
     });
   });
 
@@ -103,7 +106,7 @@ describe("an external registry", () => {
     );
     await assert.rejects(repository.manifest(image.digest), {
       code: "image_invalid",
-      message: /another digest/,
+      message: /does not match the digest/,
     });
   });
 });

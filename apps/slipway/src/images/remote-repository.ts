@@ -31,7 +31,7 @@ export class RemoteRepository implements ImageReader, ImageWriter {
     const manifest = parseManifest(bytes);
     if (manifest !== undefined) return manifest;
     throw imageInvalid(
-      `What ${this.#name} has as ${reference} is no manifest of OCI, or of Docker since 1.10.`,
+      `${reference} in ${this.#name} is not an OCI manifest or a manifest from Docker 1.10 or later.`,
     );
   }
 
@@ -65,13 +65,13 @@ export class RemoteRepository implements ImageReader, ImageWriter {
     const { status, bytes } = await this.#session.ask(`${kind}/${reference}`, { headers });
     if (status === 404) return undefined;
     if (!DIGEST.test(reference) || digestOf(bytes) === reference) return bytes;
-    throw imageInvalid(`What ${this.#name} has sent as ${reference} has another digest.`);
+    throw imageInvalid(`The content that ${this.#name} returned does not match the digest ${reference}.`);
   }
 
   #taken(answer: Answer): Answer {
     if (answer.status !== 404) return answer;
     throw new RegistryUnavailableError(
-      `${this.#name} answers 404 to an upload. Does the repository have to be made first?`,
+      `${this.#name} responded to an upload with 404. You may need to create the repository first.`,
     );
   }
 }

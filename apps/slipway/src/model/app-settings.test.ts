@@ -35,17 +35,17 @@ describe("slipway.json", () => {
 
   it("is rejected with the invalid setting and the expected value", () => {
     const refusals: readonly (readonly [string, RegExp])[] = [
-      ['{ "region": "fra" }', /no setting "region"\. Did you mean "regions"\?/],
-      ['{ "buildpack": "x" }', /no setting "buildpack"\. The settings are name, install,/],
-      ['{ "__proto__": {"start": "x"}, "constructor": 1 }', /no setting "constructor"/],
-      ['{ "regions": "fra" }', /"regions" has to be a list of names, such as .*, and is "fra"/],
-      ['{ "instances": 0 }', /"instances" has to be a whole number from 1 to 20, and is 0/],
-      ['{ "keepWarm": 30 }', /"keepWarm" has to be a duration with its unit, such as "30m", and is 30/],
-      ['{ "static": "../other" }', /"static" has to be a folder inside of the application/],
-      ['{ "health": "healthz" }', /"health" has to be a path/],
-      ['{ "start": null }', /"start" has to be a command line/],
-      ['{\n  "start": }', /not valid JSON: value expected in line 2, column 12/],
-      ["[]", /has to be an object/],
+      ['{ "region": "fra" }', /unknown setting "region"\. Did you mean "regions"\?/],
+      ['{ "buildpack": "x" }', /unknown setting "buildpack"\. Valid settings: name, install,/],
+      ['{ "__proto__": {"start": "x"}, "constructor": 1 }', /unknown setting "constructor"/],
+      ['{ "regions": "fra" }', /"regions" must be a list of names, such as .*, but it is "fra"/],
+      ['{ "instances": 0 }', /"instances" must be a whole number from 1 to 20, but it is 0/],
+      ['{ "keepWarm": 30 }', /"keepWarm" must be a duration with a unit, such as "30m", but it is 30/],
+      ['{ "static": "../other" }', /"static" must be a directory inside the application/],
+      ['{ "health": "healthz" }', /"health" must be a path/],
+      ['{ "start": null }', /"start" must be a command line/],
+      ['{\n  "start": }', /not valid JSON: value expected at line 2, column 12/],
+      ["[]", /must contain an object/],
       ["", /not valid JSON/],
     ];
     for (const [content, message] of refusals) {
@@ -76,7 +76,7 @@ it("reads limits and the grace period, and rejects values without a unit or out 
   const { app } = parseSettings('{ "memory": "1.5GB", "cpus": 0.5, "grace": "2m", "port": 80 }');
   assert.deepEqual([app.memoryBytes, app.cpus, app.graceMs, app.port], [1.5 * 2 ** 30, 0.5, 120_000, 80]);
   const wrong = ['"memory": 512', '"memory": "1MB"', '"cpus": 0', '"grace": "2h"', '"grace": 5', '"port": 0'];
-  for (const setting of wrong) assert.throws(() => parseSettings(`{ ${setting} }`), /has to be/);
+  for (const setting of wrong) assert.throws(() => parseSettings(`{ ${setting} }`), /must be/);
 });
 
 it("rejects commands that cannot be started, and shortens what it quotes", () => {

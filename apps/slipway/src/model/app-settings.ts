@@ -123,7 +123,7 @@ const command: Setting<string> = {
 };
 const duration: Setting<number> = {
   read: (value) => (typeof value === "string" ? parseDuration(value) : undefined),
-  expected: 'a duration with its unit, such as "30m"',
+  expected: 'a duration with a unit, such as "30m"',
 };
 const processes: Setting<readonly ProcessSetting[]> = {
   read: (value, fault) =>
@@ -142,12 +142,12 @@ const BUILD_SETTINGS = {
   release: command,
   static: {
     read: (value) => (typeof value === "string" && isInside(value) ? value : undefined),
-    expected: 'a folder inside of the application, such as "dist"',
+    expected: 'a directory inside the application, such as "dist"',
   },
   processes,
   dockerfile: {
     read: (value) => (value === false || (typeof value === "string" && isInside(value)) ? value : undefined),
-    expected: 'a file inside of the application, such as "deploy/Dockerfile", or false',
+    expected: 'a file inside the application, such as "deploy/Dockerfile", or false',
   },
   entrypoint: {
     read: (value) => (typeof value === "boolean" ? value : undefined),
@@ -183,7 +183,7 @@ const APP_SETTINGS = {
       const ms = duration.read(value, fault);
       return ms !== undefined && ms <= DRAIN_MS_MAX ? Math.ceil(ms) : undefined;
     },
-    expected: 'a duration of at most a day with its unit, such as "30m"',
+    expected: 'a duration of at most one day, such as "30m"',
   },
   keepsFiles: {
     read: (value) => (typeof value === "boolean" ? value : undefined),
@@ -194,14 +194,14 @@ const APP_SETTINGS = {
       const ms = duration.read(value, fault);
       return ms !== undefined && ms <= HOUR_MS ? Math.ceil(ms) : undefined;
     },
-    expected: 'a duration of at most an hour with its unit, such as "2m"',
+    expected: 'a duration of at most one hour, such as "2m"',
   },
   releaseGrace: duration,
-  memory: { read: readMemory, expected: 'a size of at least 16 MB with its unit, such as "512MB" or "2GB"' },
+  memory: { read: readMemory, expected: 'a size of at least 16 MB, such as "512MB" or "2GB"' },
   cpus: {
     read: (value) =>
       typeof value === "number" && value >= CPUS_MIN && value <= CPUS_MAX ? value : undefined,
-    expected: `a number of processors from ${CPUS_MIN} to ${CPUS_MAX}, such as 0.5`,
+    expected: `a number of CPUs from ${CPUS_MIN} to ${CPUS_MAX}, such as 0.5`,
   },
   port: {
     read: (value) =>
@@ -236,9 +236,10 @@ export function parseSettings(content: string | undefined): SettingsFile {
     );
     if (read[key] === undefined) {
       // Do not quote a command, which may contain a password.
-      const hidden = setting === command ? "is no text" : setting === processes ? "is none" : undefined;
+      const hidden =
+        setting === command ? "is not a string" : setting === processes ? "is not an object" : undefined;
       const found = hidden ?? `is ${JSON.stringify(value)}`;
-      throw invalid(`"${key}" has to be ${setting?.expected}, and ${found}. ${placeOf(json, key)}`);
+      throw invalid(`"${key}" must be ${setting?.expected}, but it ${found}. ${placeOf(json, key)}`);
     }
   }
   const {
@@ -309,24 +310,25 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
 /** Parses a process setting: a command line, an instance count, or an object with either or both. */
 function readProcess(name: string, value: unknown, fault: Fault): ProcessSetting {
   const refuse = (reason: string): TerminalError => fault(`the process "${name}" ${reason}.`, name);
-  if (name === "web") throw refuse('has settings of its own: "start" and "instances"');
-  if (name === "release") throw refuse('has a setting of its own: "release"');
+  if (name === "web") throw refuse('is configured with the top-level settings "start" and "instances"');
+  if (name === "release") throw refuse('is configured with the top-level setting "release"');
   if (!WORKER_NAME.test(name))
-    throw refuse('needs a name of at most 40 lower-case letters, digits, "-" and "_"');
+    throw refuse('must have a name of at most 40 lowercase letters, digits, "-" and "_"');
   const given = isObject(value) ? value : typeof value === "number" ? { instances: value } : { start: value };
   const { start, instances: count, ...others } = given as Readonly<Record<string, unknown>>;
   const [other] = Object.keys(others);
-  if (other !== undefined) throw refuse(`has no setting "${other}". The settings are start, instances`);
+  if (other !== undefined)
+    throw refuse(`has an unknown setting "${other}". Valid settings: start, instances`);
   if (start !== undefined && (typeof start !== "string" || start.trim() === ""))
-    throw refuse('has to have a command line, such as "node worker.js"');
+    throw refuse('must have a command line, such as "node worker.js"');
   if (count !== undefined && !isCount(count))
-    throw refuse(`has to have a whole number of instances from 0 to ${INSTANCES_MAX}`);
+    throw refuse(`must have a whole number of instances from 0 to ${INSTANCES_MAX}`);
   return { name, start: start && checkedCommand(start, (reason) => fault(reason, name)), count };
 }
 
 function checkedCommand(value: string, fault: Fault): string {
   const line = value.trim();
-  if (line.includes("\0")) throw fault("a command cannot contain a zero byte.");
+  if (line.includes("\0")) throw fault("a command cannot contain a null byte.");
   if (new TextEncoder().encode(line).length >= COMMAND_BYTES_MAX)
     throw fault("a command must be shorter than 128 KB. Move it into a script.");
   return line;
@@ -342,12 +344,12 @@ function readMemory(value: unknown): number | undefined {
 
 function parseObject(content: string): object {
   const exceeded = jsonLimitFault(content);
-  if (exceeded !== undefined) throw invalid(`it exceeds a limit. ${exceeded}`);
+  if (exceeded !== undefined) throw invalid(`the file exceeds a limit. ${exceeded}`);
   const fault = jsonFault(content, { allowTrailingComma: true });
-  if (fault !== undefined) throw invalid(`it is not valid JSON: ${fault}`);
+  if (fault !== undefined) throw invalid(`the file is not valid JSON: ${fault}`);
   const value: unknown = parse(content);
   if (!isObject(value)) {
-    throw invalid('it has to be an object, such as { "start": "node server.js" }.');
+    throw invalid('the file must contain an object, such as { "start": "node server.js" }.');
   }
   return value;
 }
@@ -362,8 +364,8 @@ function unknownKey(key: string): string {
   const known = Object.keys(ALL_SETTINGS);
   const closest = closestName(key, known);
   const wayOut =
-    closest === undefined ? `The settings are ${known.join(", ")}.` : `Did you mean "${closest}"?`;
-  return `there is no setting "${key}". ${wayOut}`;
+    closest === undefined ? `Valid settings: ${known.join(", ")}.` : `Did you mean "${closest}"?`;
+  return `unknown setting "${key}". ${wayOut}`;
 }
 
 function isInside(folder: string): boolean {

@@ -76,17 +76,17 @@ describe("a .env file", () => {
   it("is rejected with the line number and cause, without quoting its text", () => {
     for (const [written, cause] of [
       ['A="hush', /never closed/],
-      ['A="hush\nB="hush"', /closing quote in line 3/],
+      ['A="hush\nB="hush"', /closing quote on line 3/],
       ["A='hush'hush'", /closing quote/],
       ["A=“hush”", /typographic/],
       ['A={\n"hush": 1,\n}', /JSON/],
-      ["A=-----BEGIN KEY-----\nhush==\nB=" + KEY, /no line with -----END/],
+      ["A=-----BEGIN KEY-----\nhush==\nB=" + KEY, /no -----END line/],
       [KEY, /key without a name/],
-      ["hush+/==", /name that no variable/],
-      ["A: hush", /not NAME=value/],
+      ["hush+/==", /invalid variable name/],
+      ["A: hush", /not in the form NAME=value/],
       ["A;hush", /spreadsheet/],
       ['"A=hush,hush"', /spreadsheet/],
-      ["A=hush\uFFFD", /lost/],
+      ["A=hush\uFFFD", /corrupted/],
       [wide("A=hush").toString("latin1"), /PowerShell/],
     ] as const) {
       assert.throws(

@@ -4,7 +4,7 @@ import { lineAt, plainLines, zeroBytesFault } from "./user-text.ts";
 
 /** Slipway sets these for each instance. */
 export const OWN_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
-export const NAME_RULE = "A name begins with a letter or _, and goes on with letters, digits and _.";
+export const NAME_RULE = "A name must start with a letter or _, and contain only letters, digits and _.";
 
 /** Reports the line number and the cause. The message never quotes the file, because any part of it may be a secret. */
 export class EnvFileError extends Error {
@@ -46,7 +46,7 @@ export function parseEnvFile(file: string): ReadonlyMap<string, string> {
       throw fault(
         text,
         at,
-        "has a character that was lost when the file was converted. Type it again, and save as UTF-8.",
+        "has a character that was corrupted by an encoding conversion. Retype it, and save the file as UTF-8.",
       );
     variables.set(name, value);
     at = end;
@@ -57,9 +57,9 @@ function whyNoAssignment(text: string, at: number): string {
   const line = lineFrom(text, at);
   if (line.startsWith("-----")) return 'is part of a key without a name. Write NAME="-----BEGIN … -----".';
   if (/^"|^\w*[\t;,]/.test(line))
-    return "is not NAME=value. It looks like a row of a spreadsheet, or like JSON.";
-  if (/^[^\s=:]+\s*=/.test(line)) return `has a name that no variable can have. ${NAME_RULE}`;
-  return "is not NAME=value. A comment begins with #, and a value of several lines needs quotes.";
+    return "is not in the form NAME=value. It looks like a spreadsheet row or JSON.";
+  if (/^[^\s=:]+\s*=/.test(line)) return `has an invalid variable name. ${NAME_RULE}`;
+  return "is not in the form NAME=value. Start comments with #, and quote multiline values.";
 }
 
 function readValue(text: string, at: number): Piece {
@@ -67,14 +67,14 @@ function readValue(text: string, at: number): Piece {
   if (/["'`]/.test(first)) return readQuoted(text, at, first);
   const line = lineFrom(text, at);
   if (/^[“„‘].*[”“’]\s*(#.*)?$/.test(line))
-    throw fault(text, at, 'has typographic quotes. Use straight ones: ".');
+    throw fault(text, at, 'has typographic quotes. Use straight quotes (").');
   const json = jsonAt(text, at);
   if (json !== undefined && endsLine(text, json.end)) return json;
   if (/^[{[]\s*$|^\{\s*".*[,{[]\s*$/.test(line))
-    throw fault(text, at, "begins JSON that is not valid, or has no end.");
+    throw fault(text, at, "starts a JSON value that is invalid or incomplete.");
   if (line.startsWith("-----BEGIN ") && !line.includes("-----END ")) {
     const [value] = matchAt(PEM_BLOCKS, text, at) ?? [];
-    if (value === undefined) throw fault(text, at, "begins a key that has no line with -----END.");
+    if (value === undefined) throw fault(text, at, "starts a key that has no -----END line.");
     return { value, end: at + value.length };
   }
   // As in a shell, # starts a comment only after whitespace. Passwords, colors and URLs may contain it.
@@ -93,11 +93,11 @@ function readQuoted(text: string, at: number, quote: string): Piece {
   const close = quote === '"' ? closingQuote(text, at) : text.indexOf(quote, at + 1);
   if (close === -1) throw fault(text, at, `opens a quote (${quote}) that is never closed.`);
   if (!endsLine(text, close + 1)) {
-    const cause = `has a value that goes on behind its closing quote in line ${lineAt(text, close)}.`;
+    const cause = `has a value that continues after its closing quote on line ${lineAt(text, close)}.`;
     throw fault(
       text,
       at,
-      `${cause} A quote is missing, or one in the value has to be \\" between double quotes.`,
+      `${cause} Add the missing quote, or escape quotes inside a double-quoted value as \\".`,
     );
   }
   const inside = text.slice(at + 1, close);

@@ -24,26 +24,26 @@ export interface GateFacts {
 /** Returns the reason why the action is not possible, or undefined if it is possible. */
 export function obstacle(action: DeploymentAction, facts: GateFacts): string | undefined {
   const { status, isLive } = facts;
-  if (facts.isProjectDeleted) return "its project is to be deleted: restore the project first";
+  if (facts.isProjectDeleted) return "its project is scheduled for deletion. Restore the project first";
   switch (action) {
     case "cancel":
       if (facts.isRequested === true || UNDER_WAY.includes(status)) return undefined;
-      return `it is ${status}: there is nothing to cancel`;
+      return `it is ${status}, so there is nothing to cancel`;
     case "promote":
-      if (isLive) return facts.isHeld ? undefined : "it is live already";
+      if (isLive) return facts.isHeld ? undefined : "it is already live";
       return canStart(facts) ? undefined : notStartable(status);
     case "rollback":
       if (!isLive) return "it is not live";
-      return facts.hasEarlier ? undefined : "no earlier deployment can be live again";
+      return facts.hasEarlier ? undefined : "there is no earlier deployment to roll back to";
     case "stop":
-      return status === "ready" ? undefined : `it is ${status}: it does not run`;
+      return status === "ready" ? undefined : `it is not running (status: ${status})`;
     case "wake":
-      if (status === "ready") return "it runs already";
+      if (status === "ready") return "it is already running";
       // Running alongside the live version, it would write to the same files.
-      if (!isLive) return "it is not live: promote it, which starts it";
+      if (!isLive) return "it is not live. Promote it to start it";
       return canStart(facts) ? undefined : notStartable(status);
     case "redeploy":
-      return status === "awaiting_upload" ? "its source has not arrived" : undefined;
+      return status === "awaiting_upload" ? "its source has not been uploaded" : undefined;
   }
 }
 
@@ -68,5 +68,7 @@ function canStart({ status, wasLive, isRequested = false }: GateFacts): boolean 
 }
 
 function notStartable(status: DeploymentStatus): string {
-  return UNDER_WAY.includes(status) ? `it is still ${status}` : `it has ${status}: deploy it again instead`;
+  return UNDER_WAY.includes(status)
+    ? `it is still ${status}`
+    : `its status is ${status}. Redeploy it instead`;
 }

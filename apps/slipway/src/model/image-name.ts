@@ -27,22 +27,24 @@ export interface ImageName {
  * @throws TerminalError "image_invalid". The message does not quote the text, which may be a URL with a password.
  */
 export function readImageName(text: string): ImageName & { readonly registry: string } {
-  if (text.includes("://")) throw invalid('it has no scheme, such as "https://", in front');
+  if (text.includes("://")) throw invalid('The name must not start with a scheme, such as "https://"');
   const [named = "", digest, more] = text.split("@");
   if (more !== undefined || (digest !== undefined && !DIGEST.test(digest)))
-    throw invalid('behind "@" comes "sha256:" with all 64 digits');
+    throw invalid('"@" must be followed by "sha256:" and 64 hexadecimal digits');
   const colon = named.lastIndexOf(":");
   const hasTag = colon > named.lastIndexOf("/");
   const tag = hasTag ? named.slice(colon + 1) : LATEST;
-  if (!TAG.test(tag)) throw invalid('a tag has up to 128 letters, digits, "_", "." and "-"');
+  if (!TAG.test(tag)) throw invalid('A tag can have up to 128 letters, digits, "_", "." and "-"');
   const parts = (hasTag ? named.slice(0, colon) : named).split("/");
   const [first = ""] = parts;
   const hasHost = parts.length > 1 && (/[.:A-Z]/.test(first) || first === "localhost");
-  if (hasHost && !isHost(first)) throw invalid("what is before the first slash is no host");
+  if (hasHost && !isHost(first)) throw invalid("The part before the first slash is not a valid host");
   const registry = hasHost ? registryOf(first) : DOCKER_HUB;
   const path = hasHost ? parts.slice(1) : parts;
   if (!path.every((part) => PART.test(part)) || path.join("/").length > NAME_CHARACTERS_MAX)
-    throw invalid('a repository has lower-case letters and digits, with ".", "_", "-" or "/" between them');
+    throw invalid(
+      'A repository name must consist of lowercase letters and digits, separated by ".", "_", "-" or "/"',
+    );
   const isOfficial = registry === DOCKER_HUB && path.length === 1;
   return {
     registry,
@@ -91,7 +93,7 @@ function isHost(text: string): boolean {
 }
 
 function invalid(rule: string): TerminalError {
-  return new TerminalError(`This is no name of an image, such as registry.example/team/api:1.2: ${rule}.`, {
+  return new TerminalError(`Invalid image name. ${rule}. Example: registry.example/team/api:1.2`, {
     code: "image_invalid",
     status: 400,
   });

@@ -8,12 +8,12 @@ const CLOSERS: Readonly<Record<string, string>> = { "[": "]", "{": "}" };
 
 /** Common JSON mistakes, matched by the start of the offending text. */
 const CAUSES = [
-  [/^[“”„‘’']/, 'Only straight double quotes (") count'],
-  [/^[^\S \t\r\n]|^\u200B/, "An invisible character stands there, such as a no-break space"],
-  [/^```/, "The lines with ``` around a copied example do not belong to it"],
-  [/^\/[/*]/, "This file cannot have comments"],
-  [/^[}\]]/, "A comma before it may be one too many"],
-  [/^"[^"\n]*\\[^"\\/bfnrt]/, "A backslash has to be written twice"],
+  [/^[“”„‘’']/, 'Use straight double quotes (")'],
+  [/^[^\S \t\r\n]|^\u200B/, "There is an invisible character at that position, such as a non-breaking space"],
+  [/^```/, "Remove the ``` lines around the copied example"],
+  [/^\/[/*]/, "This file cannot contain comments"],
+  [/^[}\]]/, "Check for a trailing comma before that position"],
+  [/^"[^"\n]*\\[^"\\/bfnrt]/, "Escape each backslash with a second backslash"],
 ] as const;
 
 /**
@@ -54,5 +54,5 @@ export function jsonFault(text: string, options: ParseOptions): string | undefin
     .replaceAll(/\B(?=[A-Z])/g, " ")
     .toLowerCase();
   const cause = CAUSES.find(([piece]) => piece.test(text.slice(offset)))?.[1];
-  return `${reason} in line ${lineAt(text, offset)}, column ${column}.${cause === undefined ? "" : ` ${cause}.`}`;
+  return `${reason} at line ${lineAt(text, offset)}, column ${column}.${cause === undefined ? "" : ` ${cause}.`}`;
 }

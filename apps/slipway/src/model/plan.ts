@@ -41,7 +41,7 @@ export function planOf(built: Built, all: readonly Pick<Region, "name" | "takes"
   const wanted = built.settings.regions ?? (able === undefined ? regions.slice(0, 1) : [able.name]);
   const unknown = wanted.find((name) => !regions.includes(name));
   if (unknown !== undefined) {
-    throw new TerminalError(`There is no region "${unknown}". There are: ${regions.join(", ")}.`, {
+    throw new TerminalError(`There is no region "${unknown}". Available regions: ${regions.join(", ")}.`, {
       code: "no_region",
       status: 422,
     });

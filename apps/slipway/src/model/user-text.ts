@@ -65,7 +65,7 @@ export function plainLines(text: string): string {
 /** Describes where a text has zero bytes, as a message that follows the word "line". Returns undefined if there are none. */
 export function zeroBytesFault(text: string): string | undefined {
   if (!text.includes("\0")) return undefined;
-  return `${lineAt(text, text.indexOf("\0"))} has zero bytes, as when PowerShell adds to a file. Save all of it as UTF-8.`;
+  return `${lineAt(text, text.indexOf("\0"))} contains null bytes, which can happen when PowerShell appends to a file. Save the entire file as UTF-8.`;
 }
 
 /** Returns the 1-based line number of an offset. */

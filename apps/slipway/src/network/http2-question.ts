@@ -75,7 +75,7 @@ function ask(
       if (answer.body.length < BODY_BYTES_MAX) answer.body = Buffer.concat([answer.body, data]);
     });
     stream.once("trailers", (trailers) => void Object.assign(answer.headers, trailers));
-    stream.once("close", () => (answer.status === 0 ? reject(new Error("no answer")) : resolve(answer)));
+    stream.once("close", () => (answer.status === 0 ? reject(new Error("no response")) : resolve(answer)));
     if (message !== undefined) stream.end(message);
   }).finally(() => {
     session.destroy();

@@ -17,7 +17,7 @@ export async function listenNear(server: Server, wantedPort: number, host = "127
     const listening = await listen(server, port, host);
     if (listening !== undefined) return listening;
   }
-  throw new Error(`No port of ${host} can be listened on.`);
+  throw new Error(`Could not listen on any port of ${host}.`);
 }
 
 /** Resolves with the port, or with undefined if it is in use. */

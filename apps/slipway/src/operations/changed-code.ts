@@ -30,7 +30,7 @@ async function restart(core: Core, invocationId: string): Promise<void> {
   const handle = core.engine.handle(id);
   await handle.act("kill");
   const { newInvocationId: newId } = await handle.act("restart");
-  if (newId === undefined) throw new Error(`The restart of ${id} has not started an invocation`);
+  if (newId === undefined) throw new Error(`Restarting ${id} did not create a new invocation`);
   await core.database.change(async (change) => {
     for (const table of ["deployment", "request"] as const)
       await change.updateTable(table).set({ invocationId: newId }).where("invocationId", "=", id).execute();

@@ -68,7 +68,8 @@ export class Commands {
     const before = plan.start.slice(0, plan.start.length - ownCommand(plan.start).length);
     const region = regionNamed(regions, plan.regions[0] ?? "");
     const command = await region.startCommand(deployment, `${before}exec ${text}`);
-    if (command === undefined) throw new RefusedError("conflict", `${deployment} has stopped meanwhile.`);
+    if (command === undefined)
+      throw new RefusedError("conflict", `${deployment} stopped before the command could start.`);
     const id = randomUUID();
     this.#running.set(id, { actor, command });
     const ended = command.exited.then((code) => {
@@ -90,7 +91,7 @@ export class Commands {
     const { input } = this.#own(id, actor);
     if (input.writableNeedDrain)
       await once(input, "drain", { signal: AbortSignal.timeout(INPUT_PATIENCE_MS) }).catch(() => undefined); // The checks below handle a timeout or an error.
-    if (!input.writable) throw new RefusedError("not_found", "The command takes no more input.");
+    if (!input.writable) throw new RefusedError("not_found", "The command no longer accepts input.");
     if (input.writableNeedDrain) return false;
     if (isLast) input.end(data);
     else input.write(data);
@@ -104,7 +105,7 @@ export class Commands {
   #own(id: string, actor: string): RunningCommand {
     const running = this.#running.get(id);
     if (running?.actor === actor) return running.command;
-    throw new RefusedError("not_found", `No command ${id} of yours is running.`);
+    throw new RefusedError("not_found", `You have no running command with the ID ${id}.`);
   }
 
   async #live(environmentId: string) {
@@ -119,13 +120,14 @@ export class Commands {
       .executeTakeFirst();
     const name = await nameOfEnvironment(read, environmentId);
     const refuse = (why: string): RefusedError =>
-      new RefusedError("conflict", `No command can run in ${name}: ${why}.`);
+      new RefusedError("conflict", `Cannot run a command in ${name}: ${why}.`);
     const plan = parsePlan(row?.plan ?? null);
-    if (row === undefined || plan === undefined) throw refuse("nothing is live there. Deploy first");
-    if (row.deletionId !== null) throw refuse("its project is to be deleted. Restore the project first");
-    if (row.isStopped === 1) throw refuse('it was stopped. Start it again with "wake" first');
+    if (row === undefined || plan === undefined) throw refuse("it has no live deployment. Deploy first");
+    if (row.deletionId !== null)
+      throw refuse("its project is scheduled for deletion. Restore the project first");
+    if (row.isStopped === 1) throw refuse('it is stopped. Start it with "wake" first');
     if (row.replacingId !== null || row.isHandingOver === 1)
-      throw refuse("its files are going to another version. Try again when that is live");
+      throw refuse("its files are being handed over to another version. Retry when that version is live");
     return { deployment: row.id, status: row.status, plan };
   }
 }

@@ -41,7 +41,10 @@ export class Deletions {
     const { engine, services } = this.#core;
     const isRestored = await engine.call(services.project.restore, await this.#idOf(project), actor);
     if (!isRestored)
-      throw new RefusedError("conflict", `${project} is not to be deleted, or it is too late.`);
+      throw new RefusedError(
+        "conflict",
+        `${project} is not scheduled for deletion, or can no longer be restored.`,
+      );
   }
 
   async #idOf(project: string): Promise<string> {

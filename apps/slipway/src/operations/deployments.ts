@@ -205,7 +205,7 @@ export class Deployments {
   /** Cancels a deployment in flight, or the rollback, promotion or restart that is starting it. Instances that were starting stop. */
   async cancel(id: string, actor: string): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
-    const message = `${actor} cancelled it.`;
+    const message = `Cancelled by ${actor}.`;
     const failure = { code: "cancelled_by_user", message } as const;
     const row = await database.change(async (change) => {
       const found = await change
@@ -229,7 +229,9 @@ export class Deployments {
         if (isDeed) await recordDeed(change, { at, actor, action: "cancel", target: id });
         return found;
       }
-      const why = isFinal(found.status) ? `it has ${found.status} already` : `it is ${found.status}`;
+      const why = isFinal(found.status)
+        ? `it has already finished (status: ${found.status})`
+        : `it is ${found.status}`;
       throw new RefusedError("conflict", `${id} cannot be cancelled: ${why}.`);
     });
     // Cancel the workflow first. If it saw its instances stop first, the cancellation would interrupt it while it restarts
@@ -339,7 +341,7 @@ export function requireContainers({ canRun }: Pick<ImageSources, "canRun">): voi
   if (canRun) return;
   throw new RefusedError(
     "conflict",
-    "This Slipway runs no images. Start it with a container engine: --containers docker, or --containers podman",
+    "This Slipway server cannot run images. Start it with a container engine: --containers docker or --containers podman",
   );
 }
 
@@ -356,7 +358,7 @@ function sameSource(
       digest === null ? source.image : imageText({ ...storedImageName(source.image), reference: digest });
     return { source: { ...same, image } };
   }
-  if (digest === null) throw new RefusedError("conflict", `The source of ${id} has never arrived.`);
+  if (digest === null) throw new RefusedError("conflict", `The source of ${id} was never uploaded.`);
   const { folder } = source;
   return {
     source: { kind: "deployment", deployment: id, ...(folder === undefined ? {} : { folder }) },
@@ -401,7 +403,7 @@ async function findByKey(
   if (row.source !== JSON.stringify(source)) {
     throw new RefusedError(
       "conflict",
-      `The key "${clientKey}" stands for ${row.id}, which has another source.`,
+      `The key "${clientKey}" was already used for ${row.id}, which has a different source.`,
     );
   }
   return { ...place, id: row.id, number: row.number, source, isOld: true };

@@ -75,7 +75,8 @@ export class Domains {
         .where("host", "=", host)
         .where("environmentId", "=", environmentId)
         .executeTakeFirst();
-      if (numDeletedRows === 0n) throw new RefusedError("not_found", `${host} does not lead here.`);
+      if (numDeletedRows === 0n)
+        throw new RefusedError("not_found", `${host} is not a domain of this environment.`);
       await this.#note(change, environmentId, { action: "domain remove", host, actor });
     });
     await desired.apply();
@@ -127,11 +128,14 @@ function hostOf(name: string, baseDomain: string): string {
   const labels = host.split(".");
   const isHost = labels.length > 1 && labels.every((label) => LABEL.test(label)) && isIP(host) === 0;
   if (!isHost || host.length > HOST_CHARACTERS_MAX) {
-    const rule = "It is a name such as shop.example.com, without http:// and without a port.";
-    throw new RefusedError("invalid", `${JSON.stringify(name)} is not a host name. ${rule}`);
+    const rule = "Use a name such as shop.example.com, without http:// or a port.";
+    throw new RefusedError("invalid", `${JSON.stringify(name)} is not a valid host name. ${rule}`);
   }
   if (host.endsWith(`.${baseDomain}`)) {
-    throw new RefusedError("invalid", `Slipway itself gives out the names below ${baseDomain}.`);
+    throw new RefusedError(
+      "invalid",
+      `Subdomains of ${baseDomain} are reserved. Slipway assigns them automatically.`,
+    );
   }
   return host;
 }

@@ -27,7 +27,7 @@ export class Environments {
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
   async promote(deployment: string, intent: Intent): Promise<Activation> {
-    const { environmentId } = await this.#require("promote", deployment, ["it is live already"]);
+    const { environmentId } = await this.#require("promote", deployment, ["it is already live"]);
     return this.#activate(environmentId, "promote", deployment, intent);
   }
 
@@ -41,10 +41,10 @@ export class Environments {
   ): Promise<Activation> {
     const { database } = this.#core;
     const live = await liveOf(database.read, environmentId);
-    if (live === undefined) throw new RefusedError("conflict", "Nothing is live here.");
+    if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     const seen = intent.seen ?? live;
     if (intent.to !== undefined) {
-      const facts = await this.#require("promote", intent.to, ["it is live already"]);
+      const facts = await this.#require("promote", intent.to, ["it is already live"]);
       if (facts.environmentId !== environmentId)
         throw new RefusedError("invalid", `${intent.to} belongs to another environment.`);
     }
@@ -56,7 +56,7 @@ export class Environments {
     if (made !== undefined && made.outcome !== "unchanged") return made;
     const now = (await liveOf(database.read, environmentId)) ?? live;
     if (made === undefined && now === seen)
-      throw new RefusedError("conflict", `There is nothing before ${seen}.`);
+      throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
     return { outcome: "unchanged", to: now };
   }
 
@@ -75,7 +75,10 @@ export class Environments {
       .where("id", "=", environmentId)
       .executeTakeFirst();
     if (row?.name === PRODUCTION)
-      throw new RefusedError("conflict", "Production ends with its project: delete that, or stop it.");
+      throw new RefusedError(
+        "conflict",
+        "The production environment cannot be removed. Stop it, or delete the project.",
+      );
     // The removal waits until each workflow's completion is recorded, which `Watch` does only every ten seconds.
     await endAbandoned(this.#core);
     const invocationId = await this.#submit({ environmentId, kind: "remove", deploymentId: null, actor });
@@ -126,7 +129,7 @@ export class Environments {
   async stopDeployment(deployment: string, actor: string): Promise<void> {
     const { database, clock, desired } = this.#core;
     const { environmentId, isLive, status } = await this.#require("stop", deployment, [
-      "it is stopped: it does not run",
+      "it is not running (status: stopped)",
     ]);
     if (isLive) return this.stop(environmentId, actor);
     if (status === "stopped") return;
@@ -134,7 +137,7 @@ export class Environments {
       const at = clock.now();
       const outcome = await stopUnvisited(change, environmentId, deployment, at);
       if (outcome === "visited")
-        throw new RefusedError("conflict", `${deployment} is going live at this moment.`);
+        throw new RefusedError("conflict", `Cannot stop ${deployment} while it is going live.`);
       if (outcome === "stopped") await recordDeed(change, { at, actor, action: "stop", target: deployment });
     });
     await desired.apply();
@@ -142,14 +145,14 @@ export class Environments {
 
   /** Restarts a live deployment that has stopped. */
   async wakeDeployment(deployment: string, intent: Intent): Promise<Activation> {
-    const { environmentId } = await this.#require("wake", deployment, ["it runs already"]);
+    const { environmentId } = await this.#require("wake", deployment, ["it is already running"]);
     return this.wake(environmentId, intent);
   }
 
   /** Restarts the environment's live deployment. */
   async wake(environmentId: string, intent: Intent): Promise<Activation> {
     const live = await liveOf(this.#core.database.read, environmentId);
-    if (live === undefined) throw new RefusedError("conflict", "Nothing is live here.");
+    if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     return this.#activate(environmentId, "wake", live, intent);
   }
 
@@ -178,7 +181,10 @@ export class Environments {
     const why = obstacle(action, facts);
     // Requesting the current state is not an error.
     if (why !== undefined && !allowed.includes(why)) {
-      throw new RefusedError("conflict", `Not possible for ${deployment}: ${why}.`);
+      throw new RefusedError(
+        "conflict",
+        `Cannot ${action === "rollback" ? "roll back" : action} ${deployment}: ${why}.`,
+      );
     }
     return facts;
   }

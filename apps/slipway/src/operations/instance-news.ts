@@ -57,7 +57,7 @@ export class InstanceNews {
     );
     this.#turn = this.#turn
       .then(() => this.#append(changed))
-      .catch((error: unknown) => this.#onWarning(`Changes of instances were not noted: ${String(error)}`));
+      .catch((error: unknown) => this.#onWarning(`Failed to record instance changes: ${String(error)}`));
   }
 
   async #append(deployments: readonly string[]): Promise<void> {

@@ -51,7 +51,10 @@ export class Logs {
     const sources = ["build", ...this.#regions];
     if (sources.includes(source) || /^worker\.[\w-]+(\.\d+)?$/.test(source))
       return join(this.#directory, deployment, `${source}.log`);
-    throw new RefusedError("not_found", `There is no log "${source}". There are: ${sources.join(", ")}.`);
+    throw new RefusedError(
+      "not_found",
+      `There is no log "${source}". Available logs: ${sources.join(", ")}.`,
+    );
   }
 }
 
@@ -69,6 +72,6 @@ function placeText({ file, offset }: LogPosition): string {
 
 function parsePlace(text: string): LogPosition {
   const [, file = "", offset = ""] = /^(\d+:\d+):(\d+)$/.exec(text) ?? [];
-  if (file === "") throw new RefusedError("invalid", `${JSON.stringify(text)} is no place in a log.`);
+  if (file === "") throw new RefusedError("invalid", `${JSON.stringify(text)} is not a valid log position.`);
   return { file, offset: Number(offset) };
 }

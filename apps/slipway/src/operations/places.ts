@@ -125,7 +125,7 @@ async function ensureEnvironment(
     })
     .execute();
   const made = await findEnvironment(change, project.id, environment);
-  if (made === undefined) throw new Error(`The environment ${id} is missing after it was made.`);
+  if (made === undefined) throw new Error(`The environment ${id} was not found after it was created.`);
   await givePort(change, made);
   return made;
 }
@@ -177,7 +177,7 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
   if (known.deletionId !== null) {
     throw new RefusedError(
       "conflict",
-      `The project ${name} is to be deleted. Restore it first: restore ${name}`,
+      `The project ${name} is scheduled for deletion. Restore it first: restore ${name}`,
     );
   }
   const origins = JSON.parse(known.origins) as readonly string[];
@@ -185,8 +185,8 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
   if (to.project === undefined && origins.length > 0) {
     throw new RefusedError(
       "name_taken",
-      `There is a project ${name} already, which comes from ${origins.join(", ")}. To deploy ${origin} into it, ` +
-        `name it: --project ${name}. To make another one, choose a name: --project another-name`,
+      `The project ${name} already exists and was deployed from ${origins.join(", ")}. To deploy ${origin} to it, ` +
+        `use --project ${name}. To create a new project, use --project another-name`,
     );
   }
   await change
@@ -233,10 +233,10 @@ export async function findPlace(
   const names = projects.map(({ name }) => name).join(", ");
   if (projects.length === 0) throw new RefusedError("not_found", "Nothing has been deployed.");
   if (project === undefined && projects.length > 1)
-    throw new RefusedError("invalid", `Which one? There are: ${names}.`);
+    throw new RefusedError("invalid", `Specify a project. Available projects: ${names}.`);
   const found = project === undefined ? projects[0] : projects.find(({ name }) => name === project);
   if (found === undefined) {
-    throw new RefusedError("not_found", `There is no application "${project}". There are: ${names}.`);
+    throw new RefusedError("not_found", `There is no project "${project}". Available projects: ${names}.`);
   }
   const place = await findEnvironment(reader, found.id, environment);
   if (place !== undefined) return place;

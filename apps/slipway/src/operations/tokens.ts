@@ -61,7 +61,8 @@ export class Tokens {
     };
     await database.change(async (change) => {
       const taken = await change.selectFrom("token").select("id").where("name", "=", name).executeTakeFirst();
-      if (taken !== undefined) throw new RefusedError("name_taken", `There is a token "${name}" already.`);
+      if (taken !== undefined)
+        throw new RefusedError("name_taken", `A token named "${name}" already exists.`);
       await change
         .insertInto("token")
         .values({ ...row, hash: hashOf(token) })

@@ -47,8 +47,7 @@ export class UploadRequests {
    */
   async renew(upload: string, api: string): Promise<NewUpload> {
     const { bytes, expiresAt } = await this.require(upload);
-    if (expiresAt <= this.#core.clock.now())
-      throw new RefusedError("conflict", "The time for this upload is over.");
+    if (expiresAt <= this.#core.clock.now()) throw new RefusedError("conflict", "This upload has expired.");
     return { upload, url: await this.#core.objects.addressFor(upload, { bytes, expiresAt, api }), expiresAt };
   }
 

@@ -148,7 +148,7 @@ function testFailing(open: OpenUploads): void {
       return (await harness.world.statusOf(id)) === "failed";
     });
     assert.equal((await harness.world.views.deployment(id))?.failure?.code, "upload_expired");
-    await assert.rejects(harness.uploads.renew(upload, "http://slipway"), /time for this upload is over/);
+    await assert.rejects(harness.uploads.renew(upload, "http://slipway"), /This upload has expired/);
     await send().catch(() => undefined); // A bucket uses its own clock, so the upload may succeed.
     await harness.world.advance("1m");
     await harness.world.look();

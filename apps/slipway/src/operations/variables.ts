@@ -52,7 +52,7 @@ const VALUE_BYTES_MAX = 128 * 1024 - NAME_CHARACTERS_MAX - 2;
 /** Names that messages may quote. Anything longer or with other characters may be a value given in place of a name. */
 const QUOTABLE = /^[\w .-]{0,24}$/;
 
-const NOTE = "The next deployment gets this. What runs keeps what it has.";
+const NOTE = "The change applies to the next deployment. Running deployments are not affected.";
 const NOTE_UNCHANGED = "Nothing has changed.";
 
 /** Manages the variables of environments. They are encrypted at rest, and each deployment gets a snapshot when it starts. */
@@ -108,13 +108,13 @@ export class Variables {
     { isSecret, actor }: { readonly isSecret: boolean; readonly actor: string },
   ): Promise<VariableChange> {
     const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
-    if (all.length === 0) throw new RefusedError("invalid", "The file has no lines such as NAME=value.");
+    if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
     const wanted = all.filter(({ name }) => !OWN_VARIABLES.includes(name));
     const own = all.filter(({ name }) => OWN_VARIABLES.includes(name));
     const referring = wanted.filter(({ value }) => /\$\{\w+[^}]*\}/.test(value));
     return withNotes(await this.set(owner, wanted, actor), [
-      ...noteAbout(own, "Left out, because Slipway sets them for each instance"),
-      ...noteAbout(referring, "Taken as written, with no ${…} replaced"),
+      ...noteAbout(own, "Skipped, because Slipway sets them for each instance"),
+      ...noteAbout(referring, "Imported literally, without expanding ${…}"),
     ]);
   }
 
@@ -131,7 +131,10 @@ export class Variables {
       const left =
         location.environment === PRODUCTION ? [] : await variablesOf(change, location.environmentId);
       const inherited = left.filter((row) => row.name === name);
-      return withNotes(done, noteAbout(inherited, "It still gets what is set for all previews"));
+      return withNotes(
+        done,
+        noteAbout(inherited, "This preview still inherits the value set for all previews"),
+      );
     });
   }
 
@@ -244,12 +247,12 @@ function readFile(file: string): ReadonlyMap<string, string> {
 
 function check({ name, value }: NewVariable): void {
   if (!NAME.test(name) || name.length > NAME_CHARACTERS_MAX) {
-    const shown = QUOTABLE.test(name) ? JSON.stringify(name) : "That";
-    throw new RefusedError("invalid", `${shown} cannot be the name of a variable. ${NAME_RULE}`);
+    const shown = QUOTABLE.test(name) ? JSON.stringify(name) : "This";
+    throw new RefusedError("invalid", `${shown} is not a valid variable name. ${NAME_RULE}`);
   }
   if (OWN_VARIABLES.includes(name))
-    throw new RefusedError("invalid", `Slipway itself sets ${name} for each instance.`);
-  if (value.includes("\0")) throw new RefusedError("invalid", `The value of ${name} has a zero byte.`);
+    throw new RefusedError("invalid", `${name} is reserved. Slipway sets it for each instance.`);
+  if (value.includes("\0")) throw new RefusedError("invalid", `The value of ${name} contains a null byte.`);
   if (Buffer.byteLength(value) > VALUE_BYTES_MAX) {
     throw new RefusedError("invalid", `The value of ${name} is longer than ${VALUE_BYTES_MAX} bytes.`);
   }

@@ -37,7 +37,7 @@ export class Watch {
     const enqueue = (work: () => Promise<void>): void => {
       this.#turn = this.#turn
         .then(work)
-        .catch((error: unknown) => onWarning(`Looking for what is left over failed: ${String(error)}`));
+        .catch((error: unknown) => onWarning(`Background cleanup failed: ${String(error)}`));
     };
     this.#timers = [
       setTimeout(() => enqueue(() => restartIncompatible(core)), AFTER_START_MS).unref(),
@@ -177,7 +177,7 @@ export async function endAbandoned(core: Core): Promise<void> {
       UNDER_WAY.includes(status) &&
       (await requestsToStart(database.read, id)).length === 0
     ) {
-      const message = "Its workflow was ended from outside, for example by an operator.";
+      const message = "The deployment's workflow was terminated externally, for example by an operator.";
       await giveUp(core, id, { code: "engine_killed", message });
     }
     await database.change(async (change) => {

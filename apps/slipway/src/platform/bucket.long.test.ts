@@ -48,7 +48,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     writeFileSync(config, JSON.stringify({ store: "s3://slipway/team", ...settings }));
     await restart();
     await running.untilVersion(1);
-    await running.slipway.says(/The store http:\S+ is unreachable: .* What is live stays live/);
+    await running.slipway.says(/The store http:\S+ is unreachable: .* Live versions keep running/);
   });
 
   it("accepts a source at a presigned URL once the store is back, and stores nothing new on disk", async () => {
@@ -72,7 +72,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     const { code, output } = await sendFromAfar(3);
     said.push(output);
     assert.equal(code, 1, output);
-    assert.match(output, /The store http:\S+ refuses the source: \w+\.\n.*credentials/);
+    assert.match(output, /The store http:\S+ rejected the source upload: \w+\.\n.*credentials/);
     renewKeys();
     assert.equal((await sendFromAfar(4)).code, 0);
     await running.untilVersion(4);
@@ -119,7 +119,7 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await store.start();
     const { code, output } = await tryTo("backup", root.file("astray.tar"), "--store", "s3://slipway/other");
     assert.equal(code, 1, output);
-    assert.match(output, /It lacks trees\/\w+\.tar in the bucket of an earlier --store/);
+    assert.match(output, /omits trees\/\w+\.tar in the bucket of an earlier --store/);
   });
 
   it("serves the live version without --store, and reports which versions are in the bucket", async () => {
@@ -128,11 +128,11 @@ describe("Slipway with --store", { skip: s3Program() === undefined && S3_MISSING
     await running.untilVersion(2);
     const refused = await tryTo("promote", idOf(4));
     assert.equal(refused.code, 1);
-    assert.match(refused.output, /are not in the store[^]*the same --store again/);
+    assert.match(refused.output, /is not in the store[^]*with the same --store/);
     assert.equal((await running.visit()).version, 2);
     const backup = await tryTo("backup", root.file("lacking.tar"));
     assert.equal(backup.code, 1);
-    assert.match(backup.output, /It lacks trees\/\w+\.tar in the bucket of an earlier --store/);
+    assert.match(backup.output, /omits trees\/\w+\.tar in the bucket of an earlier --store/);
     await command(data, "promote", idOf(1));
     await running.untilVersion(1);
     await command(data, "deploy", shop);

@@ -45,29 +45,29 @@ describe("the configuration file", () => {
     ]);
     assert.throws(
       () => of({ eu: { namespce: "apps" } }),
-      /line 1: .* no setting "namespce". There is: namespace/,
+      /line 1: .* unknown setting "namespce". Expected: namespace/,
     );
-    assert.throws(() => of({ eu: { namespace: "a/b" } }), /needs a "namespace"/);
-    assert.throws(() => of({ fra: { namespace: "apps" } }), /is a region of this machine/);
+    assert.throws(() => of({ eu: { namespace: "a/b" } }), /"namespace" is required/);
+    assert.throws(() => of({ fra: { namespace: "apps" } }), /is already a local region/);
   });
 
   it("may be empty, and may be missing unless it is specified explicitly", () => {
     using folder = new TemporaryDirectory();
     assert.equal(read("\n").edgePort, 8_000);
     assert.deepEqual(withConfigFile({ data: folder.path }, {}, "/"), {});
-    assert.throws(() => withConfigFile({ config: "own.json" }, {}, folder.path), /There is no .*own\.json/);
+    assert.throws(() => withConfigFile({ config: "own.json" }, {}, folder.path), /own\.json does not exist/);
     writeFileSync(join(folder.path, "own.json"), '{ "edgePort": 81 }');
     assert.equal(withConfigFile({}, { SLIPWAY_CONFIG: "own.json" }, folder.path)["SLIPWAY_EDGE_PORT"], "81");
   });
 
   it("is rejected with the line number of the error, without quoting values", () => {
     for (const [file, reason] of [
-      ['{\n"edge-port": "hunter2" }', /line 2: there is no setting "edge-port"\. Did you mean "edgePort"/],
-      ['{\n\n"edgePort": "hunter2" }', /line 3: "edgePort" has to be a whole number/],
-      ['{ "host": { "a": "hunter2" } }', /line 1: "host" has to be a text/],
-      ['{ "host": "a",\n"host": "hunter2" }', /line 2: "host" is there twice/],
+      ['{\n"edge-port": "hunter2" }', /line 2: unknown setting "edge-port"\. Did you mean "edgePort"/],
+      ['{\n\n"edgePort": "hunter2" }', /line 3: "edgePort" must be an integer/],
+      ['{ "host": { "a": "hunter2" } }', /line 1: "host" must be a string/],
+      ['{ "host": "a",\n"host": "hunter2" }', /line 2: "host" is set twice/],
       ['{ "host": hunter2 }', /not valid JSON: .* line 1, column 11/],
-      ['["hunter2"]', /has to hold an object/],
+      ['["hunter2"]', /must contain an object/],
     ])
       assert.throws(
         () => read(file),

@@ -52,15 +52,15 @@ function variablesIn(path: string): readonly (readonly [variable: string, value:
   const json = jsonIn(path);
   const root = parseTree(json, [], JSON_OPTIONS);
   if (root?.type !== "object")
-    throw new UsageError(`${path} has to hold an object, such as { "edgePort": 80 }.`);
+    throw new UsageError(`${path} must contain an object, such as { "edgePort": 80 }.`);
   const seen = new Set<string>();
   return (root.children ?? []).map(({ offset, children: [key, value] = [] }) => {
     const name = String(key?.value);
     const fault = (reason: string): UsageError =>
       new UsageError(`${path}, line ${lineAt(json, offset)}: ${reason}`);
     const setting = BY_NAME.get(name);
-    if (setting === undefined) throw fault(`there is no setting "${name}". ${wayOut(name)}`);
-    if (seen.has(name)) throw fault(`"${name}" is there twice.`);
+    if (setting === undefined) throw fault(`unknown setting "${name}". ${wayOut(name)}`);
+    if (seen.has(name)) throw fault(`"${name}" is set twice.`);
     seen.add(name);
     if (setting === SETTINGS.kubernetes && value !== undefined) {
       try {
@@ -71,7 +71,7 @@ function variablesIn(path: string): readonly (readonly [variable: string, value:
     }
     const text = textOf(value);
     if (text === undefined || (text !== "" && setting.read(text) === undefined))
-      throw fault(`"${name}" has to be ${setting.expected}.`);
+      throw fault(`"${name}" must be ${setting.expected}.`);
     const isPath = text !== "" && TAKES_PATH.test(setting.flag);
     return [setting.variable, isPath ? resolve(dirname(path), text) : text];
   });
@@ -84,7 +84,7 @@ function jsonIn(path: string): string {
   } catch (error) {
     throw new UsageError(`${path} cannot be read: ${reasonOf(error)}`);
   }
-  if (json === undefined) throw new UsageError(`There is no configuration file ${path}.`);
+  if (json === undefined) throw new UsageError(`The configuration file ${path} does not exist.`);
   if (json.trim() === "") return "{}";
   const fault = jsonFault(json, JSON_OPTIONS);
   if (fault !== undefined) throw new UsageError(`${path} is not valid JSON: ${fault}`);
@@ -100,9 +100,9 @@ function textOf(node: Node | undefined): string | undefined {
 }
 
 function wayOut(name: string): string {
-  if (name === "data") return "Name the data directory with --data or SLIPWAY_DATA.";
+  if (name === "data") return "Set the data directory with --data or SLIPWAY_DATA.";
   const closest = closestName(name, [...BY_NAME.keys()]);
   return closest === undefined
-    ? `The settings are ${[...BY_NAME.keys()].join(", ")}.`
+    ? `Valid settings: ${[...BY_NAME.keys()].join(", ")}.`
     : `Did you mean "${closest}"?`;
 }

@@ -51,7 +51,7 @@ describe("the settings", () => {
     assert.throws(() => edge({ host: "everywhere" }), /--host is "everywhere".*0\.0\.0\.0/);
     assert.throws(() => edge({ trustProxies: "nginx" }), /--trust-proxies: "nginx" is neither/);
     assert.throws(() => edge({ acmeEmail: "ann@shop.example" }), /--tls-port 443/);
-    assert.throws(() => edge({ tlsPort: "443", certificates: "none" }), /There is no folder/);
+    assert.throws(() => edge({ tlsPort: "443", certificates: "none" }), /the directory .* does not exist/);
   });
 
   it("read the secret of an account binding from a file, and never quote it", () => {
@@ -67,10 +67,10 @@ describe("the settings", () => {
     }
     writeFileSync(join(folder.path, "key"), JSON.stringify({ hmacKey }));
     for (const [wrong, reason] of [
-      [given, /key alone/],
-      [{ ...given, acmeEabKeyFile: hmacKey }, /takes a path/],
-      [{ acmeEabId: "ann" }, /needs all of/],
-      [{ ...given, acmeServer: "" }, /needs all of/],
+      [given, /only the HMAC key/],
+      [{ ...given, acmeEabKeyFile: hmacKey }, /Pass a path/],
+      [{ acmeEabId: "ann" }, /requires all of/],
+      [{ ...given, acmeServer: "" }, /requires all of/],
     ] as const) {
       assert.throws(
         () => read(wrong),

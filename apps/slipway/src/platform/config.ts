@@ -98,44 +98,56 @@ const TLS_PORT = whole("--tls-port N", "", { standard: 0, max: PORT_MAX });
 
 /** All settings, keyed by the name that the command-line parser gives each flag. */
 export const SETTINGS = {
-  edgePort: whole("--edge-port N", "for visitors; 0 for any", { standard: 8_000, max: PORT_MAX }),
-  controlPort: whole("--control-port N", "for the dashboard, the API and commands; 0 for any", {
+  edgePort: whole("--edge-port N", "port for application traffic; 0 for any free port", {
+    standard: 8_000,
+    max: PORT_MAX,
+  }),
+  controlPort: whole("--control-port N", "port for the dashboard, API and CLI; 0 for any free port", {
     standard: 7_070,
     max: PORT_MAX,
   }),
   apiHost: text(
     "--api-host ADDRESS",
-    "where dashboard and API may be used from, such as 0.0.0.0 for everywhere; they then ask everybody for a token; default: only this machine, without tokens",
+    "listen address of the dashboard and API, such as 0.0.0.0 for all interfaces; if set, every client needs a token; default: local access only, without tokens",
   ),
   limitedTokens: text(
     "--limited-tokens KIND",
-    'what tokens that are limited to projects may deploy: "all", or "images" to keep their code off this machine; default: all',
+    'what project-limited tokens can deploy: "all", or "images" to prevent their code from running on this machine; default: all',
   ),
-  host: text("--host ADDRESS", "where visitors may come from: 0.0.0.0 for everywhere; default: 127.0.0.1"),
-  tlsPort: text("--tls-port N", "for visitors with https; default: none"),
-  certificates: text("--certificates DIR", "certificates and their private keys, in any files"),
+  host: text(
+    "--host ADDRESS",
+    "listen address for application traffic; 0.0.0.0 for all interfaces; default: 127.0.0.1",
+  ),
+  tlsPort: text("--tls-port N", "port for HTTPS traffic; default: none"),
+  certificates: text(
+    "--certificates DIR",
+    "directory with certificates and their private keys, under any file names",
+  ),
   acmeEmail: text(
     "--acme-email ADDRESS",
     "order missing certificates from Let's Encrypt, and accept its terms",
   ),
-  acmeServer: text("--acme-server URL", "order them from another authority"),
-  acmeEabId: text("--acme-eab-id ID", "key ID for external account binding, if the authority gives you one"),
-  acmeEabKeyFile: text("--acme-eab-key-file FILE", "a file with the secret HMAC key that belongs to it"),
+  acmeServer: text("--acme-server URL", "order certificates from a different certificate authority"),
+  acmeEabId: text(
+    "--acme-eab-id ID",
+    "key ID for external account binding, if the certificate authority issued one",
+  ),
+  acmeEabKeyFile: text("--acme-eab-key-file FILE", "file that contains the secret HMAC key for that key ID"),
   trustProxies: text(
     "--trust-proxies LIST",
-    "proxies that say where visitors come from; default: 127.0.0.0/8,::1",
+    "proxies trusted to report client addresses; default: 127.0.0.0/8,::1",
   ),
   database: text(
     "--database URL",
-    "MySQL or MariaDB for the rows: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
+    "MySQL or MariaDB database: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
   ),
   registry: text(
     "--registry NAME",
-    "where images are kept that Slipway builds, such as registry.example/team; default: in its own registry",
+    "registry for images that Slipway builds, such as registry.example/team; default: the built-in registry",
   ),
   registryAuth: text(
     "--registry-auth FILE",
-    "logins for registries, as docker login writes them; default: ~/.docker/config.json",
+    "registry credentials, as written by docker login; default: ~/.docker/config.json",
   ),
   previewTags: {
     flag: "--preview-tags LIST",
@@ -145,31 +157,31 @@ export const SETTINGS = {
     expected: '"none", or tags separated by commas, in which * matches any characters',
     standard: ALL_TAGS,
   },
-  healthTimeout: whole("--health-timeout S", "seconds in which an instance has to become healthy", {
+  healthTimeout: whole("--health-timeout S", "seconds to wait for an instance to become healthy", {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
   }),
   linger: {
     flag: "--linger S",
     variable: "SLIPWAY_LINGER",
-    help: "seconds for which applications go on when Slipway is gone; default: no limit",
+    help: "seconds that applications keep running without Slipway; default: no limit",
     read: (text: string) => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined),
-    expected: "a whole number from 1 on",
+    expected: "a positive integer",
     standard: undefined,
   },
   regions: {
     flag: "--regions NAMES",
     variable: "SLIPWAY_REGIONS",
-    help: "regions besides fra and iad, with commas between them",
+    help: "comma-separated regions in addition to fra and iad",
     read: (text: string) => {
       const names = text.split(",").map((name) => name.trim());
       const given = names.filter((name) => name !== "");
       return given.every((name) => REGION_NAME.test(name)) ? [...new Set([...REGIONS, ...given])] : undefined;
     },
-    expected: 'names of lower-case letters, digits and hyphens, such as "lhr,syd"',
+    expected: 'a list of names that consist of lowercase letters, digits and hyphens, such as "lhr,syd"',
     standard: REGIONS,
   },
-  instancesMax: whole("--instances-max N", "instances of all applications that may run at a time", {
+  instancesMax: whole("--instances-max N", "maximum number of running instances across all applications", {
     standard: 200,
     max: INSTANCES_MAX_MAX,
   }),
@@ -179,24 +191,24 @@ export const SETTINGS = {
   ),
   storeEndpoint: text(
     "--store-endpoint URL",
-    "address of a store other than AWS's; default: AWS_ENDPOINT_URL",
+    "endpoint of an S3-compatible store other than AWS; default: AWS_ENDPOINT_URL",
   ),
-  storeRegion: text("--store-region NAME", "its region; default: AWS_REGION, or us-east-1"),
+  storeRegion: text("--store-region NAME", "region of the store; default: AWS_REGION, or us-east-1"),
   storeCredentialsFile: text(
     "--store-credentials-file FILE",
-    "like ~/.aws/credentials, read for every request; default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+    "file in the format of ~/.aws/credentials, read for every request; default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
   ),
   containers: text(
     "--containers ADDRESS",
-    "the container engine that runs images: docker, podman, or unix:///path/of/its.sock; default: none",
+    "container engine that runs images: docker, podman, or unix:///path/to/engine.sock; default: none",
   ),
   containerNetwork: text(
     "--container-network NAME",
-    "the engine's network that containers are in, or host for that of this machine; default: bridge",
+    "network for containers, or host to use this machine's network; default: bridge",
   ),
   kubernetes: text(
     "--kubernetes JSON",
-    'regions that are namespaces of clusters: {"eu":{"kubeconfig":"FILE","context":"NAME","namespace":"NAME"}}; default: none',
+    'regions that run in Kubernetes namespaces: {"eu":{"kubeconfig":"FILE","context":"NAME","namespace":"NAME"}}; default: none',
   ),
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
@@ -271,7 +283,7 @@ export function readSetting<Value>(
   if (text === "") return standard;
   const value = parse(text);
   if (value !== undefined) return value;
-  throw new UsageError(`${flag.split(" ")[0]} is "${text}"; it has to be ${expected}.`);
+  throw new UsageError(`${flag.split(" ")[0]} is "${text}", but must be ${expected}.`);
 }
 
 function text(flag: string, help: string): Setting<string | undefined> {
@@ -280,7 +292,7 @@ function text(flag: string, help: string): Setting<string | undefined> {
     variable: variableOf(flag),
     help,
     read: (given) => given.trim() || undefined,
-    expected: "a text",
+    expected: "a string",
     standard: undefined,
   };
 }
@@ -303,7 +315,7 @@ function whole(
       const value = Number(text);
       return Number.isInteger(value) && value >= 0 && value <= max ? value : undefined;
     },
-    expected: `a whole number from 0 to ${max}`,
+    expected: `an integer from 0 to ${max}`,
     standard,
   };
 }
@@ -324,7 +336,7 @@ export function readRowsConfig(given: GivenSettings, environment: Environment, c
 
 function limitedTokensOf(given = "all"): Config["limitedTokens"] {
   if (given === "all" || given === "images") return given;
-  throw new UsageError(`--limited-tokens is "${given}"; it has to be "all" or "images".`);
+  throw new UsageError(`--limited-tokens is "${given}", but must be "all" or "images".`);
 }
 
 /** Reads the bucket settings. Error messages never quote the input, which may be a misplaced key. */
@@ -336,16 +348,18 @@ function bucketConfig(
   const file = given("storeCredentialsFile");
   if (address === undefined) {
     if ((endpoint ?? region ?? file) === undefined) return undefined;
-    throw new UsageError("The settings of a store need its bucket: --store s3://bucket/prefix");
+    throw new UsageError("The store settings require a bucket: --store s3://bucket/prefix");
   }
   if (!/^s3:\/\/[\w.-]+(?:\/+\w[\w.-]*)*\/*$/.test(address)) {
     throw new UsageError(
-      "--store has to be like s3://bucket/prefix, of letters, digits, dots and hyphens, without credentials.\n" +
-        "The address of a store other than AWS's goes into --store-endpoint.",
+      "--store must have the form s3://bucket/prefix, with only letters, digits, dots and hyphens, and no credentials.\n" +
+        "For a store other than AWS, set its address with --store-endpoint.",
     );
   }
   if (file !== undefined && !existsSync(resolve(from, file)))
-    throw new UsageError("--store-credentials-file names no file. It takes a path, not the key itself.");
+    throw new UsageError(
+      "--store-credentials-file: the file does not exist. Pass a path, not the key itself.",
+    );
   return {
     address,
     ...(endpoint === undefined ? {} : { endpoint }),
@@ -360,12 +374,13 @@ function containersOf(
 ): ContainerSettings | undefined {
   const [address, network] = [given("containers"), given("containerNetwork")];
   if (address === undefined && network === undefined) return undefined;
-  if (address === undefined) throw new UsageError("--container-network needs an engine: --containers docker");
+  if (address === undefined)
+    throw new UsageError("--container-network requires a container engine: --containers docker");
   const socket = containerSocket(address, environment);
   // The message omits the address, because a URL may contain a password.
   if (socket === undefined)
     throw new UsageError(
-      "--containers has to be docker, podman, or a socket of this machine: unix:///path/of/its.sock",
+      "--containers must be docker, podman, or a local socket: unix:///path/to/engine.sock",
     );
   return { socket, network: network ?? "bridge" };
 }
@@ -374,7 +389,7 @@ function clustersOf(json: string | undefined, local: readonly string[], from: st
   try {
     const clusters = json === undefined ? [] : readClusters(parse(json), from);
     const taken = clusters.find(({ name }) => local.includes(name));
-    if (taken !== undefined) throw new Error(`names "${taken.name}", which is a region of this machine`);
+    if (taken !== undefined) throw new Error(`defines "${taken.name}", which is already a local region`);
     return clusters;
   } catch (error) {
     throw new UsageError(`--kubernetes ${reasonOf(error)}.`);
@@ -391,14 +406,14 @@ type EdgeSetting =
 function edgeConfig(given: (name: EdgeSetting) => string | undefined, from: string): EdgeConfig {
   const host = given("host") ?? FRONT_DEFAULTS.host;
   if (isIP(host) === 0)
-    throw new UsageError(`--host is "${host}"; it has to be an IP address, such as 0.0.0.0.`);
+    throw new UsageError(`--host is "${host}", but must be an IP address, such as 0.0.0.0.`);
   const tlsPort = given("tlsPort");
   const [certificates, email] = [given("certificates"), given("acmeEmail")];
   if (tlsPort === undefined && (certificates ?? email) !== undefined)
-    throw new UsageError("Certificates are for https, which needs a port: --tls-port 443");
+    throw new UsageError("Certificates require an HTTPS port: --tls-port 443");
   const certificateFolder = certificates && resolve(from, certificates);
   if (certificateFolder !== undefined && !existsSync(certificateFolder))
-    throw new UsageError(`There is no folder ${certificateFolder} for --certificates.`);
+    throw new UsageError(`--certificates: the directory ${certificateFolder} does not exist.`);
   const proxies = given("trustProxies");
   const trustedProxies = proxies === undefined ? FRONT_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
   try {
@@ -420,12 +435,12 @@ function authorityOf(
   from: string,
 ): AuthoritySettings | undefined {
   const server = given("acmeServer") ?? LETS_ENCRYPT;
-  if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}"; it has to be a URL.`);
+  if (!URL.canParse(server)) throw new UsageError(`--acme-server is "${server}", but must be a URL.`);
   const [email, kid, file] = [given("acmeEmail"), given("acmeEabId"), given("acmeEabKeyFile")];
   if (kid === undefined && file === undefined) return email === undefined ? undefined : { server, email };
   if (kid === undefined || file === undefined || email === undefined || given("acmeServer") === undefined) {
     const flags = "--acme-server, --acme-email, --acme-eab-id and --acme-eab-key-file";
-    throw new UsageError(`An external account binding needs all of ${flags}.`);
+    throw new UsageError(`External account binding requires all of ${flags}.`);
   }
   return { server, email, binding: { kid, hmacKey: hmacKeyIn(resolve(from, file)) } };
 }
@@ -439,12 +454,10 @@ function hmacKeyIn(path: string): string {
     // Report this as a missing file.
   }
   if (key === undefined)
-    throw new UsageError(
-      "--acme-eab-key-file names no file that can be read. It takes a path, not the key itself.",
-    );
+    throw new UsageError("--acme-eab-key-file: the file cannot be read. Pass a path, not the key itself.");
   if (!/^[\w+/-]{2,}={0,2}$/.test(key))
     throw new UsageError(
-      "The file of --acme-eab-key-file has to hold the HMAC key alone: one line of Base64.",
+      "--acme-eab-key-file: the file must contain only the HMAC key, as one line of Base64.",
     );
   return key;
 }
@@ -457,12 +470,12 @@ function registryConfig(
   const [registry, file] = [given("registry")?.replace(/\/$/, ""), given("registryAuth")];
   if (registry !== undefined && !isRegistryPath(registry))
     throw new UsageError(
-      "--registry has to be a host, with a path or without, such as registry.example/team. Logins go into --registry-auth.",
+      "--registry must be a host with an optional path, such as registry.example/team. Set credentials with --registry-auth.",
     );
   const registryAuth = file && resolve(from, file);
   if (registryAuth !== undefined && !existsSync(registryAuth))
     throw new UsageError(
-      "--registry-auth names no file. It takes the path of a config.json, not the login itself.",
+      "--registry-auth: the file does not exist. Pass the path of a config.json, not the credentials.",
     );
   return { registry, registryAuth };
 }

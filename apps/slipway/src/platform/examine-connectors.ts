@@ -28,14 +28,14 @@ export function examineConnectors(config: Config): Promise<readonly Finding[]> {
       examine("store", async () => {
         const { bucket, prefix } = bucketOf(store, environment);
         await bucket.list(`${prefix}${NAME}/`);
-        return `${store.address} can be read`;
+        return `${store.address} is readable`;
       }),
     registry === undefined ? undefined : examine("registry", () => askRegistry(registry, config)),
     containers &&
       examine("containers", async () => {
         const engine = new ContainerEngine(containers.socket);
         const answer = await engine.call<{ Version: string }>("GET", "/version", { silenceMs: SILENCE_MS });
-        return `${containers.socket} answers, version ${answer.Version}`;
+        return `${containers.socket} is reachable, version ${answer.Version}`;
       }),
     ...config.kubernetes.map((cluster) =>
       examine(`region ${cluster.name}`, async () => {
@@ -58,7 +58,7 @@ async function askRegistry(name: string, { registryAuth, environment }: Config):
     silenceMs: SILENCE_MS,
   });
   await session.ask("manifests/latest");
-  return `${name} can be read`;
+  return `${name} is readable`;
 }
 
 function examine(subject: string, ask: () => Promise<string>): Promise<Finding> {

@@ -71,7 +71,7 @@ describe("images", { skip }, () => {
 
   async function serve(data, ...flags) {
     const slipway = data.start("serve", ...podman.flags, ...flags);
-    const [, port] = await slipway.says(/visitors on port (\d+)/);
+    const [, port] = await slipway.says(/traffic on port (\d+)/);
     const version = async (label) =>
       (await fetchPage(Number(port), `${label}.localhost`, "/?tell=$VERSION")).body;
     const serves = (label, wanted) =>
@@ -85,7 +85,7 @@ describe("images", { skip }, () => {
   it("are pushed by podman, buildah and skopeo with a token, and are restored from a backup", async () => {
     await using data = new TestData();
     const { slipway, serves, host } = await serve(data, "--api-host", "127.0.0.1");
-    const [, token] = await slipway.says(/only this once: (\S+)/);
+    const [, token] = await slipway.says(/only once\): (\S+)/);
     await assert.rejects(
       run("podman", "push", PLAIN, "one", `${host}/shop`),
       /unauthorized|authentication required/i,
@@ -140,7 +140,7 @@ describe("images", { skip }, () => {
     await registry.kill();
     const { slipway, serves } = await serve(data, "--registry-auth", registry.authFile);
     const deploying = command(data, "deploy", root, "--image", image);
-    await slipway.says(/cannot be reached: ECONNREFUSED/);
+    await slipway.says(/is unreachable: ECONNREFUSED/);
     await registry.start();
     assert.match(await deploying, /team\/api@sha256:[0-9a-f]{64}[^]*say=migrated/);
     await publish("two");
@@ -172,7 +172,7 @@ describe("images", { skip }, () => {
     await push({ dockerfile: false });
     await serves("moved", "plain");
     await push({}).catch(() => undefined);
-    await slipway.says(/has written files to its folder.*: rows/);
+    await slipway.says(/has written files to its working directory.*: rows/);
     await push({ keepsFiles: false });
     await serves("moved", "moved");
     await slipway.terminate();

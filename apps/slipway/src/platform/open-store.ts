@@ -48,7 +48,8 @@ export async function openStores(
   const stores = { blobs, store, ownUploads, closeStore, isPartial: hasUsedBucket(directory) };
   if (place === undefined) return { ...stores, objects: ownUploads };
   store.deleteUnheld().catch((error: unknown) => {
-    if (!closing.signal.aborted) onWarning(`${reasonOf(error)} What is live stays live; deployments wait.`);
+    if (!closing.signal.aborted)
+      onWarning(`${reasonOf(error)} Live versions keep running. New deployments wait for the store.`);
   });
   return { ...stores, objects: new BucketObjects(place, ownUploads, Date.now) };
 }
@@ -69,7 +70,7 @@ export async function openBlobs(
   const { own, inherited, isNew } = await bucketNames(directory);
   if (isNew && inherited.length > 0) {
     onWarning?.(
-      `This data directory is a copy. It writes under the new name ${own} in ${address}, and only reads what is under ${inherited.join(", ")}.`,
+      `This data directory is a copy. It writes under the new prefix ${own} in ${address}, and treats ${inherited.join(", ")} as read-only.`,
     );
   }
   const prefixOf = (name: string): string => `${opened.prefix}${name}/`;

@@ -82,12 +82,14 @@ export class Platform extends Operations {
     core.certificates?.onChange((hosts) => {
       this.domains
         .certificatesChanged(hosts)
-        .catch((error: unknown) => onWarning(`News of certificates were not noted: ${String(error)}`));
+        .catch((error: unknown) => onWarning(`Could not record certificate changes: ${String(error)}`));
     });
     core.edge.onWanted((_, deployment) => {
       this.environments
         .wakeForVisitor(deployment)
-        .catch((error: unknown) => onWarning(`A visitor cannot be served: ${String(error)}`));
+        .catch((error: unknown) =>
+          onWarning(`Could not start a version for an incoming request: ${String(error)}`),
+        );
     });
   }
 

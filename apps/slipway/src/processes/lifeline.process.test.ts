@@ -80,7 +80,7 @@ it("a program that cannot start is an error, and a damaged file means no process
   using folder = new TemporaryDirectory();
   const file = join(folder.path, "line");
   const program = { args: [], file, directory: folder.path, environment: {}, stdio: "ignore" } as const;
-  await assert.rejects(startHeld({ ...program, module: join(folder.path, "none.js") }), /exit code 1/);
+  await assert.rejects(startHeld({ ...program, module: join(folder.path, "none.js") }), /exited with code 1/);
   writeFileSync(file, "");
   assert.equal(await holdAgain(file), undefined);
 });

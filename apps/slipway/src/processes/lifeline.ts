@@ -175,7 +175,7 @@ export async function startHeld(program: HeldProgram): Promise<Socket> {
   for (;;) {
     const holder = await connectTo(socket);
     if (typeof holder !== "string") return holder;
-    if (performance.now() > deadline) failure ??= `it took more than ${START_MS_MAX / 1_000} s`;
+    if (performance.now() > deadline) failure ??= `timed out after ${START_MS_MAX / 1_000} s`;
     if (failure !== undefined) {
       removeSocket(socket);
       throw new Error(`${module} could not be started: ${failure}.`);
@@ -197,7 +197,7 @@ function launch(
     windowsHide: true,
   });
   child.once("error", (error) => fail(error.message));
-  child.once("exit", (code, signal) => fail(`it ended with ${signal ?? `exit code ${code}`}`));
+  child.once("exit", (code, signal) => fail(`it exited with ${signal ?? `code ${code}`}`));
   child.unref();
 }
 
@@ -221,7 +221,7 @@ export async function holdAgain(file: string): Promise<Socket | undefined> {
   // A process that dies while the connection is pending resets it. The next attempt shows whether it is gone.
   if (holder === "ECONNRESET") holder = await connectTo(socket);
   if (typeof holder !== "string") return holder;
-  if (!GONE.has(holder)) throw new Error(`The process at ${socket} could not be reached: ${holder}.`);
+  if (!GONE.has(holder)) throw new Error(`The process at ${socket} is unreachable: ${holder}.`);
   removeSocket(socket); // The process was killed and could not remove its socket.
   return undefined;
 }

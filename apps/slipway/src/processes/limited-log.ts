@@ -57,7 +57,7 @@ export class LimitedLog {
     try {
       this.#file ??= this.#open();
       if (this.#lost > 0) {
-        const note = `${OWN_LINE}${this.#lost} bytes of output could not be written here\n`;
+        const note = `${OWN_LINE}${this.#lost} bytes of output could not be written to this log\n`;
         this.#size += writeSync(this.#file, note);
         this.#lost = 0;
       }

@@ -93,9 +93,9 @@ export function signalGroup(leader: number | undefined, signal: NodeJS.Signals):
 export function endOf(exitCode: number | null, signal: NodeJS.Signals | null): ProgramEnd {
   const code = exitCode ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]);
   const name = Object.entries(constants.signals).find(([, number]) => SIGNALLED + number === code)?.[0];
-  if (name === undefined) return { code, reason: `its process ended with exit code ${code}` };
-  const cause = name === "SIGKILL" ? ", as the system does when memory runs out" : "";
-  return { code, reason: `its process was ended by ${name}${cause}` };
+  if (name === undefined) return { code, reason: `its process exited with code ${code}` };
+  const cause = name === "SIGKILL" ? ", possibly because the system ran out of memory" : "";
+  return { code, reason: `its process was terminated by ${name}${cause}` };
 }
 
 export async function within(ms: number, wait: Promise<void>): Promise<void> {

@@ -73,7 +73,7 @@ it("a port that cannot be used is reported", async () => {
   const { port: taken } = application.address() as AddressInfo;
   const { port } = await open("1", taken);
   assert.notEqual(port, taken);
-  assert.match(warnings.join(), new RegExp(`Port ${taken} cannot be used: .* served on ${port}\\.`));
+  assert.match(warnings.join(), new RegExp(`Port ${taken} cannot be used: .* served on port ${port}\\.`));
 });
 
 it("an edge proxy that dies is restarted on the same port with the same state", async () => {
@@ -82,7 +82,7 @@ it("an edge proxy that dies is restarted on the same port with the same state", 
   process.kill(pid, "SIGKILL");
   await until(() => front.pid !== pid);
   await until(async () => (await fetchPage(port, HOST).catch(() => undefined))?.body === "ahoy");
-  assert.match(warnings.join(), /started again/);
+  assert.match(warnings.join(), /being restarted/);
   const { signal } = new AbortController();
   await edge.whenDrained("shop-1", signal);
 });

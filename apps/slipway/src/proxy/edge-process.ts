@@ -126,7 +126,7 @@ export class EdgeProcess implements Front {
       else this.#hear(report);
     });
     connection.once("close", () => {
-      for (const awaited of [held, listening]) awaited.reject(new Error("it has ended"));
+      for (const awaited of [held, listening]) awaited.reject(new Error("the process exited"));
       if (isServing) void this.#connectAgain(settings);
     });
     for (const { promise } of [held, listening]) promise.catch(() => undefined); // They may reject before they are awaited.
@@ -151,19 +151,21 @@ export class EdgeProcess implements Front {
   /** Warns if the port has changed. Clients expect the requested port or the one that they used before. */
   #warnOfOthers(wanted = 0, before = wanted, present = before): void {
     if (before === 0 || before === present) return;
-    const reason = "another program has it, or it needs more rights";
-    this.#options.onWarning(`Port ${before} cannot be used: ${reason}. Visitors are served on ${present}.`);
+    const reason = "it is in use or requires more privileges";
+    this.#options.onWarning(
+      `Port ${before} cannot be used: ${reason}. Traffic is served on port ${present}.`,
+    );
   }
 
   async #connectAgain(settings: FrontSettings): Promise<void> {
     if (this.#isClosed) return;
-    this.#options.onWarning("The edge's process has ended, and is started again.");
+    this.#options.onWarning("The edge proxy exited and is being restarted.");
     for (let pause = BACKOFF_MS; !this.#isClosed; pause = Math.min(2 * pause, BACKOFF_MS_MAX)) {
       try {
         await this.#connect(settings);
         return;
       } catch (error) {
-        this.#options.onWarning(`The edge could not be started: ${String(error)}`);
+        this.#options.onWarning(`The edge proxy could not be started: ${String(error)}`);
         await delay(pause);
       }
     }

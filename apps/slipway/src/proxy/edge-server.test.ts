@@ -76,15 +76,15 @@ describe("the edge proxy", () => {
     const down = await fetchPage(port, HOST);
     assert.equal(down.status, 503);
     assert.equal(down.headers["x-slipway-error"], "no_healthy_instance");
-    assert.match(down.body, /no instance of it is healthy \(fra: restarting\)/);
+    assert.match(down.body, /has no healthy instances \(fra: restarting\)/);
 
     const broken = { deployment: "shop-2", status: "restarting", address: undefined } as const;
-    fra.become({ ...broken, trouble: { kind: "start", reason: "its process ended with exit code 1" } });
+    fra.become({ ...broken, trouble: { kind: "start", reason: "its process exited with code 1" } });
     route("shop-2", 2);
     const { status, headers, body } = await fetchPage(port, HOST);
     assert.equal(status, 503);
     assert.equal(headers["x-slipway-error"], "does_not_start");
-    assert.match(body, /The application at shop\.localhost does not start\./);
+    assert.match(body, /The application at shop\.localhost failed to start\./);
     // The other region may still become healthy.
     iad.become({ ...broken, status: "starting" });
     assert.equal((await fetchPage(port, HOST)).headers["x-slipway-error"], "starting");
@@ -165,7 +165,7 @@ describe("the edge proxy", () => {
     route("shop-1", 1);
     const { status, body } = await post("/order", "one boat");
     assert.equal(status, 502);
-    assert.match(body, /broke off without an answer/);
+    assert.match(body, /did not return a valid response/);
     assert.equal(orders, 1);
   });
 
@@ -266,7 +266,10 @@ describe("the edge proxy", () => {
     assert.deepEqual(await edge.visit(HOST, signal), { status: 418, deployment: "shop-1" });
     assert.equal(edge.lastVisit(HOST), undefined, "nobody from outside has come");
     fra.clear();
-    await assert.rejects(edge.visit(HOST, signal), /no instance answered for shop\.localhost \(nothing runs/);
+    await assert.rejects(
+      edge.visit(HOST, signal),
+      /no instance responded for shop\.localhost \(no instances are running/,
+    );
   });
 
   it("supports internal requests to another path", async () => {

@@ -114,7 +114,7 @@ export class EdgeServer implements Edge {
         else
           reject(
             new Error(
-              `no instance answered for ${host} (${this.#statesOf(deployment ?? this.#routes.get(host)?.deployment)})`,
+              `no instance responded for ${host} (${this.#statesOf(deployment ?? this.#routes.get(host)?.deployment)})`,
             ),
           );
       });
@@ -196,6 +196,6 @@ export class EdgeServer implements Edge {
 
   #statesOf(deployment: string | undefined): string {
     const states = deployment === undefined ? undefined : targetsOf(this.#regions).get(deployment)?.states;
-    return states ?? "nothing runs";
+    return states ?? "no instances are running";
   }
 }

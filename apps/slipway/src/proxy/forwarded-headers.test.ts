@@ -37,7 +37,7 @@ describe("headers at the edge proxy", () => {
       response.setHeader("Policy", "p".repeat(70_000)).end();
     });
     for (const request of [GET, UPGRADE])
-      assert.match(await harness.talk(request), /^HTTP\/1\.1 502 [^]*headers have more than 64 KiB/);
+      assert.match(await harness.talk(request), /^HTTP\/1\.1 502 [^]*headers exceed 64 KiB/);
     assert.equal(requests, 2);
   });
 

@@ -55,7 +55,7 @@ it("a grpc-go service is deployed, called and replaced", async (t) => {
       await calling.says(/calling/);
       configure({ keepsFiles, start: "HEALTH=SERVING ./program" });
       await said(slipway("deploy", app.path));
-      assert.match(await said(calling.ended), /stream Unavailable Slipway: The server changes/);
+      assert.match(await said(calling.ended), /stream Unavailable Slipway: The server is being replaced/);
     });
   }
 
@@ -72,7 +72,7 @@ it("a grpc-go service is deployed, called and replaced", async (t) => {
     configure({ keepsFiles: false, start: "HEALTH=NOT_SERVING ./program" });
     const { code, stdout, stderr } = await slipway("deploy", app.path);
     assert.notEqual(code, 0);
-    assert.match(stdout + stderr, /health check with 503/);
+    assert.match(stdout + stderr, /health check.* returned 503/);
     assert.equal(await said(client("once").ended), before);
   });
 });

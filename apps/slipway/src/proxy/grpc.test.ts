@@ -225,7 +225,7 @@ describe("an HTTP/2 application", () => {
       return `${fields["grpc-status"]} ${fields["x-slipway-error"]} ${fields["grpc-message"]}`;
     };
     assert.match(await statusOf({ ":authority": "a.localhost" }), /^12 unknown_host Slipway: Nothing is/);
-    assert.match(await statusOf({ ":authority": "127.0.0.1" }), /^12 index .* as the authority/);
+    assert.match(await statusOf({ ":authority": "127.0.0.1" }), /^12 index .* Set the authority/);
     await serve("shop-1", (stream) => stream.session.destroy());
     assert.match(await statusOf(), /^14 instance_failed .* may have been processed/);
     harness.edge.route(HOST, { deployment: "shop-1", version: 2, state: "offline", reason: "100% zu spät" });

@@ -67,8 +67,9 @@ export function statusHeaders(status: number, message: string): Record<string, s
 /** Converts an edge page to a gRPC status. */
 export function pageAsStatus({ code, text, hint }: EdgePage): Record<string, string> {
   const own: Partial<Record<EdgePage["code"], string>> = {
-    index: "The call names no application. Give its host name as the authority, such as shop.localhost.",
-    https_required: "This host name is served with TLS only.",
+    index:
+      "The call does not specify an application. Set the authority to its host name, such as shop.localhost.",
+    https_required: "This host name requires TLS.",
   };
   const message = own[code] ?? (hint === undefined ? text : `${text} ${hint}`);
   return { ...statusHeaders(STATUSES[code] ?? UNAVAILABLE, `Slipway: ${message}`), "x-slipway-error": code };

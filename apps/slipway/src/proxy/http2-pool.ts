@@ -56,7 +56,7 @@ export class Http2Pool {
       if (!hasRoom(connection)) {
         if (connection.uses > 0) continue;
         connection.session.close();
-        throw new Error("it takes no requests");
+        throw new Error("it does not accept requests");
       }
       connection.open += 1;
       connection.uses += 1;
@@ -92,7 +92,7 @@ export class Http2Pool {
       settings: { enablePush: false, initialWindowSize: ANSWER_WINDOW },
       maxSessionMemory: MEMORY_MB_MAX,
     });
-    const giveUp = (): void => void socket.destroy(new Error("no connection in time"));
+    const giveUp = (): void => void socket.destroy(new Error("the connection timed out"));
     let patience = setTimeout(giveUp, CONNECT_MS_MAX);
     session.once("connect", () => {
       clearTimeout(patience);

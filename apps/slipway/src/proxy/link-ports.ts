@@ -59,7 +59,9 @@ export class LinkPorts {
       }
       if (tries === TRIES_MAX) {
         const host = this.hostAt(port);
-        this.#options.onProblem(`Another program has port ${port}: applications cannot reach ${host} there.`);
+        this.#options.onProblem(
+          `Port ${port} is in use by another program, so applications cannot reach ${host} on it.`,
+        );
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
     }

@@ -15,25 +15,25 @@ export function unknownHost(host: string, links: readonly string[]): EdgePage {
   return {
     status: NOT_FOUND,
     code: "unknown_host",
-    title: "Nothing here",
+    title: "Not found",
     text: `Nothing is deployed at ${host}.`,
-    hint: "Check the address. If it is yours, deploy an application to it, or add it to a project's domains.",
+    hint: "Check the address. If you own it, deploy an application to it or add it to a project's domains.",
     links,
   };
 }
 
 export function index(links: readonly string[]): EdgePage {
-  const text = links.length === 0 ? "Nothing is deployed yet." : "What is deployed here:";
+  const text = links.length === 0 ? "Nothing is deployed yet." : "Deployed applications:";
   return { status: 200, code: "index", title: "Slipway", text, links };
 }
 
-export function offline(host: string, reason = `${host} has been switched off.`): EdgePage {
+export function offline(host: string, reason = `${host} has been stopped.`): EdgePage {
   return {
     status: UNAVAILABLE,
     code: "offline",
     title: `${host} is offline`,
     text: reason,
-    hint: "If it is yours, Slipway can bring it back.",
+    hint: "If you own this application, you can start it again in Slipway.",
   };
 }
 
@@ -41,9 +41,9 @@ export function heldTooLong(host: string): EdgePage {
   return {
     status: UNAVAILABLE,
     code: "held_too_long",
-    title: "Just a moment",
-    text: `${host} is being updated, and that takes longer than usual.`,
-    hint: "Try again in a few seconds. Nothing that you sent has been processed.",
+    title: "Update in progress",
+    text: `${host} is being updated, and the update is taking longer than usual.`,
+    hint: "Try again in a few seconds. Your request was not processed.",
     retryAfterS: RETRY_S,
   };
 }
@@ -54,13 +54,13 @@ export function noInstance(host: string, deployment: string, states: string | un
   return {
     status: UNAVAILABLE,
     code: isStarting ? "starting" : "no_healthy_instance",
-    title: isStarting ? "Starting" : "Not available",
+    title: isStarting ? "Starting" : "Service unavailable",
     text: isStarting
-      ? `${host} is starting (${deployment}; ${states ?? "nothing runs yet"}).`
-      : `${host} leads to ${deployment}, and no instance of it is healthy (${states}).`,
+      ? `${host} is starting (${deployment}; ${states ?? "no instances are running yet"}).`
+      : `${host} is routed to ${deployment}, which has no healthy instances (${states}).`,
     hint: isStarting
       ? "Try again in a few seconds."
-      : "Try again in a few seconds. If it is yours, its log says why it does not answer.",
+      : "Try again in a few seconds. If you own this application, check its logs.",
     retryAfterS: RETRY_S,
   };
 }
@@ -70,9 +70,9 @@ export function broken(host: string): EdgePage {
   return {
     status: UNAVAILABLE,
     code: "does_not_start",
-    title: "Not available",
-    text: `The application at ${host} does not start.`,
-    hint: "If it is yours, Slipway's dashboard says why, and so does its log.",
+    title: "Service unavailable",
+    text: `The application at ${host} failed to start.`,
+    hint: "If you own this application, check the Slipway dashboard or the application's logs.",
     retryAfterS: BROKEN_RETRY_S,
   };
 }
@@ -83,17 +83,17 @@ export function instanceFailed(deployment: string, region: string, reason: strin
     return {
       status: GATEWAY_TIMEOUT,
       code: "instance_timeout",
-      title: "No answer in time",
-      text: `The instance of ${deployment} in ${region} said nothing for ${SILENCE_MS_MAX / 1_000} s.`,
-      hint: "What you sent may have been processed. Look before you send it again.",
+      title: "Gateway timeout",
+      text: `The instance of ${deployment} in ${region} did not respond within ${SILENCE_MS_MAX / 1_000} s.`,
+      hint: "Your request may have been processed. Check before you retry it.",
     };
   }
   return {
     status: BAD_GATEWAY,
     code: "instance_failed",
-    title: "The connection broke",
-    text: `The instance of ${deployment} in ${region} broke off without an answer (${reason}).`,
-    hint: "What you sent may have been processed. Look before you send it again.",
+    title: "Bad gateway",
+    text: `The instance of ${deployment} in ${region} did not return a valid response (${reason}).`,
+    hint: "Your request may have been processed. Check before you retry it.",
   };
 }
 
@@ -101,9 +101,9 @@ export function uploadStalled(): EdgePage {
   return {
     status: TOO_SLOW,
     code: "upload_stalled",
-    title: "The upload stopped",
-    text: `Nothing more of the request arrived for ${SILENCE_MS_MAX / 1_000} s.`,
-    hint: "Check your connection, and send it again.",
+    title: "Upload timed out",
+    text: `No request data was received for ${SILENCE_MS_MAX / 1_000} s.`,
+    hint: "Check your connection and try again.",
   };
 }
 
@@ -112,7 +112,7 @@ export function httpsRequired(location: string): EdgePage {
     status: FOUND_ELSEWHERE,
     code: "https_required",
     title: "Moved",
-    text: "This page is at an address that begins with https.",
+    text: "This page is available only over HTTPS.",
     links: [location],
     location,
   };

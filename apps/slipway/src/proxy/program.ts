@@ -38,7 +38,7 @@ const complain = (message: string): void => {
 };
 // An error in one request must not abort all the others.
 process.on("uncaughtException", (error) =>
-  complain(`The edge goes on after a defect: ${error.stack ?? error.message}`),
+  complain(`The edge proxy recovered from an internal error: ${error.stack ?? error.message}`),
 );
 
 const front = new VisitorServer(complain);

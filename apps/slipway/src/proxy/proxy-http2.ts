@@ -24,7 +24,7 @@ const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = co
  */
 const STREAM_MS = 1_000;
 const OVER: Outcome = { kind: "over" };
-const TOO_LATE = "Slipway: The deadline has passed.";
+const TOO_LATE = "Slipway: The deadline was exceeded.";
 const UNSENT: Outcome = {
   kind: "failed",
   reason: "it closed the connection",
@@ -201,7 +201,8 @@ class Http2Exchange {
       this.#state = "closing";
       await stop(withinMs);
       if (response.destroyed) return;
-      if (this.#isGrpcAnswer) this.#endWith(grpc.UNAVAILABLE, "Slipway: The server changes. Call again.");
+      if (this.#isGrpcAnswer)
+        this.#endWith(grpc.UNAVAILABLE, "Slipway: The server is being replaced. Retry the call.");
       else if (hasLength) response.destroy(new Error("closed"));
       else end(response);
       this.#leaveInstance();
@@ -222,7 +223,7 @@ class Http2Exchange {
     if (trailers !== undefined) this.#passTrailers(trailers);
     else if (this.#isGrpcAnswer && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
     else if (this.#isGrpcAnswer)
-      this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance broke off (${this.#why()}).`);
+      this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance aborted the call (${this.#why()}).`);
     else if (isBroken) response.destroy(new Error(this.#why()));
     else end(response);
     this.#leaveInstance();

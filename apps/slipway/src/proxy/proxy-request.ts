@@ -65,8 +65,7 @@ export function causeOf({
   code = "",
   message,
 }: NodeJS.ErrnoException): [reason: string, isBrokenOff: boolean] {
-  if (code === "HPE_HEADER_OVERFLOW")
-    return [`its headers have more than ${HEADERS_BYTES_MAX / 1_024} KiB`, false];
+  if (code === "HPE_HEADER_OVERFLOW") return [`its headers exceed ${HEADERS_BYTES_MAX / 1_024} KiB`, false];
   return [message, !code.startsWith("HPE_")];
 }
 
@@ -104,14 +103,14 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
     outgoing.on("information", (information) => passHints(information, exchange));
     outgoing.once("upgrade", (_, socket) => {
       socket.destroy();
-      fail("it changed to another protocol, which nobody had asked for");
+      fail("it switched protocols without an upgrade request");
     });
     outgoing.once("response", (incoming) => {
       outgoing.setTimeout(0);
       incoming.on("error", () => undefined); // "close" follows.
       const { statusCode = 0 } = incoming;
       // Node parses some status codes that it cannot write.
-      if (statusCode < FINAL_STATUS_MIN) return fail(`its status was ${statusCode}`);
+      if (statusCode < FINAL_STATUS_MIN) return fail(`it returned status ${statusCode}`);
       onHead(statusCode);
       try {
         // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
@@ -192,7 +191,10 @@ export function passHints(
 export function whenConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
   outgoing.once("socket", (socket) => {
     if (!socket.connecting) return send();
-    const patience = setTimeout(() => outgoing.destroy(new Error("no connection in time")), CONNECT_MS_MAX);
+    const patience = setTimeout(
+      () => outgoing.destroy(new Error("the connection timed out")),
+      CONNECT_MS_MAX,
+    );
     socket.once("connect", send);
     for (const event of ["connect", "close"]) socket.once(event, () => clearTimeout(patience));
   });

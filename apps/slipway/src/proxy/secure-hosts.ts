@@ -13,7 +13,7 @@ export class SecureHosts {
       try {
         contexts.set(host.toLowerCase(), createSecureContext({ cert: certificate, key }));
       } catch (error) {
-        onProblem(`The certificate of ${host} cannot be used: ${String(error)}`);
+        onProblem(`The certificate for ${host} cannot be used: ${String(error)}`);
       }
     }
     this.#contexts = contexts;

@@ -28,7 +28,7 @@ export class FileSecrets implements Secrets {
     const key = readKey(path) ?? createKey(path);
     if (key.length === KEY_BYTES) return new FileSecrets(key);
     throw new Error(
-      `${path} is not a key: it has ${key.length} bytes instead of ${KEY_BYTES}. Restore it from a backup.`,
+      `${path} is not a valid key: it has ${key.length} bytes instead of ${KEY_BYTES}. Restore it from a backup.`,
     );
   }
 
@@ -47,7 +47,7 @@ export class FileSecrets implements Secrets {
   open(sealed: string, context: string): string {
     try {
       const [form, body = ""] = sealed.split(":");
-      if (form !== FORM) throw new Error(`the form "${form}" is not known`);
+      if (form !== FORM) throw new Error(`unknown format "${form}"`);
       const bytes = Buffer.from(body, "base64");
       const nonce = bytes.subarray(0, NONCE_BYTES);
       const decipher = createDecipheriv(CIPHER, this.#key, nonce).setAAD(Buffer.from(context));
@@ -56,7 +56,7 @@ export class FileSecrets implements Secrets {
       return text + decipher.final("utf8");
     } catch (error) {
       throw new TerminalError(
-        "The variables cannot be decrypted: secrets.key is not the key that sealed them.",
+        "The variables cannot be decrypted: secrets.key is not the key that encrypted them.",
         {
           code: "secret_decrypt_failed",
           status: 500,

@@ -156,8 +156,8 @@ export class LocalSources implements Uploads {
 
 function requireSame(arrived: ObjectFacts, announced: ObjectFacts): void {
   if (arrived.bytes === announced.bytes && arrived.sha256 === announced.sha256) return;
-  const facts = `${arrived.bytes} bytes have arrived, with another digest than that of the ${announced.bytes} bytes that were sent`;
-  throw new TerminalError(`The source is damaged: ${facts}.`, { code: "upload_corrupt", status: 422 });
+  const facts = `the digest of the ${arrived.bytes} bytes received does not match the digest of the ${announced.bytes} bytes sent`;
+  throw new TerminalError(`The source is corrupt: ${facts}.`, { code: "upload_corrupt", status: 422 });
 }
 
 function sizeOf(tree: Tree): string {
@@ -170,7 +170,7 @@ async function unpackSource(file: string, folder: string): Promise<void> {
     await unpackFrom(piecesOf(file), folder, new SourceBudget(folder));
   } catch (error) {
     if (error instanceof TerminalError) throw error;
-    if (isDiskFull(error)) throw diskFull(`The disk with ${folder} is full.`);
+    if (isDiskFull(error)) throw diskFull(`The disk that contains ${folder} is full.`);
     throw new TerminalError(`The source cannot be unpacked: ${reasonOf(error)}`, {
       code: "source_invalid",
       status: 422,

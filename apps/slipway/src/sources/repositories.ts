@@ -79,7 +79,7 @@ export class Repositories {
 
   pathOf(project: string): string {
     // A safeguard: only a bug could pass a name that escapes the directory.
-    if (!/^[a-z0-9-]+$/.test(project)) throw new Error(`"${project}" is no name of a project.`);
+    if (!/^[a-z0-9-]+$/.test(project)) throw new Error(`"${project}" is not a valid project name.`);
     return join(this.#directory, `${project}.git`);
   }
 
@@ -145,7 +145,7 @@ export class Repositories {
 
   /** Sets or deletes a ref that is not a branch. */
   async store(project: string, { name, from, to }: RefUpdate): Promise<void> {
-    if (HIDDEN.test(name)) throw new Error("Slipway needs this name itself");
+    if (HIDDEN.test(name)) throw new Error("this name is reserved by Slipway");
     if (to !== NO_OBJECT)
       await this.#git(project, ["rev-list", "--objects", "--quiet", to, "--not", "--all", "--"]);
     await this.#git(project, ["update-ref", name, to, from]);
@@ -166,7 +166,7 @@ export class Repositories {
   /** Writes a commit's files to a new directory. Returns user-facing notices about anything unexpected. */
   async checkOut(project: string, commit: string, folder: string): Promise<readonly string[]> {
     const path = this.pathOf(project);
-    if (!existsSync(path)) throw notFound(`The repository of ${project} is not there any more. Push again.`);
+    if (!existsSync(path)) throw notFound(`The repository of ${project} no longer exists. Push again.`);
     await mkdir(folder, { recursive: true, mode: MODE_PRIVATE });
     const environment = { GIT_INDEX_FILE: `${folder}.index`, GIT_DIR: path, GIT_WORK_TREE: folder };
     try {
@@ -176,9 +176,9 @@ export class Repositories {
       return [
         ...(submodules.length === 0
           ? []
-          : [`Submodules are not pushed, so these folders are empty: ${submodules.join(", ")}.`]),
+          : [`Submodules are not pushed, so these directories are empty: ${submodules.join(", ")}.`]),
         ...(LFS.test(attributes)
-          ? ["Files in Git LFS are not pushed: in their place are texts that point to them."]
+          ? ["Git LFS files are not pushed, so the source contains only their pointer files."]
           : []),
       ];
     } finally {

@@ -26,7 +26,7 @@ export class NoGitError extends Error {
   override readonly name = "NoGitError";
 
   constructor() {
-    super("The machine that Slipway runs on has no git. Install it there, or use: slipway deploy");
+    super("Git is not installed on the Slipway server. Install it there, or use: slipway deploy");
   }
 }
 

@@ -6,12 +6,13 @@ const KEY = /^\w[\w.-]*(?:\/\w[\w.-]*)+$/;
 
 /** Validates a key, so that it cannot escape its store. */
 export function checkedKey(key: string): string {
-  if (!KEY.test(key)) throw new Error(`"${key}" is not the key of a blob.`);
+  if (!KEY.test(key)) throw new Error(`"${key}" is not a valid blob key.`);
   return key;
 }
 
 export function checkedFolder(folder: string): string {
-  if (!folder.endsWith("/") || !KEY.test(`${folder}a`)) throw new Error(`"${folder}" is no folder of blobs.`);
+  if (!folder.endsWith("/") || !KEY.test(`${folder}a`))
+    throw new Error(`"${folder}" is not a valid blob prefix.`);
   return folder;
 }
 
@@ -30,13 +31,15 @@ export async function* verified(
     if (piece.length === 0) continue;
     count += piece.length;
     if (count > bytes)
-      throw new BlobMismatchError(`It has more than the ${bytes} bytes that were announced.`);
+      throw new BlobMismatchError(`The content exceeds the declared size of ${bytes} bytes.`);
     hash.update(piece);
     if (count < bytes) yield piece;
     else last = piece;
   }
-  if (count < bytes) throw new BlobMismatchError(`It has ${count} bytes, and ${bytes} were announced.`);
+  if (count < bytes)
+    throw new BlobMismatchError(`The content has ${count} bytes, but ${bytes} were declared.`);
   const actual = hash.digest("hex");
-  if (actual !== sha256) throw new BlobMismatchError(`It has the SHA-256 ${actual}, not ${sha256}.`);
+  if (actual !== sha256)
+    throw new BlobMismatchError(`The content has the SHA-256 digest ${actual}, not ${sha256}.`);
   if (last !== undefined) yield last;
 }

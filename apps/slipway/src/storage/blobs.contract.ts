@@ -76,11 +76,11 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
   it("rejects keys that would escape the store", async () => {
     const blobs = await open();
     for (const key of ["../a", "a/../../b", "/a/b", "a//b", "a", "a/b?c"]) {
-      await assert.rejects(putBlob(blobs, key, Buffer.from("x")), /is not the key/);
-      await assert.rejects(blobs.get(key), /is not the key/);
-      await assert.rejects(blobs.delete(key), /is not the key/);
+      await assert.rejects(putBlob(blobs, key, Buffer.from("x")), /is not a valid blob key/);
+      await assert.rejects(blobs.get(key), /is not a valid blob key/);
+      await assert.rejects(blobs.delete(key), /is not a valid blob key/);
     }
-    await assert.rejects(blobs.list("../"), /is no folder/);
+    await assert.rejects(blobs.list("../"), /is not a valid blob prefix/);
   });
 }
 

@@ -24,7 +24,7 @@ export class BucketObjects implements ObjectStore {
 
   async addressFor(key: string, { bytes, expiresAt }: AddressOptions): Promise<string> {
     if (bytes > TREE_BYTES_MAX) {
-      throw new TerminalError(`The upload has more than ${TREE_BYTES_MAX} bytes.`, {
+      throw new TerminalError(`The upload exceeds ${TREE_BYTES_MAX} bytes.`, {
         code: "upload_too_large",
         status: 413,
       });

@@ -19,7 +19,7 @@ export function asUnavailable(error: unknown): never {
   const isGivenUp = error instanceof Error && error.name === "AbortError";
   if (!(error instanceof S3Error) && !isGivenUp) throw error;
   const message = isGivenUp
-    ? "Slipway stops."
-    : `The store ${error.message.replace(/^The /, "fails: the ").replace(/\.\)$/, ")")}.`;
+    ? "Slipway is shutting down."
+    : `The store ${error.message.replace(/^The /, "is unavailable: the ").replace(/\.\)$/, ")")}.`;
   throw new StoreUnavailableError(message);
 }

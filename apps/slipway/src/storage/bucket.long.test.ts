@@ -95,7 +95,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
 
   it("does not mistake a missing bucket for a missing blob", async () => {
     const blobs = await blobsAt(harness.place({}, "nowhere"));
-    const missing = unavailable(/for the bucket nowhere: NoSuchBucket/);
+    const missing = unavailable(/for bucket nowhere: NoSuchBucket/);
     await assert.rejects(blobs.sizeOf("a/b"), missing);
     await assert.rejects(blobs.get("a/b"), missing);
     await assert.rejects(putBlob(blobs, "a/b", Buffer.from("x")), missing);

@@ -104,7 +104,7 @@ describe("the tree store", () => {
 
     symlinkSync("../../common", join(source, "b", "shared"));
     await assert.rejects(store.put(source, "shop-1", ALL), (error) => {
-      assert.match(String(error), /The link b\/shared leads out of the application, to \.\.\/\.\.\/common/);
+      assert.match(String(error), /The link b\/shared points outside the application, to \.\.\/\.\.\/common/);
       return error instanceof TerminalError;
     });
     await store.put(source, "shop-1", ALL, { linksOut: "keep" });
@@ -170,7 +170,7 @@ describe("the tree store", () => {
     const other = gunzipSync(Buffer.from(FIRST_FORMAT.gzip, "base64"));
     for (const damaged of [flipped, whole.subarray(0, -9), Buffer.alloc(0), other]) {
       writeFileSync(file, damaged);
-      await assert.rejects(store.unpack(digest, join(root, "out")), /is damaged/);
+      await assert.rejects(store.unpack(digest, join(root, "out")), /is corrupt/);
       assert.deepEqual(readdirSync(root), ["source", "store"]);
     }
   });
@@ -178,7 +178,7 @@ describe("the tree store", () => {
   it("writes nothing outside the target directory", async () => {
     for (const path of ["../out.txt", "/out.txt", "a/../../out.txt"]) {
       const tar = Readable.from(header({ path, type: "0", mode: 0o644, size: 0, target: "" }));
-      await assert.rejects(unpackTree(tar, root), /would leave its directory/);
+      await assert.rejects(unpackTree(tar, root), /is outside the target directory/);
     }
   });
 });

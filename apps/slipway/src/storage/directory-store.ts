@@ -58,7 +58,7 @@ export class DirectoryStore implements TreeStore {
       await this.#blobs.moveIn(keyOf(hex), incoming);
       return { digest: `${ALGORITHM}:${hex}`, files, bytes };
     } catch (error) {
-      throw isDiskFull(error) ? diskFull(`The disk with ${this.#directory} is full.`) : error;
+      throw isDiskFull(error) ? diskFull(`The disk that contains ${this.#directory} is full.`) : error;
     } finally {
       await rm(incoming, { force: true });
     }
@@ -90,20 +90,20 @@ export class DirectoryStore implements TreeStore {
     await mkdir(aside, { recursive: true });
     try {
       const actual = await unpackFrom(await this.#read(hex), aside);
-      if (actual !== hex) throw new Error(`It has the digest ${actual}.`);
+      if (actual !== hex) throw new Error(`The actual digest is ${actual}.`);
       await mkdir(dirname(directory), { recursive: true });
       await rename(aside, directory);
     } catch (error) {
       await rm(aside, { recursive: true, force: true });
       const isDamaged = !isOfStore(error) && (await this.#isDamaged(hex));
-      throw isDamaged ? new Error(`The stored tree ${digest} is damaged.`, { cause: error }) : error;
+      throw isDamaged ? new Error(`The stored archive ${digest} is corrupt.`, { cause: error }) : error;
     }
   }
 
   async #read(hex: string): Promise<AsyncIterable<Uint8Array>> {
     const packed = await this.#blobs.get(keyOf(hex));
     if (packed !== undefined) return packed;
-    throw new TerminalError(`The files ${ALGORITHM}:${hex.slice(0, SHOWN_DIGITS)} are not in the store.`, {
+    throw new TerminalError(`The archive ${ALGORITHM}:${hex.slice(0, SHOWN_DIGITS)} is not in the store.`, {
       code: "not_stored",
       status: 410,
     });
@@ -162,6 +162,6 @@ function keyOf(hex: string): string {
 
 function hexOf(digest: string): string {
   const match = /^sha256:([0-9a-f]{64})$/.exec(digest);
-  if (match?.[1] === undefined) throw new Error(`"${digest}" is not the digest of a tree.`);
+  if (match?.[1] === undefined) throw new Error(`"${digest}" is not a valid archive digest.`);
   return match[1];
 }

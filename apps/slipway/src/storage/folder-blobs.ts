@@ -44,7 +44,7 @@ export class FolderBlobs implements Blobs {
       await this.moveIn(key, incoming);
     } catch (error) {
       await rm(incoming, { force: true });
-      throw isDiskFull(error) ? diskFull(`The disk with ${this.#directory} is full.`) : error;
+      throw isDiskFull(error) ? diskFull(`The disk that contains ${this.#directory} is full.`) : error;
     }
   }
 

@@ -66,7 +66,7 @@ export class FolderObjects implements ObjectStore {
 
   async fetch(key: string, file: string): Promise<ObjectFacts> {
     const facts = await this.#factsOf(key);
-    if (facts === undefined) throw new Error(`There is no object ${key}.`);
+    if (facts === undefined) throw new Error(`The object ${key} does not exist.`);
     const path = join(this.#directory, key + SEPARATOR + facts.sha256);
     await copyFile(path, file, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
     return facts;
@@ -87,9 +87,9 @@ export class FolderObjects implements ObjectStore {
       // Treat a forged pass like a missing one.
     }
     if (sealed.key !== key)
-      throw new TerminalError("This is not an address for an upload.", { code: "not_found", status: 404 });
+      throw new TerminalError("The upload URL is invalid.", { code: "not_found", status: 404 });
     if (Number(sealed.expiresAt) > this.#now()) return;
-    throw new TerminalError("The time for this upload is over.", { code: "upload_expired", status: 410 });
+    throw new TerminalError("The upload URL has expired.", { code: "upload_expired", status: 410 });
   }
 
   async #nameOf(key: string): Promise<string | undefined> {
@@ -114,7 +114,7 @@ export async function writeUpload(part: string, content: AsyncIterable<Uint8Arra
   for await (const piece of content) {
     bytes += piece.length;
     if (bytes > TREE_BYTES_MAX) {
-      throw new TerminalError(`The upload has more than ${TREE_BYTES_MAX} bytes.`, {
+      throw new TerminalError(`The upload exceeds ${TREE_BYTES_MAX} bytes.`, {
         code: "upload_too_large",
         status: 413,
       });

@@ -16,8 +16,8 @@ export async function requireFreeSpace(directory: string, bytes: number): Promis
   const inMegabytes = (count: number): string =>
     `${Math.floor(count / BYTES_PER_MB).toLocaleString("en-US")} MB`;
   throw diskFull(
-    `The disk with ${directory} is full: ${inMegabytes(free)} are free, and Slipway leaves ${inMegabytes(kept)} to the ` +
-      `applications. Free some space, or delete deployments that are not needed any more.`,
+    `The disk that contains ${directory} is full: ${inMegabytes(free)} free, and Slipway reserves ${inMegabytes(kept)} for ` +
+      `applications. Free up space, or delete deployments that you no longer need.`,
   );
 }
 

@@ -43,7 +43,7 @@ describe("an uploaded archive", () => {
       { path: "a", type: "2", target: outside },
       { path: "a/b", type: "2", target: "c" },
     ]);
-    await assert.rejects(done, /"a\/b", whose parent is not a folder/);
+    await assert.rejects(done, /"a\/b", whose parent is not a directory/);
     assert.deepEqual(readdirSync(outside), []);
   });
 
@@ -62,7 +62,10 @@ it("rejects a link that leaves the source through another link", UNIX, async () 
   writeFileSync(join(outside, "private"), "");
   symlinkSync("..", join(root, "a/up"));
   symlinkSync("a/up/../private", join(root, "link"));
-  await assert.rejects(packInto(join(outside, "tar"), root, { leaveOut: () => false }), /link leads out/);
+  await assert.rejects(
+    packInto(join(outside, "tar"), root, { leaveOut: () => false }),
+    /link points outside/,
+  );
 });
 
 it("rejects a small Git commit that expands beyond the limit, before the checkout", async () => {

@@ -33,7 +33,7 @@ export class SourceBudget {
     if (this.#entries <= SOURCE_ENTRIES_MAX) return;
     const limit = SOURCE_ENTRIES_MAX.toLocaleString("en-US");
     throw new TerminalError(
-      `The source has more than ${limit} files, folders and links. Remove generated files from it.`,
+      `The source has more than ${limit} files, directories and links. Remove generated files from it.`,
       { code: "upload_too_large", status: 413 },
     );
   }

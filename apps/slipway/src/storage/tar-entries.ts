@@ -46,7 +46,7 @@ export async function* tarEntries(
     } catch (error) {
       if (input.failure !== undefined) throw input.failure.error;
       if (items === parser && isAtEnd()) return;
-      throw input.hasEnded ? truncated() : new TarError(`An archive is damaged: ${reasonOf(error)}`);
+      throw input.hasEnded ? truncated() : new TarError(`The archive is corrupt: ${reasonOf(error)}`);
     }
   }
   void feed(parser, pieces, input);
@@ -132,5 +132,5 @@ function zerosIn({ offset, bytes }: Piece, block: number): number {
 async function* nothing(): AsyncGenerator<Uint8Array> {}
 
 function truncated(): TarError {
-  return new TarError("An archive ends in the middle of an entry.", true);
+  return new TarError("The archive ends in the middle of an entry.", true);
 }

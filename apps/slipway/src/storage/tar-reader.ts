@@ -37,7 +37,7 @@ export async function unpackTree(
   const pace = pacer();
   for await (const entry of tarEntries(tar)) {
     if (Math.max(Buffer.byteLength(entry.path), Buffer.byteLength(entry.target)) > PATH_BYTES_MAX)
-      throw new Error(`An archive holds a path of more than ${PATH_BYTES_MAX} bytes.`);
+      throw new Error(`The archive contains a path longer than ${PATH_BYTES_MAX} bytes.`);
     const { type, size } = entry;
     const name = inside(entry.path);
     const path = join(directory, name);
@@ -51,15 +51,14 @@ export async function unpackTree(
       budget?.count(Math.max(0, depthOf(path) - depthOf(first)), 0);
       folders.push({ path, mode: mode | OWNER_USES_FOLDER });
     } else if (type === "symlink") links.push({ name, path, target: entry.target });
-    else
-      throw new Error(
-        `An archive holds an entry of type "${type ?? "unknown"}", which Slipway does not write.`,
-      );
+    else throw new Error(`The archive contains an entry of the unsupported type "${type ?? "unknown"}".`);
     await pace();
   }
   for (const { name, path } of links) {
     if (!existsSync(dirname(path)))
-      throw new Error(`An archive holds the link "${name}", whose parent is not a folder of the archive.`);
+      throw new Error(
+        `The archive contains the link "${name}", whose parent is not a directory in the archive.`,
+      );
     await pace();
   }
   for (const { path, target } of links) {
@@ -113,7 +112,7 @@ function inside(path: string): string {
   const isOut = normal.startsWith("../") || normal === ".." || posix.isAbsolute(normal);
   // On other platforms, a backslash is an ordinary character.
   if (isOut || (process.platform === "win32" && normal.includes("\\"))) {
-    throw new Error(`An archive holds "${path}", which would leave its directory.`);
+    throw new Error(`The archive contains "${path}", which is outside the target directory.`);
   }
   return normal;
 }

@@ -69,7 +69,7 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
   try {
     const { mode, size: bytes } = fstatSync(file);
     size = bytes;
-    if (size > TREE_BYTES_MAX) throw tooLarge(`${path} alone has ${inMegabytes(size)}`);
+    if (size > TREE_BYTES_MAX) throw tooLarge(`${path} alone is ${inMegabytes(size)}`);
     yield* header({ path, type: "0", mode: (mode & PERMISSIONS) | OWNER_READS, size, target: "" });
     if (size <= PIECE_BYTES) {
       const content = new Uint8Array(size);
@@ -138,7 +138,7 @@ async function linkTarget(root: string, path: string, linksOut: "refuse" | "keep
   if (isInside) return withSlashes(isAbsolute(target) ? relative(folder, goal) || "." : target);
   if (linksOut === "keep") return withSlashes(target);
   throw invalid(
-    `The link ${path} leads out of the application, to ${target}. Replace it by a copy, or deploy a workspace that contains both.`,
+    `The link ${path} points outside the application, to ${target}. Replace it with a copy, or deploy a workspace that contains both.`,
   );
 }
 
@@ -158,7 +158,7 @@ function withSlashes(path: string): string {
 }
 
 export function tooLarge(what: string): TerminalError {
-  const message = `${what}; all files together may have ${inMegabytes(TREE_BYTES_MAX)}.`;
+  const message = `${what}; the limit for all files combined is ${inMegabytes(TREE_BYTES_MAX)}.`;
   return new TerminalError(message, { code: "upload_too_large", status: 413 });
 }
 
@@ -171,5 +171,5 @@ function invalid(message: string): TerminalError {
 }
 
 function changed(path: string): Error {
-  return new Error(`${path} was changed while it was read.`);
+  return new Error(`${path} changed while it was being read.`);
 }

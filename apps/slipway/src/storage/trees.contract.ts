@@ -131,6 +131,6 @@ function testKeeping(open: Open): void {
 
     writeFileSync(join(source, "disk.img"), "");
     truncateSync(join(source, "disk.img"), 3 * 1024 ** 3); // A sparse file uses no disk space.
-    await assert.rejects(store.put(source, "shop-1", ALL), /disk\.img alone has 3,072 MB/);
+    await assert.rejects(store.put(source, "shop-1", ALL), /disk\.img alone is 3,072 MB/);
   });
 }

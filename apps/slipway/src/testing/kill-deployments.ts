@@ -117,7 +117,7 @@ async function assertLive(
   { earlier, kills }: { readonly earlier: readonly string[]; readonly kills: number },
 ): Promise<void> {
   const slipway = data.start();
-  const [, port] = await slipway.says(/visitors on port (\d+)/);
+  const [, port] = await slipway.says(/traffic on port (\d+)/);
   await slipway.says(/is live: /);
   const page = await fetchPage(Number(port), HOST);
   assert.equal(page.status, 200, slipway.output);

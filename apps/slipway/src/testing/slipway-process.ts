@@ -146,7 +146,7 @@ export async function startLive(
   ...args: readonly string[]
 ): Promise<{ readonly slipway: SlipwayProcess; readonly port: number }> {
   const slipway = data.start(...args);
-  const [, port] = await slipway.says(/visitors on port (\d+)/);
+  const [, port] = await slipway.says(/traffic on port (\d+)/);
   await slipway.says(/is live: /);
   return { slipway, port: Number(port) };
 }

@@ -11,7 +11,7 @@ export function certificateProblems(
   return domains.flatMap(({ host, certificate }) => {
     if (certificate?.problem === undefined) return [];
     const { problem, hint = "", retryAt } = certificate;
-    const retry = retryAt === undefined ? "" : ` It is ordered again ${formatWhen(retryAt, now)}.`;
+    const retry = retryAt === undefined ? "" : ` Next attempt: ${formatWhen(retryAt, now)}.`;
     return [shownLine(`${host}: ${problem} ${hint}${retry}`)];
   });
 }

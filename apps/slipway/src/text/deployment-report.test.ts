@@ -16,7 +16,7 @@ describe("the description of a deployment", () => {
       restarts: 8,
       lastExit: {
         at: NOW - 5_000,
-        reason: "its process ended with exit code 1",
+        reason: "its process exited with code 1",
         lastLines: ["Error: no ships"],
       },
     };
@@ -31,7 +31,7 @@ describe("the description of a deployment", () => {
     };
     const facts = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
     const text = describeDeployment(detail as unknown as DeploymentDetail, facts, styleOf(false));
-    assert.match(text, /fra +restarting\n +5s ago: its process ended with exit code 1\. Restarts: 8\n/);
+    assert.match(text, /fra +restarting\n +5s ago: its process exited with code 1\. Restarts: 8\n/);
     assert.match(text, /│ Error: no ships/);
   });
 

@@ -16,12 +16,12 @@ const NAME_WIDTH = 15;
 const ACTIONS: Readonly<
   Record<DeploymentAction, (detail: DeploymentDetail) => readonly [what: string, command: string]>
 > = {
-  cancel: ({ id }) => ["end it", `cancel ${id}`],
-  promote: ({ id }) => ["make it live", `promote ${id}`],
-  rollback: ({ project, environment }) => ["go back", `rollback ${project}${environmentFlag(environment)}`],
-  stop: ({ id }) => ["stop it", `stop ${id}`],
-  wake: ({ id }) => ["start it again", `wake ${id}`],
-  redeploy: ({ id }) => ["deploy it again", `redeploy ${id}`],
+  cancel: ({ id }) => ["cancel", `cancel ${id}`],
+  promote: ({ id }) => ["promote", `promote ${id}`],
+  rollback: ({ project, environment }) => ["roll back", `rollback ${project}${environmentFlag(environment)}`],
+  stop: ({ id }) => ["stop", `stop ${id}`],
+  wake: ({ id }) => ["start", `wake ${id}`],
+  redeploy: ({ id }) => ["redeploy", `redeploy ${id}`],
 };
 
 export interface DeploymentFacts {
@@ -46,9 +46,9 @@ export function describeDeployment(
     ...(detail.notes ?? []).map((note) => ["note", note] as const),
     ["address", detail.isLive ? url : undefined],
     ["workers", detail.workers === undefined ? undefined : workersText(detail)],
-    ["from", sourceText(detail.source)],
+    ["source", sourceText(detail.source)],
     ["image", detail.image],
-    ["begun", `${formatWhen(createdAt, now)} by ${actor} (${trigger})`],
+    ["created", `${formatWhen(createdAt, now)} by ${actor} (${trigger})`],
   ];
   return [
     `${bold(id)}: deployment #${number} of ${project}${environment === PRODUCTION ? "" : `, ${environment}`}`,
@@ -67,17 +67,17 @@ export function describeDeployment(
       const [what, command] = ACTIONS[action](detail);
       return `  ${dim(what.padEnd(NAME_WIDTH))}  ${commandText(words, command)}`;
     }),
-    `  ${dim("read its log".padEnd(NAME_WIDTH))}  ${commandText(words, `logs ${id}`)}`,
+    `  ${dim("view logs".padEnd(NAME_WIDTH))}  ${commandText(words, `logs ${id}`)}`,
   ].join("\n");
 }
 
 /** Describes the state of a live deployment, which is not necessarily running. */
 export function liveText({ isLive, awaited, isDown, unwell, status }: DeploymentView): string | undefined {
   if (!isLive) return undefined;
-  if (awaited !== undefined) return `live, but its visitors wait for ${awaited}`;
-  if (unwell !== undefined) return `live, but it ${troubleWords(unwell)}`;
-  if (isDown === true) return "live, but no instance of it answers";
-  return status === "ready" ? "live" : `live, and ${status}`;
+  if (awaited !== undefined) return `live, but requests are waiting for ${awaited}`;
+  if (unwell !== undefined) return `live, but ${troubleWords(unwell)}`;
+  if (isDown === true) return "live, but no instance is responding";
+  return status === "ready" ? "live" : `live (${status})`;
 }
 
 function statusText(detail: DeploymentDetail, now: number): string {
@@ -125,7 +125,7 @@ function instanceLines(detail: DeploymentDetail, now: number, { dim }: Style): r
       const where = address === undefined ? "" : `http://${address.host}:${address.port}`;
       const name = worker === undefined ? region : workerLabel(worker, index);
       // Workers have no health check.
-      const state = worker !== undefined && status === "healthy" ? "runs" : status;
+      const state = worker !== undefined && status === "healthy" ? "running" : status;
       const line = `  ${dim(name.padEnd(NAME_WIDTH))}  ${state.padEnd(10)} ${where}`.trimEnd();
       if (lastExit === undefined) return [line];
       const indent = `  ${" ".repeat(NAME_WIDTH)}  `;

@@ -44,7 +44,7 @@ describe("the progress view of a deployment", () => {
     view.show(detail([], { status: "ready", workers }));
     clock.now += 2_000;
     view.show(detail([], { status: "ready", workers }));
-    assert.match(written(), /waiting for the worker "mail": the probe fails/);
+    assert.match(written(), /waiting for worker "mail": the probe fails/);
   });
 
   it("shows each additional warning of a step on its own line", () => {
@@ -81,7 +81,7 @@ describe("the progress view of a deployment", () => {
     view.show(waiting);
     assert.equal(written(), "");
     for (clock.now += 2_000; clock.now < 6_000; clock.now += 1_000) view.show(waiting);
-    assert.equal(written(), "  · waits for its turn to be built: place 3, behind blog-1 and wiki-4\n");
+    assert.equal(written(), "  · waiting for a build slot: position 3, behind blog-1 and wiki-4\n");
   });
 
   it("prints progress periodically without a terminal", () => {

@@ -234,6 +234,6 @@ function nameOf({ name, attempt }: StepView): string {
 
 function workerWait(detail: DeploymentDetail): string | undefined {
   const [worker] = pendingWorkers(detail);
-  const reason = worker?.readiness?.reason ?? "it is starting";
-  return worker && shownLine(`live, and waiting for the worker "${worker.name}": ${reason}`);
+  const reason = worker?.readiness?.reason ?? "still starting";
+  return worker && shownLine(`live, waiting for worker "${worker.name}": ${reason}`);
 }

@@ -63,9 +63,9 @@ export function endReport(detail: DeploymentDetail, facts: EndFacts, style: Styl
   if (status === "ready" || status === "stopped") {
     const why =
       liveAt === undefined
-        ? "its environment was rolled back, promoted or stopped meanwhile"
-        : "something newer is live";
-    return `${green("✓")} ${bold(id)} is built, and not live: ${why}.\n    to make it live   ${command(`promote ${id}`)}`;
+        ? "its environment was rolled back, promoted or stopped during the deployment"
+        : "a newer deployment is live";
+    return `${green("✓")} ${bold(id)} was built but is not live: ${why}.\n    to make it live   ${command(`promote ${id}`)}`;
   }
   const { message, lines, hint } = failure ?? { message: "", lines: [], hint: "" };
   const ending = `${bold(id)} ${status === "failed" ? "failed" : `was ${status}`}`;
@@ -85,7 +85,7 @@ function overdueWorkerLines({ id, workers = [] }: DeploymentDetail, words: Calli
       ? [
           `    Warning: The worker "${name}" is not ready: ${shownLine(reason)}.`,
           "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
-          `    its log   ${commandText(words, `logs ${id} --process ${name}`)}`,
+          `    view logs   ${commandText(words, `logs ${id} --process ${name}`)}`,
         ]
       : [],
   );
@@ -93,7 +93,7 @@ function overdueWorkerLines({ id, workers = [] }: DeploymentDetail, words: Calli
 
 export function workersText({ workers = [] }: DeploymentDetail): string {
   const counted = (count: number): string =>
-    count === 0 ? ' (off: see "processes" in slipway.json)' : count === 1 ? "" : ` (${count})`;
+    count === 0 ? ' (disabled: see "processes" in slipway.json)' : count === 1 ? "" : ` (${count})`;
   return workers.map(({ name, count }) => name + counted(count)).join(", ");
 }
 
@@ -104,9 +104,9 @@ export function earlierLines(
 ): readonly string[] {
   if (earlier === undefined) return [];
   return [
-    `    The same folder was deployed as ${earlier}, which goes on with its own visitors, files and variables.`,
-    `    to end that            ${commandText(words, `delete ${earlier}`)}`,
-    `    to go on with it       name the application ${earlier} again, and deploy`,
+    `    This directory was previously deployed as ${earlier}. That project keeps its own traffic, files and variables.`,
+    `    to delete it       ${commandText(words, `delete ${earlier}`)}`,
+    `    to keep using it   rename the application to ${earlier} and deploy again`,
   ];
 }
 
@@ -143,19 +143,22 @@ export interface WelcomeFacts {
 export function welcome({ words, dashboard, pid, project, hasKeys }: WelcomeFacts, style: Style): string {
   const { bold, dim } = style;
   const rows = [
-    [commandText(words, "deploy path/to/app"), "an application of yours"],
-    [commandText(words, `rollback ${project}`), "back to the version before, once there are two"],
-    [`kill -9 ${pid}`, "a crash: Slipway resumes its work when you start it again"],
+    [commandText(words, "deploy path/to/app"), "deploy your own application"],
+    [
+      commandText(words, `rollback ${project}`),
+      "roll back to the previous version (after a second deployment)",
+    ],
+    [`kill -9 ${pid}`, "simulate a crash: Slipway resumes its work when you restart it"],
   ] as const;
   const width = Math.max(...rows.map(([command]) => command.length));
   return [
     `  ${bold("Dashboard")}  ${bold(dashboard)}`,
     "",
-    `  ${bold("Try, from another terminal")}`,
+    `  ${bold("Try these in another terminal")}`,
     ...rows.map(([command, what]) => `    ${command.padEnd(width)}   ${dim(what)}`),
     "",
     hasKeys
-      ? `  Here: ${bold("d")} deploys again, ${bold("r")} rolls back, ${bold("q")} quits`
+      ? `  Press ${bold("d")} to redeploy, ${bold("r")} to roll back, ${bold("q")} to quit`
       : `  To quit: kill ${pid}`,
     "",
   ].join("\n");

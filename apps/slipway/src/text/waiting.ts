@@ -10,29 +10,28 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
   const forImage = waitForImage(detail);
   if (forImage !== undefined) return forImage;
   if (trouble !== undefined) {
-    const next =
-      trouble.nextTryAt === undefined ? "" : ` It tries again ${formatWhen(trouble.nextTryAt, now)}.`;
+    const next = trouble.nextTryAt === undefined ? "" : ` Retrying ${formatWhen(trouble.nextTryAt, now)}.`;
     const ofStore = /StoreUnavailableError: (.*?)\.?$/.exec(trouble.message)?.[1];
     if (ofStore !== undefined && !trouble.isPaused) return `${ofStore}.${next}`;
-    return `Slipway itself failed: ${trouble.message}.${trouble.isPaused ? " It waits for an operator." : next}`;
+    return `Internal Slipway error: ${trouble.message}.${trouble.isPaused ? " The deployment is paused until an operator resumes it." : next}`;
   }
   if (status === "building" && detail.steps.at(-1)?.name === "fetch")
-    return "waits for its files from the store";
+    return "waiting for files from the store";
   const wait = detail.steps.findLast(({ name }) => name === "long requests");
   if (status === "building" && wait?.status === "begun")
-    return "waits for the long requests of the live version, which serves everybody meanwhile";
+    return "waiting for long-running requests to finish on the live version, which is still serving traffic";
   switch (status) {
     case "awaiting_upload":
-      return "waits for its source";
+      return "waiting for the source upload";
     case "queued":
       return queuePlace === undefined
-        ? "waits for its build"
-        : `waits for its turn to be built: place ${queuePlace}${behindText(detail)}`;
+        ? "waiting for the build to start"
+        : `waiting for a build slot: position ${queuePlace}${behindText(detail)}`;
     case "building":
-      return "is being built";
+      return "build in progress";
     case "deploying":
     case "verifying":
-      return liveAt === undefined ? `waits for its turn in ${environment}` : "is being started again";
+      return liveAt === undefined ? `waiting for other operations in ${environment}` : "restarting";
     case "ready":
     case "stopped":
     case "failed":
@@ -49,8 +48,8 @@ export function requestText({ kind, deployment = "" }: RequestView): string {
     rollback: `rollback to ${deployment}`,
     promote: `promotion of ${deployment}`,
     wake: `restart of ${deployment}`,
-    stop: "stop of the environment",
-    remove: "removal of the environment",
+    stop: "environment stop",
+    remove: "environment removal",
   }[kind];
 }
 
@@ -58,8 +57,8 @@ export function requestText({ kind, deployment = "" }: RequestView): string {
 export function waitForRequest({ waitsFor }: DeploymentView): string | undefined {
   if (waitsFor === undefined) return undefined;
   return waitsFor.for === "release"
-    ? `waits for the release command of ${waitsFor.deployment} to finish or be stopped`
-    : `waits for a later request (${requestText(waitsFor)}), and resumes if that fails`;
+    ? `waiting for the release command of ${waitsFor.deployment} to finish or be stopped`
+    : `waiting for a later request (${requestText(waitsFor)}); will resume if that request fails`;
 }
 
 /** Returns the deployment whose release command blocks this one. Cancelling that deployment stops the command. */
@@ -76,8 +75,8 @@ export function waitForImage({ status, steps, trouble }: DeploymentDetail): stri
   if (last === undefined || last.status === "done" || trouble?.isPaused === true) return undefined;
   if (status !== "building" || (last.name !== "image" && last.name !== "pull")) return undefined;
   return last.status === "failed"
-    ? `waits for its image: ${last.note?.replace(/\.$/, "")}`
-    : "waits for its image";
+    ? `waiting for the image: ${last.note?.replace(/\.$/, "")}`
+    : "waiting for the image";
 }
 
 /**

@@ -188,7 +188,7 @@ async function prepare({ database, regions }: Machine, deployment: string, attem
   } catch (error) {
     if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
       throw error;
-    const message = `The image of ${deployment} was not pulled: ${reasonOf(error)}`;
+    const message = `Could not pull the image for ${deployment}: ${reasonOf(error)}`;
     throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
   }
 }
@@ -260,7 +260,7 @@ async function lackOfRoom(
   const running = Number(others.sum ?? 0);
   if (running + instances <= instancesMax) return undefined;
   return new TerminalError(
-    `${deployment} needs ${instances} instances. ${running} run already, and ${instancesMax} are allowed on this machine.`,
+    `${deployment} needs ${instances} ${instances === 1 ? "instance" : "instances"}, but this machine is already running ${running} and its limit is ${instancesMax}.`,
     { code: "quota_exceeded", status: 409 },
   );
 }
@@ -319,7 +319,7 @@ function visit(
       deployment,
       name: "visit",
       retry: VISIT_RETRY,
-      describe: (status) => `http://${host} answers ${status}`,
+      describe: (status) => `http://${host} returned ${status}`,
       // A rollback has no "pull" step, which is where a new deployment reports the `warningsBeforeStart`.
       warn: async () => [
         ...fallback,
@@ -339,7 +339,7 @@ function visit(
             .visit(host, AbortSignal.any([signal, limit]), deployment, path)
             .catch((error: unknown) => {
               throw limit.aborted
-                ? new Error(`${deployment} has not responded to GET ${path} within a minute.`)
+                ? new Error(`${deployment} did not respond to GET ${path} within one minute.`)
                 : error;
             });
           return response.status;
@@ -350,7 +350,7 @@ function visit(
         // As in the health check, a configured path must respond with a status below 400.
         if (healthStatus !== undefined && healthStatus < STATUS_CLIENT_ERROR) {
           fallback = [
-            `GET / returns ${status}. The deployment continues because its health path ${health} succeeds.`,
+            `GET / returned ${status}. The deployment continues because its health check at ${health} succeeded.`,
           ];
           return status;
         }
@@ -375,5 +375,5 @@ async function isReady({ database }: Machine, deployment: string): Promise<boole
 
 /** The error for a deployment that was ended concurrently. Its status records who ended it and why. */
 function gone(deployment: string): TerminalError {
-  return new TerminalError(`${deployment} has been ended meanwhile.`, { code: "ended", status: 409 });
+  return new TerminalError(`${deployment} is no longer active.`, { code: "ended", status: 409 });
 }

@@ -68,7 +68,11 @@ export async function advance(
     .executeTakeFirstOrThrow();
   // A re-executed step sees the status left by its first execution, which is not an error.
   const isOver = status === "cancelled" || status === "superseded" || status === "failed";
-  if (isOver) throw new TerminalError(`${deployment} is ${status}.`, { code: "ended", status: 409 });
+  if (isOver)
+    throw new TerminalError(`${deployment} cannot continue because its status is "${status}".`, {
+      code: "ended",
+      status: 409,
+    });
 }
 
 /**

@@ -133,7 +133,7 @@ describe("a deployment", () => {
     world.machine.builder.settings = { regions: ["mars"] };
     const lost = await world.views.deployment(await world.deploy());
     assert.equal(lost?.failure?.code, "no_region");
-    assert.match(lost.failure.message, /There are: fra, iad/);
+    assert.match(lost.failure.message, /Available regions: fra, iad/);
   });
 
   it('is ready with "all but one" region, and the last region may follow later', async () => {
@@ -171,14 +171,14 @@ describe("a deployment", () => {
     const third = await world.begin();
     world.machine.regions[0].broken.set(third, "it ends at once");
     await world.advance("10s");
-    assert.match((await world.views.deployment(third))?.failure?.message ?? "", /stays changed/);
+    assert.match((await world.views.deployment(third))?.failure?.message ?? "", /not reverted/);
     const fourth = await world.begin();
     world.machine.regions[0].slow.add(fourth);
     await world.advance("10s");
     await world.deployments.cancel(fourth, "ada");
     assert.match(
       (await world.views.deployment(fourth))?.failure?.message ?? "",
-      /cancelled it.*stays changed/,
+      /Cancelled by .*not reverted/,
     );
     assert.equal((await world.production()).live, first);
 
@@ -283,7 +283,7 @@ describe("a slow deployment", () => {
     assert.equal((await world.production()).live, fast);
     assert.equal(await world.statusOf(slow), "superseded");
     const { failure } = (await world.views.deployment(slow)) ?? {};
-    assert.match(failure?.message ?? "", /^shop-\w+ has taken its place\.$/);
+    assert.match(failure?.message ?? "", /^Replaced by the newer deployment shop-\w+\.$/);
     assert.deepEqual(world.machine.regions[0].running, [fast]);
   });
 });

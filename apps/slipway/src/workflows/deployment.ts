@@ -148,10 +148,13 @@ async function holdSource({ database, store }: Machine, deployment: string): Pro
     if (error instanceof StoreUnavailableError) return true; // The build step waits for the store, which users can see.
     throw error;
   }
-  throw new TerminalError("The source is no longer stored, or is in the bucket of an earlier --store.", {
-    code: "source_not_found",
-    status: 410,
-  });
+  throw new TerminalError(
+    "The source is no longer stored, or is in a bucket from a previous --store setting.",
+    {
+      code: "source_not_found",
+      status: 410,
+    },
+  );
 }
 
 async function noteSource({ database, clock }: Machine, deployment: string, { digest }: Tree): Promise<void> {
@@ -228,7 +231,7 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
 
 function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   if (image !== undefined) return withWarnings(image, warnings);
-  const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", built before" : ""}`;
+  const built = `${shownFiles(artifact)}, ${artifact.digest.slice(0, SHOWN_DIGEST)}${isCached ? ", cached" : ""}`;
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
@@ -253,7 +256,7 @@ async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, de
 
 function superseded(deployment: string): TerminalError {
   return new TerminalError(
-    `A newer deployment has been live already, so ${deployment} was not sent any visitors.`,
+    `A newer deployment has already gone live, so Slipway did not switch traffic to ${deployment}.`,
     {
       code: "superseded_by_newer",
       status: 409,

@@ -42,7 +42,7 @@ export class DesiredState {
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
       this.#running = this.#pass().catch((error: unknown) => {
-        this.#parts.onWarning(`Regions and edge were not told of a change: ${String(error)}`);
+        this.#parts.onWarning(`Could not apply a change to the regions and the edge proxy: ${String(error)}`);
       });
       return this.#running;
     });
@@ -215,9 +215,9 @@ function stateOf(row: {
 }): Pick<EdgeRoute, "state" | "reason"> {
   if (row.dueAt !== null) {
     const day = new Date(row.dueAt).toISOString().slice(0, "yyyy-mm-dd".length);
-    return { state: "offline", reason: `It is to be deleted on ${day}.` };
+    return { state: "offline", reason: `The project is scheduled for deletion on ${day}.` };
   }
-  if (row.isStopped === 1) return { state: "offline", reason: "It was stopped." };
+  if (row.isStopped === 1) return { state: "offline", reason: "The environment has been stopped." };
   return row.replacingId === null ? {} : { state: "held" };
 }
 

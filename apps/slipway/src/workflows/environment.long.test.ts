@@ -65,7 +65,7 @@ describe("an environment", () => {
     assert.deepEqual([await back(), await back()], [third, second]);
     await world.deploy();
     assert.deepEqual([await back(), await back()], [second, first]);
-    await assert.rejects(back(), /nothing before/);
+    await assert.rejects(back(), /no deployment before/);
     // A request with a stale `seen` changes nothing and returns the live version.
     assert.deepEqual([await back({ seen: second }), await back({ seen: second, to: third })], [first, first]);
     assert.deepEqual([await back({ to: third }), await back()], [third, first]);
@@ -146,7 +146,7 @@ describe("an environment", () => {
     assert.equal((await world.production()).awaited, second);
     const live = await world.views.deployment(first);
     assert.ok(live !== undefined);
-    assert.equal(liveText(live), `live, but its visitors wait for ${second}`);
+    assert.equal(liveText(live), `live, but requests are waiting for ${second}`);
     await world.deployments.cancel(second, "ada");
     await world.advance("10s");
     assert.equal((await world.production()).awaited, undefined);

@@ -33,7 +33,7 @@ const STARTS_MAX = 3;
 
 const LOOK_AGAIN = "2s";
 
-const CUT_OFF = { code: "engine_killed", message: "Its start was cut off." } as const;
+const CUT_OFF = { code: "engine_killed", message: "The deployment was interrupted while starting." } as const;
 
 const UP: readonly DeploymentStatus[] = ["verifying", "ready"];
 
@@ -244,7 +244,7 @@ async function end(
   await shownStep(
     ctx,
     machine,
-    { deployment: next, name: "end", describe: () => `${ending}, whose visitors wait` },
+    { deployment: next, name: "end", describe: () => `stopped ${ending}, holding requests` },
     async ({ signal }) => {
       const all = [...lingering.filter((deployment) => deployment !== next), ending];
       for (const deployment of all) await stopReady(machine, deployment);
@@ -405,7 +405,7 @@ async function keepWarmMs(machine: Machine, deployment: string): Promise<number>
 }
 
 function unstable(deployment: string): TerminalError {
-  return new TerminalError(`${deployment} does not stay up, so nobody was sent there.`, {
+  return new TerminalError(`${deployment} stopped repeatedly, so Slipway did not switch traffic to it.`, {
     code: "switch_refused",
     status: 409,
   });

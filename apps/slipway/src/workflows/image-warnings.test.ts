@@ -33,7 +33,7 @@ it("shows the warnings about an image in the steps of a deployment", async () =>
   const notes = await notesOf(await world.deploy());
   assert.match(notes.build, /Warning: From the build\./);
   assert.match(notes.pull, /^Warning: From the region\.\nWarning: \S+ wrote files .*"\/srv\/old\.db"/);
-  assert.match(notes.visit, /answers 200\. Warning: \S+ wrote files .*"\/srv\/new\.db"/);
+  assert.match(notes.visit, /returned 200\. Warning: \S+ wrote files .*"\/srv\/new\.db"/);
 
   world.machine.builder.settings = { keepsFiles: false };
   assert.equal((await notesOf(await world.deploy())).pull, "Warning: From the region.");
@@ -55,7 +55,7 @@ it("goes live with a warning if / fails and the health path succeeds", async () 
   assert.equal(isLive, true);
   assert.match(
     steps.find(({ name }) => name === "visit").note,
-    /Warning: GET \/ returns 500.*\/ready succeeds/,
+    /Warning: GET \/ returned 500.*\/ready succeeded/,
   );
 });
 

@@ -35,7 +35,7 @@ export async function filesLeftBehind(
     cluster !== undefined &&
     (await Promise.all(local.map((each) => each.keepsFiles(row.live, row.environmentId)))).includes(true)
   )
-    return `${row.live} keeps files on this machine, in DATA_DIR or its folder. No pod in ${cluster} would see them.`;
+    return `${row.live} stores files on this machine, in DATA_DIR or its working directory. Pods in ${cluster} cannot access them.`;
   if (parsePlan(row.livePlan)?.image !== undefined) return undefined;
   // Once the image has started, the files have moved into its deployment directory, where no container can see them.
   const found = await Promise.all(
@@ -46,5 +46,5 @@ export async function filesLeftBehind(
   const paths = [...new Set(found.flat())];
   if (paths.length === 0) return undefined;
   const shown = [...paths.slice(0, SHOWN_MAX), ...(paths.length > SHOWN_MAX ? ["…"] : [])].join(", ");
-  return `${row.live} has written files to its folder, which the image would not see: ${shown}.`;
+  return `${row.live} has written files to its working directory that the image cannot access: ${shown}.`;
 }

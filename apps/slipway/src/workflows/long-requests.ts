@@ -32,10 +32,10 @@ export async function awaitRequests(
   const limit = AbortSignal.timeout(drainMs);
   try {
     await wait(AbortSignal.any([signal, limit]));
-    return "none is open";
+    return "no requests in flight";
   } catch (error) {
     if (signal.aborted || !limit.aborted) throw error;
-    return `their ${drainMs / 1_000} s are over ("drain" in slipway.json): what is still open is cut off`;
+    return `timed out after ${drainMs / 1_000} s ("drain" in slipway.json); remaining requests will be terminated`;
   }
 }
 
@@ -61,7 +61,7 @@ export async function windDown(
   const hasCommands = (): boolean => commandsOf(machine.regions, live).length > 0;
   const note = await awaitRequests(machine, next, cancelled, async (signal) => {
     const describe = (): string =>
-      `a command beside ${live} ${hasCommands() ? "has not ended" : "has ended"}`;
+      `a command on ${live} ${hasCommands() ? "is still running" : "has finished"}`;
     if (hasCommands()) await shown("slipway run", () => awaitCommands(machine, live, signal), describe);
     for (const deployment of lingering) await whenUnused(machine, deployment, signal);
     if (workers !== "") {

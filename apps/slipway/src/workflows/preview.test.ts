@@ -13,7 +13,7 @@ it("a preview is removed with all its data, even during a deployment to it", asy
   const { environmentId } = await world.views.place("shop", "next");
   await assert.rejects(
     world.environments.removePreview((await world.production()).id, "ada"),
-    /Production ends with its project/,
+    /production environment cannot be removed/,
   );
 
   await world.environments.removePreview(environmentId, "ada");

@@ -30,7 +30,10 @@ export async function endPreview({ database, desired, clock }: Machine, environm
       .where("id", "=", environment)
       .execute();
     await endRequests(change, await pendingRequests(change, environment), "cancelled");
-    const failure = { code: "cancelled_by_user", message: `${actor} has removed its environment.` } as const;
+    const failure = {
+      code: "cancelled_by_user",
+      message: `The environment was removed by ${actor}.`,
+    } as const;
     for (const { id: deployment, status, liveAt } of rows) {
       if (status === "ready" || (liveAt !== null && UNDER_WAY.includes(status)))
         await transition(change, { deployment, from: [status], to: "stopped", at });

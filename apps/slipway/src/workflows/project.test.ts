@@ -32,7 +32,7 @@ describe("a project", () => {
     await world.advance("1h");
     assert.deepEqual(world.machine.regions[0].running, [live]);
     assert.equal(world.machine.edge.routes.get(HOST)?.deployment, live);
-    await assert.rejects(world.deletions.restore("shop", "ada"), /not to be deleted/);
+    await assert.rejects(world.deletions.restore("shop", "ada"), /not scheduled for deletion/);
 
     const { isOld } = await world.deletions.delete("shop", "ada");
     assert.equal(isOld, false);

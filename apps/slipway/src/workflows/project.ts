@@ -163,7 +163,7 @@ async function stopAll(change: Change, projectId: string, at: number): Promise<v
     .where("environment.projectId", "=", projectId)
     .where("deployment.status", "in", [...new Set([...UNDER_WAY, ...RUNNING])])
     .execute();
-  const failure = { code: "project_deleted", message: "Its project is to be deleted." } as const;
+  const failure = { code: "project_deleted", message: "The project is scheduled for deletion." } as const;
   for (const { id: deployment, status, liveAt } of running) {
     const wasReady = status === "ready" || liveAt !== null;
     await transition(

@@ -6,7 +6,7 @@ export function regionNamed(regions: readonly Region[], name: string): Region {
   const region = regions.find((each) => each.name === name);
   if (region !== undefined) return region;
   const names = regions.map((each) => each.name).join(", ");
-  throw new Error(`There is no region "${name}". There are: ${names}.`);
+  throw new Error(`Unknown region "${name}". Available regions: ${names}.`);
 }
 
 /** Whether a running deployment has to scale up before it takes over from the live one. */

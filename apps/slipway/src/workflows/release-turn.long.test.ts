@@ -137,7 +137,7 @@ describe("a release command", () => {
     await begin();
     const { status, failure } = (await world.views.deployment(overtaken)) ?? {};
     assert.equal(status, "superseded");
-    assert.match(failure?.message ?? "", /Its release command had run/);
+    assert.match(failure?.message ?? "", /Its release command had already run/);
   });
 
   it("does not delay the cancellation of a rollback that waits for it", async () => {

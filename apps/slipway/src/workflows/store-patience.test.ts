@@ -50,7 +50,7 @@ it("a built deployment waits for the store without blocking a rollback", async (
   const third = await world.begin();
   await world.advance("10m");
   const waiting = await world.views.deployment(third);
-  assert.match(waitingReason(waiting, 0), /^The store is away\. It tries again/);
+  assert.match(waitingReason(waiting, 0), /^The store is away\. Retrying/);
   await world.environments.promote(first, { actor: "ada" });
   assert.equal((await world.production()).live, first);
   region.prepare = prepare;

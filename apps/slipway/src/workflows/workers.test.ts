@@ -152,7 +152,7 @@ describe("a command that runs alongside the live version", () => {
       const second = await world.deploy();
       await world.advance("3m");
       assert.deepEqual(fra.running, isElsewhere ? [first, second] : [first]);
-      assert.throws(() => commands.stop(id, "eve"), /of yours/);
+      assert.throws(() => commands.stop(id, "eve"), /no running command/);
       commands.stop(id, "ada");
       await advanceUntil(world, () => fra.running.join() === second);
     });
@@ -180,13 +180,13 @@ describe("a command that runs alongside the live version", () => {
     const run = async () => new Commands(world.core).begin((await world.production()).id, ["./seed"], "ada");
     world.machine.builder.failure = new TerminalError("no");
     await world.deploy();
-    await assert.rejects(run(), /nothing is live there/);
+    await assert.rejects(run(), /no live deployment/);
     world.machine.builder.failure = undefined;
     const { fra, endWorker } = await handingOver(world);
-    await assert.rejects(run(), /its files are going to another version/);
+    await assert.rejects(run(), /its files are being handed over to another version/);
     endWorker();
     await advanceUntil(world, () => fra.workers.length > 0);
     await world.environments.stop((await world.production()).id, "ada");
-    await assert.rejects(run(), /it was stopped/);
+    await assert.rejects(run(), /it is stopped/);
   });
 });

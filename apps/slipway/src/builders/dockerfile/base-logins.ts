@@ -17,12 +17,12 @@ export async function baseLogins(logins: RegistryLogins, bases: readonly BaseIma
   for (const [name, { registry, repository }] of byName) {
     const { credentials, storeFailure } = await logins.find(registry, repository);
     if (storeFailure !== undefined)
-      warnings.add(`Warning: ${storeFailure.message} The build pulls without a login.`);
+      warnings.add(`Warning: ${storeFailure.message} The build pulls without credentials.`);
     if (credentials === undefined) continue;
     const { username, identitytoken } = credentials;
     if (username === "" && identitytoken === undefined) {
       warnings.add(
-        `Warning: buildah cannot use the "registrytoken" for ${registry}. The build pulls without a login.`,
+        `Warning: buildah cannot use the "registrytoken" for ${registry}. The build pulls without credentials.`,
       );
       continue;
     }

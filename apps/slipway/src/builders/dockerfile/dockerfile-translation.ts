@@ -146,7 +146,7 @@ class Translator {
     if (all.length === 0) throw detectFailed(`${name} has no FROM instruction.`);
     if (!STANDARD_SYNTAX.test(directives.get("syntax") ?? "docker/dockerfile"))
       this.#warnings.add(
-        `${name}: the frontend that "# syntax" names is not used. The standard syntax applies.`,
+        `${name}: the frontend specified by "# syntax" is ignored. The standard syntax applies.`,
       );
     if (/error=true/i.test(directives.get("check") ?? ""))
       this.#warnings.add(`${name}: "# check" has no effect, because Docker's build checks do not run.`);
@@ -181,7 +181,7 @@ class Translator {
     if (!used.has(stage)) return [{ ...from, flags: [], rest: `scratch${alias}` }];
     [this.#stage, this.#line, this.#values, this.#hasVolume] = [stage, from.line, new Map(globals), false];
     this.#workdirs.set(stage, stage.base === "scratch" ? "/" : this.#workdirs.get(stage.parent));
-    if (stage.base === "") this.#reject("FROM names no image. Set its ARG with env set --plain.");
+    if (stage.base === "") this.#reject("FROM does not specify an image. Set its ARG with env set --plain.");
     if (stage.parent === undefined && stage.base !== "scratch") this.#bases.add(stage.base);
     const inherited = stage.parent?.args ?? [];
     for (const instruction of inherited) declareArgs(instruction, this.#values, this.#given);

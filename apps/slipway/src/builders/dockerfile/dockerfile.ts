@@ -22,5 +22,7 @@ export function findDockerfile(directory: string, { dockerfile }: BuildSettings)
     }
   };
   if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? NAMES.find(isThere);
-  throw detectFailed(`There is no file "${dockerfile}", which slipway.json names as "dockerfile".`);
+  throw detectFailed(
+    `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,
+  );
 }

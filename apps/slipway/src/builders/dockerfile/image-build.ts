@@ -135,16 +135,16 @@ export class ImageBuilds {
     try {
       await mkdir(aside, { mode: PRIVATE_FOLDER });
       const signal = AbortSignal.any([build.signal, build.watch.signal]);
-      const ofBases = await this.#patiently(log, signal, "The build begins again", () =>
+      const ofBases = await this.#patiently(log, signal, "Retrying the build", () =>
         this.#runBuildah(build, { path, input, translation, aside }).catch(throwWithBase),
       );
       const layout = new Layout(join(aside, "layout"));
       const manifest = await layout.top();
       const how = await inspectImage(layout, manifest, { image: "The image", settings }, procfile);
       const { name, writer } = await images.placeFor(projectName, deployment, signal);
-      await this.#patiently(log, signal, "The image is sent again", () => layout.copyTo(writer, manifest));
+      await this.#patiently(log, signal, "Retrying the push", () => layout.copyTo(writer, manifest));
       const image = imageText({ ...name, reference: manifest.digest });
-      log.write([`The image is ${image}`]);
+      log.write([`Pushed image ${image}`]);
       const run = await images.withLoginWarnings(how, name);
       const warnings = [...early, ...ofBases, ...(run.warnings ?? [])];
       return {
@@ -332,7 +332,7 @@ function lastLineOf(error: unknown): string {
 function throwWithBase(error: unknown): never {
   const reason = NO_BASE.exec(lastLineOf(error))?.[1] ?? "";
   throw PASSING.test(reason)
-    ? new RegistryUnavailableError(`A base image was not pulled: ${reason}.`)
+    ? new RegistryUnavailableError(`Failed to pull a base image: ${reason}.`)
     : error;
 }
 
@@ -395,7 +395,7 @@ class Layout implements ImageReader {
 
   async top(): Promise<Manifest> {
     const manifest = parseManifest(await readFile(join(this.#directory, "manifest.json")));
-    if (manifest === undefined) throw new Error("buildah has written no image.");
+    if (manifest === undefined) throw new Error("buildah did not produce an image.");
     return manifest;
   }
 

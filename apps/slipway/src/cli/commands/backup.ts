@@ -23,11 +23,11 @@ const BYTES_PER_MB = 1024 * 1024;
 export function addBackup(program: Command, run: Runner): void {
   program
     .command("backup")
-    .argument("[file]", "a new file, or a folder for one; default: the present folder")
-    .option("--check", "make none, but read the file, and say whether it can be restored")
-    .summary("save everything into one file")
+    .argument("[file]", "output file or directory; default: the current directory")
+    .option("--check", "verify an existing backup file instead of creating one")
+    .summary("back up all data to one file")
     .description(
-      "Save projects, variables, artifacts and the files of all applications into one file, while Slipway runs or is stopped. The file holds all secrets.",
+      "Back up projects, variables, artifacts and application files to one file. Slipway can be running or stopped. The file contains all secrets.",
     )
     .action(
       run((context, file: string | undefined, { check }: { readonly check?: boolean }) =>
@@ -38,7 +38,7 @@ export function addBackup(program: Command, run: Runner): void {
 
 async function backUp(context: CommandContext, given: string): Promise<ExitCode> {
   const file = newFile(context, given);
-  const manifest = await explained("backup_failed", "No backup was made", async () => {
+  const manifest = await explained("backup_failed", "No backup was created", async () => {
     await using backup = await openBackup(context);
     // Loading this package blocks the event loop. Before the request, the server could close the idle connection during that time.
     const { writeBackupFile } = await import("@holdfast/server");
@@ -49,7 +49,7 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
     async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
       yield* backup.contents;
       await using written = createReadStream(partial, { highWaterMark: BYTES_PER_MB });
-      checked.resolve(await readBackup(written, "No backup was made. What Slipway has sent"));
+      checked.resolve(await readBackup(written, "No backup was created. The data received from Slipway"));
     }
     await writeBackupFile(file, { ...backup, contents: contents() });
     return await checked.promise;
@@ -58,8 +58,8 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
   const { time, projects, lacks } = manifest;
   context.answer({ file, bytes, time, projects, lacks }, () =>
     [
-      `${file} has ${projectsText(manifest)}, ${(bytes / BYTES_PER_MB).toFixed(1)} MB.`,
-      "It holds all secrets, unencrypted: variables, private keys, and the files of the applications.",
+      `Backed up ${projectsText(manifest)} to ${file} (${(bytes / BYTES_PER_MB).toFixed(1)} MB).`,
+      "The backup contains unencrypted secrets: variables, private keys and application files.",
       ...lacksText(manifest),
     ].join("\n"),
   );
@@ -86,16 +86,16 @@ function removedAtSignal(path: string): Disposable {
 
 function newFile({ caller }: CommandContext, given: string): string {
   if (given === "-")
-    throw new UsageError("A backup is written into a file. For a pipe, use POST /v1/backups.");
+    throw new UsageError("A backup must be written to a file. To stream a backup, use POST /v1/backups.");
   const path = resolve(caller.folder, given);
   const isFolder = given.endsWith("/") || (existsSync(path) && statSync(path).isDirectory());
   const file = isFolder
     ? join(path, `slipway-${new Date().toISOString().replaceAll(/[:-]|\.\d+/g, "")}.tar`)
     : path;
-  if (!existsSync(dirname(file))) throw new UsageError(`There is no folder ${dirname(file)}.`);
+  if (!existsSync(dirname(file))) throw new UsageError(`The directory ${dirname(file)} does not exist.`);
   if (existsSync(file))
     throw new UsageError(
-      `${file} is there already. Name a new file, or a folder: the file is then named after the time.`,
+      `${file} already exists. Specify a new file, or specify a directory to get a timestamped file name.`,
     );
   return file;
 }
@@ -121,12 +121,12 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
     if (code === "UND_ERR_HEADERS_TIMEOUT")
       throw new BackupError(
         "backup_failed",
-        "No backup was made: Slipway has sent nothing for five minutes.",
+        "No backup was created: Slipway did not respond for five minutes.",
       );
     if (code === "UND_ERR_SOCKET" || code === "ECONNRESET")
       throw new BackupError(
         "backup_failed",
-        "No backup was made: the connection to Slipway was lost. Try again.",
+        "No backup was created: the connection to Slipway was lost. Retry the command.",
       );
     if (!isNotRunning(error) || namedAddress(options, caller.environment) !== undefined) throw error;
     const { backUpDirectory } = await import("../../platform/backup/stopped-backup.ts");
@@ -135,13 +135,17 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
 }
 
 async function checkFile(context: CommandContext, given: string | undefined): Promise<void> {
-  if (given === undefined) throw new UsageError("--check needs the file of a backup.");
+  if (given === undefined) throw new UsageError("--check requires a backup file.");
   const file = existingFile(context, given);
   const { checkBackup } = await import("../../platform/backup/restore.ts");
-  const manifest = await explained("backup_failed", "It cannot be checked", () => checkBackup(file));
+  const manifest = await explained("backup_failed", "The backup could not be verified", () =>
+    checkBackup(file),
+  );
   const { time, projects, lacks } = manifest;
   context.answer({ file, time, projects, lacks }, () =>
-    [`${file} is whole. It has ${projectsText(manifest)} as of ${time}.`, ...lacksText(manifest)].join("\n"),
+    [`${file} is intact. It contains ${projectsText(manifest)} as of ${time}.`, ...lacksText(manifest)].join(
+      "\n",
+    ),
   );
 }
 
@@ -164,7 +168,9 @@ export async function meansBackup({ caller }: CommandContext, given: string): Pr
 export async function restoreFile(context: CommandContext, given: string): Promise<void> {
   const { options, caller } = context;
   if (namedAddress(options, caller.environment) !== undefined)
-    throw new UsageError("A backup is restored into a directory of this machine: name it with --data.");
+    throw new UsageError(
+      "A backup can only be restored to a local directory. Specify the directory with --data.",
+    );
   const file = existingFile(context, given);
   const directory = dataDirectoryOf(options, caller.environment, caller.folder);
   const { restoreInto } = await import("../../platform/backup/restore.ts");
@@ -175,23 +181,23 @@ export async function restoreFile(context: CommandContext, given: string): Promi
   const deletions = projects.flatMap(({ name, dueAt }) =>
     dueAt === undefined
       ? []
-      : `${name} was to be deleted on ${new Date(dueAt).toISOString()}. If that is over at the start, it gets three more days. To keep it, after the start: ${context.command(`restore ${name}`)}`,
+      : `${name} is scheduled for deletion on ${new Date(dueAt).toISOString()}. If Slipway starts after that time, the deletion is postponed by three days. To keep the project, start Slipway and run: ${context.command(`restore ${name}`)}`,
   );
   context.answer({ restored: file, directory, time, projects, lacks }, () =>
     [
-      `${directory} has ${projectsText(manifest)} as of ${time}.`,
+      `Restored ${projectsText(manifest)} as of ${time} to ${directory}.`,
       ...lacksText(manifest),
       ...deletions,
-      `Start it with the options of the original: ${context.command("serve")}`,
+      `Start Slipway with the same options as the original server: ${context.command("serve")}`,
     ].join("\n"),
   );
 }
 
 function existingFile({ caller }: CommandContext, given: string): string {
   const file = resolve(caller.folder, given);
-  if (!existsSync(file)) throw new BackupError("not_a_backup", `There is no file ${file}.`);
+  if (!existsSync(file)) throw new BackupError("not_a_backup", `The file ${file} does not exist.`);
   if (statSync(file).isFile()) return file;
-  throw new BackupError("not_a_backup", `${file} is not a backup of Slipway: a backup is one file.`);
+  throw new BackupError("not_a_backup", `${file} is not a Slipway backup: a backup is a single file.`);
 }
 
 /**
@@ -218,5 +224,5 @@ function projectsText({ projects }: Manifest): string {
 }
 
 function lacksText({ lacks }: Manifest): readonly string[] {
-  return lacks.map((path) => `It lacks ${path}, which Slipway may not read.`);
+  return lacks.map((path) => `The backup omits ${path}, which Slipway does not have permission to read.`);
 }

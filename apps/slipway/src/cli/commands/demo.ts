@@ -17,16 +17,16 @@ export type RunDemos = (context: CommandContext, name: string | undefined, seed:
 export function addDemo(program: Command, run: Runner): void {
   program
     .command("demo")
-    .argument("[name]", 'which one, or "all"; without it, they are listed')
-    .summary("show what Slipway promises, with crashes and failures")
+    .argument("[name]", 'demo to run, or "all"; omit it to list the demos')
+    .summary("demonstrate how Slipway handles crashes and failures")
     .description(
-      "Show what Slipway promises on one of its own, with crashes and failures. Yours is not touched.",
+      "Demonstrate how Slipway handles crashes and failures. Demos run on a temporary server and do not affect your data.",
     )
-    .option("--seed <n>", 'for "month": another number gives its days another order, and other moments', "1")
+    .option("--seed <n>", 'random seed for the order and timing of events in the "month" demo', "1")
     .action(
       run(async (context, name: string | undefined, { seed }: { readonly seed: string }) => {
         if (!/^\d{1,15}$/.test(seed))
-          throw new UsageError(`--seed is "${seed}"; it has to be a whole number.`);
+          throw new UsageError(`--seed must be a whole number, but is "${seed}".`);
         if (!existsSync(DEMOS))
           throw new UsageError(
             "The demos are not part of an installed Slipway. Clone the Holdfast repository, and run `npm start -- demo` in the clone.",

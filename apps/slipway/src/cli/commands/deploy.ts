@@ -22,18 +22,18 @@ interface DeployOptions {
 export function addDeploy(program: Command, run: Runner): void {
   program
     .command("deploy")
-    .argument("[folder]", "the application", ".")
+    .argument("[folder]", "application directory", ".")
     .summary("deploy an application")
     .description(
-      "Deploy an application, and show what happens until it is live or has failed. Ctrl-C asks whether to cancel it.",
+      "Deploy an application and show its progress until it is live or fails. Ctrl-C asks whether to cancel the deployment.",
     )
-    .option("--project <name>", "default: what the application calls itself")
-    .option("--env <name>", "another environment than production: a preview with an address of its own")
+    .option("--project <name>", "project name; default: the application's name")
+    .option("--env <name>", "deploy to a preview environment with its own URL instead of production")
     .option(
       "--image <name>",
-      "deploy this image, by digest or tag; of the folder, only the settings are read",
+      "deploy this image, by digest or tag; only settings are read from the directory",
     )
-    .option("--detach", "do not wait for the end")
+    .option("--detach", "do not wait for the deployment to finish")
     .action(
       run(async (context, folder: string, options: DeployOptions) => {
         const begun = await begin(context, resolve(context.caller.folder, folder), options);
@@ -86,7 +86,7 @@ async function send(
       if (error.code !== "database_away_meanwhile" && !(hasBegun && error.code === "database_away"))
         throw error;
       if (!hasBegun && context.options.json !== true)
-        context.print(`${error.message} The deployment waits for it.`);
+        context.print(`${error.message} The deployment is waiting for the database.`);
     }
     await sleep(ASK_AGAIN_MS);
   }

@@ -20,6 +20,8 @@ const BYTES_PER_GB = 1024 ** 3;
 /** The approximate disk space that the build of a large application needs. */
 const FREE_GB_MIN = 2;
 const TOOL_TIMEOUT_MS = 10_000;
+/** Display names for subjects whose JSON values must not change. */
+const LABELS: Readonly<Record<string, string>> = { visitors: "edge proxy", commands: "control API" };
 
 /** The programs that builds use, each with the advice to show if it is missing. */
 const TOOLS = [
@@ -27,18 +29,18 @@ const TOOLS = [
   {
     subject: "Python",
     command: ["python3", "--version"],
-    without: "install Python 3 to build applications in Python",
+    without: "install Python 3 to build Python applications",
   },
-  { subject: "Go", command: ["go", "version"], without: "install Go to build applications in Go" },
+  { subject: "Go", command: ["go", "version"], without: "install Go to build Go applications" },
   { subject: "git push", command: ["git", "--version"], without: "install git to deploy with git push" },
 ] as const;
 
 export function addDoctor(program: Command, run: Runner): void {
   program
     .command("doctor")
-    .summary("what this machine can build and serve")
+    .summary("check this machine's tools, disk, ports and connections")
     .description(
-      "Look at this machine: which kinds of applications can be built, disk, ports, and the database, bucket, registry and container engine of the settings. Changes nothing.",
+      "Check build tools, disk space, ports, and the configured database, bucket, registry and container engine. This command changes nothing.",
     )
     .action(
       run(async (context) => {
@@ -48,7 +50,7 @@ export function addDoctor(program: Command, run: Runner): void {
           findings
             .map(
               ({ subject, isFine, text }) =>
-                `${isFine ? green("✓") : red("✗")} ${subject.padEnd(13)} ${text}`,
+                `${isFine ? green("✓") : red("✗")} ${(LABELS[subject] ?? subject).padEnd(13)} ${text}`,
             )
             .join("\n"),
         );
@@ -65,7 +67,11 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
   const { isServing } = await import("../../platform/left-running.ts");
   const { examineConnectors } = await import("../../platform/examine-connectors.ts");
   const buildsImages = config.containers !== undefined || config.kubernetes.length > 0;
-  const edge = { subject: "visitors", isFine: true, text: "are served without Slipway, until end-apps" };
+  const edge = {
+    subject: "visitors",
+    isFine: true,
+    text: "serving traffic without Slipway; to stop it, run end-apps",
+  };
   const visitors = async (): Promise<Finding> =>
     (await isServing(dataDirectory)) ? edge : freePort("visitors", edgePort);
   return [
@@ -74,8 +80,8 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
     ...(await findDatabase(config, isRunning)),
     ...(await examineConnectors(config)),
     isRunning
-      ? { subject: "Slipway", isFine: true, text: `runs as process ${run.pid}, ${run.control}` }
-      : { subject: "Slipway", isFine: true, text: `does not run on ${dataDirectory}` },
+      ? { subject: "Slipway", isFine: true, text: `running as process ${run.pid} at ${run.control}` }
+      : { subject: "Slipway", isFine: true, text: `not running on ${dataDirectory}` },
     ...(isRunning ? [] : [await visitors(), await freePort("commands", controlPort)]),
   ];
 }
@@ -89,7 +95,9 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
   const rows = findRows(config.dataDirectory);
   if (config.database === undefined && rows.kind !== "mysql") return [];
   if (config.database === undefined && rows.kind === "mysql" && isRunning)
-    return [{ subject, isFine: true, text: `${rows.address} was not asked: --database names none` }];
+    return [
+      { subject, isFine: true, text: `${rows.address} was not checked, because --database is not set` },
+    ];
   const { examineRows } = await import("../../platform/rows/examine-rows.ts");
   return [{ subject, ...(await examineRows(config, isRunning)) }];
 }
@@ -103,7 +111,7 @@ async function findTool({ subject, command, without }: (typeof TOOLS)[number]): 
     });
     return { subject, isFine: true, text: `${program}: ${stdout.trim()}` };
   } catch {
-    return { subject, isFine: false, text: `there is no ${program}: ${without}` };
+    return { subject, isFine: false, text: `${program} was not found: ${without}` };
   }
 }
 
@@ -128,6 +136,8 @@ async function freePort(what: string, port: number): Promise<Finding> {
   const server = createServer();
   const isFree = (await listen(server, port, "127.0.0.1")) !== undefined;
   server.close();
-  const text = isFree ? `port ${port} is free` : `port ${port} is in use: Slipway takes one of the next`;
+  const text = isFree
+    ? `port ${port} is free`
+    : `port ${port} is in use: Slipway will use the next free port`;
   return { subject: what, isFine: isFree, text };
 }

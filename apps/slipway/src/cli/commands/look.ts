@@ -23,11 +23,11 @@ import { findPlace, findTarget } from "../target.ts";
 export function addLook(program: Command, run: Runner): void {
   program
     .command("status")
-    .argument("[deployment]", "or a project, whose live deployment is meant")
-    .option("--env <name>", "another environment than production")
-    .summary("what runs where, or why a deployment is not done")
+    .argument("[deployment]", "deployment ID, or a project name for its live deployment")
+    .option("--env <name>", "environment; default: production")
+    .summary("show the status of all projects or one deployment")
     .description(
-      "What runs where. Of a deployment: why it is not done, and what can be done. As JSON if it is piped.",
+      "Show the status of all projects. For one deployment, show its progress, what it is waiting for and suggested actions. Prints JSON when piped.",
     )
     .action(
       run((context, word: string | undefined, { env }: { readonly env?: string }) =>
@@ -37,9 +37,9 @@ export function addLook(program: Command, run: Runner): void {
   program
     .command("list")
     .argument("[project]")
-    .option("--env <name>", "only of one environment")
-    .option("--limit <n>", "at most so many", "20")
-    .description("Deployments, newest first.")
+    .option("--env <name>", "list only this environment")
+    .option("--limit <n>", "maximum number of deployments", "20")
+    .description("List deployments, newest first.")
     .action(
       run(
         async (
@@ -58,9 +58,9 @@ export function addLook(program: Command, run: Runner): void {
     );
   program
     .command("open")
-    .argument("[project]", "default: the only one there is")
-    .option("--env <name>", "another environment than production")
-    .description("Open an application in the browser, and print its address.")
+    .argument("[project]", "project name; optional if there is only one project")
+    .option("--env <name>", "environment; default: production")
+    .description("Open an application in the browser and print its URL.")
     .action(
       run(async (context, word: string | undefined, { env }: { readonly env?: string }) => {
         const { place } = await findPlace(context, word, env);
@@ -93,7 +93,9 @@ async function showAll(context: CommandContext): Promise<void> {
     ]),
   );
   if (rows.length === 0)
-    return context.print(`Nothing has been deployed. To begin: ${context.command("deploy path/to/app")}`);
+    return context.print(
+      `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`,
+    );
   context.print(
     formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
@@ -106,7 +108,7 @@ async function showAll(context: CommandContext): Promise<void> {
   if (notes.size > 0)
     context.print(`\nRegions\n${[...notes].map((note) => `  ${shownLine(note)}`).join("\n")}`);
   const open = await client.deployments({ status: UNDER_WAY });
-  if (open.length > 0) context.print(`\nUnder way\n${deploymentTable(context, open)}`);
+  if (open.length > 0) context.print(`\nIn flight\n${deploymentTable(context, open)}`);
 }
 
 function stateOf(
@@ -114,12 +116,12 @@ function stateOf(
   { live, isStopped, awaited, instances, held }: ProjectView["environments"][number],
   now: number,
 ): string {
-  if (deletion !== undefined) return `deleted ${formatWhen(deletion.dueAt, now)}`;
+  if (deletion !== undefined) return `deletion due ${formatWhen(deletion.dueAt, now)}`;
   if (live === undefined) return "not live";
   if (isStopped) return "stopped";
-  if (awaited !== undefined) return "visitors wait";
+  if (awaited !== undefined) return "requests waiting";
   if (instances.trouble !== undefined) return troubleWords(instances.trouble);
-  if (instances.all > 0 && instances.healthy === 0) return "does not answer";
+  if (instances.all > 0 && instances.healthy === 0) return "not responding";
   return held === undefined ? "live" : "live, rolled back";
 }
 
@@ -128,7 +130,7 @@ async function showOne(context: CommandContext, word: string, env: string | unde
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined) {
     context.caller.printError(
-      `Nothing is live in ${word}. Its deployments: ${context.command(`list ${shellWord(word)}`)}`,
+      `${word} has no live deployment. To list its deployments: ${context.command(`list ${shellWord(word)}`)}`,
     );
     return ExitCode.failed;
   }

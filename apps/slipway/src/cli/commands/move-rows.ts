@@ -11,10 +11,10 @@ import type { Runner } from "../runner.ts";
 export function addMoveRows(program: Command, run: Runner): void {
   program
     .command("move-rows")
-    .addArgument(new Argument("<to>", "where they are to be").choices(["mysql", "sqlite"]))
-    .summary("move the rows into MySQL or MariaDB, or back")
+    .addArgument(new Argument("<to>", "destination database").choices(["mysql", "sqlite"]))
+    .summary("migrate Slipway's data between SQLite and MySQL or MariaDB")
     .description(
-      "Move the rows of a stopped Slipway into the database that --database names, or from there back into the data directory. Every value is compared. If it is interrupted, run it again.",
+      "Move Slipway's data to the database specified by --database, or from that database back to the data directory. Slipway must be stopped. Every value is verified. If the command is interrupted, run it again.",
     )
     .action(run(move));
 }
@@ -22,14 +22,16 @@ export function addMoveRows(program: Command, run: Runner): void {
 async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<void> {
   const { options, caller } = context;
   if (namedAddress(options, caller.environment) !== undefined)
-    throw new UsageError("move-rows works on this machine only. Name the data directory: --data FOLDER");
+    throw new UsageError(
+      "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
+    );
   const config = readRowsConfig(options as GivenSettings, caller.environment, caller.folder);
   const { moveRows } = await import("../../platform/rows/move-rows.ts");
   const rows = await moveRows(config, to).catch((error: unknown) => {
     if (!(error instanceof DataLockedError)) throw error;
     throw refused(
       error.message,
-      "Stop it first. If it was started with --keep-apps, visitors notice nothing.",
+      "Stop Slipway first. If it was started with --keep-apps, traffic is not interrupted.",
     );
   });
   const { database, dataDirectory } = config;
@@ -37,11 +39,11 @@ async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<vo
   context.answer({ to, place, rows: rows ?? 0 }, () =>
     [
       rows === undefined
-        ? `The rows are in ${place} already.`
-        : `Moved ${rows} rows into ${place}, and compared them.`,
+        ? `The rows are already in ${place}.`
+        : `Moved ${rows} rows to ${place} and verified them.`,
       to === "mysql"
-        ? "From now on, every start needs this database."
-        : "From now on, start without a database.",
+        ? "Slipway now requires this database to start."
+        : "From now on, start Slipway without --database.",
     ].join("\n"),
   );
 }

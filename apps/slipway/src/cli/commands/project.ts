@@ -22,22 +22,22 @@ export function addProjectCommands(program: Command, run: Runner): void {
   program
     .command("delete")
     .argument("<project>")
-    .option("--env <name>", "only this preview, which cannot be restored")
-    .option("--after <time>", "how long it can be restored", "3d")
-    .option("--reason <text>", "for the history")
-    .option("--yes", "do not ask")
-    .summary("delete a project, some days later")
+    .option("--env <name>", "delete only this preview; it cannot be restored")
+    .option("--after <time>", "grace period during which the project can be restored", "3d")
+    .option("--reason <text>", "reason to record in the history")
+    .option("--yes", "skip the confirmation prompt")
+    .summary("delete a project after a grace period")
     .description(
-      "Take a project off the net at once, and delete it with all its files some days later. Until then it can be restored.",
+      "Take a project offline immediately, and delete it with all its files after a grace period. You can restore the project during the grace period.",
     )
     .action(
       run(async (context, project: string, { env, after, reason, yes }: DeleteOptions) => {
         if (env !== undefined) return removePreview(context, { project, environment: env }, yes === true);
         const delay = parseDuration(after);
         if (delay === undefined)
-          throw new UsageError(`--after is "${after}"; it has to be a time such as "3d" or "12h".`);
+          throw new UsageError(`--after must be a duration such as "3d" or "12h", but is "${after}".`);
         const date = dateText(Date.now() + delay);
-        const question = `${project} goes off the net now, and is deleted with all its files on ${date}.\nUntil then this brings it back: ${context.command(`restore ${project}`)}\nGo on?`;
+        const question = `${project} will go offline now and will be deleted with all its files on ${date}.\nTo restore it before then: ${context.command(`restore ${project}`)}\nContinue?`;
         if (yes !== true && !(await confirm(context.caller, question))) return ExitCode.overtaken;
         const planned = await context.client.deleteProject(project, {
           after: `${delay}ms`,
@@ -45,10 +45,10 @@ export function addProjectCommands(program: Command, run: Runner): void {
         });
         context.answer(planned, () =>
           planned.dueAt <= Date.now()
-            ? `${project} is off the net, and is being deleted.`
-            : `${project} is off the net, and is deleted ${formatWhen(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
-                planned.isOld ? " That was planned already." : ""
-              }\nTo bring it back: ${context.command(`restore ${project}`)}`,
+            ? `${project} is offline and is being deleted.`
+            : `${project} is offline and will be deleted ${formatWhen(planned.dueAt, Date.now())}, on ${dateText(planned.dueAt)}.${
+                planned.isOld ? " The deletion was already scheduled." : ""
+              }\nTo restore it: ${context.command(`restore ${project}`)}`,
         );
         return ExitCode.ok;
       }),
@@ -56,15 +56,15 @@ export function addProjectCommands(program: Command, run: Runner): void {
   program
     .command("restore")
     .argument("<project|file>")
-    .summary("take the deletion of a project back, or restore a backup")
+    .summary("restore a deleted project or a backup")
     .description(
-      "With a project: take its deletion back. What was live is live again soon. With the file of a backup: check it, and fill the empty data directory (--data) from it. The next start there brings back what was live.",
+      "Given a project, cancel its scheduled deletion and restart its live deployments. Given a backup file, verify it and restore it to an empty data directory (--data). The live deployments restart when Slipway next starts on that directory.",
     )
     .action(
       run(async (context, what: string) => {
         if (await meansBackup(context, what)) return restoreFile(context, what);
         await context.client.restoreProject(what);
-        context.answer({ restored: what }, () => `${what} is not deleted. What was live is being started.`);
+        context.answer({ restored: what }, () => `${what} was restored. Its live deployments are starting.`);
       }),
     );
 }
@@ -75,7 +75,7 @@ async function removePreview(
   isSure: boolean,
 ): Promise<ExitCode> {
   const name = `${place.project} (${place.environment})`;
-  if (!isSure && !(await confirm(context.caller, `${name} is deleted with all its files. Go on?`)))
+  if (!isSure && !(await confirm(context.caller, `${name} will be deleted with all its files. Continue?`)))
     return ExitCode.overtaken;
   await context.client.removePreview(place);
   context.answer({ removed: place }, () => `${name} is being removed.`);

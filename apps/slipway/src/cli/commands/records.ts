@@ -22,19 +22,19 @@ interface LogOptions {
 export function addRecords(program: Command, run: Runner): void {
   program
     .command("logs")
-    .argument("[deployment]", "or a project, whose live deployment is meant")
-    .option("-f, --follow", "go on with what is written from here on")
-    .option("--build", "of its build instead of its instances")
-    .option("--region <name>", "of the instances in this region; default: the first of its regions")
-    .option("--process <name>", "of a worker; its further instances are NAME.2 and so on. Default: web")
-    .option("--env <name>", "another environment than production")
-    .option("--lines <n>", "begin with so many of the newest lines", "200")
-    .description("What a deployment has written.")
+    .argument("[deployment]", "deployment ID, or a project name for its live deployment")
+    .option("-f, --follow", "stream new log lines")
+    .option("--build", "show the build log instead of the instance logs")
+    .option("--region <name>", "show logs from this region; default: the deployment's first region")
+    .option("--process <name>", "show a worker's logs (NAME, NAME.2 and so on); default: web")
+    .option("--env <name>", "environment; default: production")
+    .option("--lines <n>", "number of recent lines to show", "200")
+    .description("Show the logs of a deployment.")
     .action(run((context, word: string | undefined, options: LogOptions) => showLog(context, word, options)));
   program
     .command("audit")
-    .option("--limit <n>", "at most so many", "50")
-    .description("Who did what, newest first.")
+    .option("--limit <n>", "maximum number of entries", "50")
+    .description("Show the audit log, newest first.")
     .action(
       run(async (context, { limit }: { readonly limit: string }) => {
         const deeds = await context.client.audit({ limit: numberOf("--limit", limit) });
@@ -45,7 +45,7 @@ export function addRecords(program: Command, run: Runner): void {
           action === "run" ? `${target}: ${shownLine(String(detail["command"]))}` : target,
         ]);
         context.answer(deeds, () =>
-          formatTable(["WHEN", "WHO", "WHAT", "OF"], rows, context.caller.terminal),
+          formatTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
         );
       }),
     );
@@ -59,7 +59,8 @@ async function showLog(
   const { client, caller } = context;
   const target = await findTarget(context, word, options.env);
   const id = target.kind === "deployment" ? target.id : target.live;
-  if (id === undefined) throw new UsageError(`Nothing is live there. See ${context.command("list")}`);
+  if (id === undefined)
+    throw new UsageError(`The environment has no live deployment. See ${context.command("list")}`);
   const detail = await client.deployment(id);
   const region = options.region ?? detail.regions[0];
   // A deployment that has never started has only a build log.
@@ -75,7 +76,7 @@ async function showLog(
   );
   if (source !== "build" && others.length > 0 && context.options.json !== true)
     caller.printError(
-      `Other processes have logs of their own: ${others.map((each) => `--process ${each}`).join(", ")}`,
+      `Other processes have separate logs: ${others.map((each) => `--process ${each}`).join(", ")}`,
     );
   const lines = numberOf("--lines", options.lines);
   if (options.follow !== true) {
@@ -97,5 +98,5 @@ async function showLog(
 function numberOf(flag: string, text: string): number {
   const value = Number(text);
   if (Number.isInteger(value) && value > 0) return value;
-  throw new UsageError(`${flag} is "${text}"; it has to be a whole number above 0.`);
+  throw new UsageError(`${flag} must be a positive whole number, but is "${text}".`);
 }

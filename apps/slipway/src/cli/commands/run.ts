@@ -19,13 +19,13 @@ export function addRun(program: Command, run: Runner): void {
   program
     .command("run")
     .usage("[options] [project] -- <command...>")
-    .argument("[project]", "default: the only one there is")
-    .argument("[command...]", "behind `--`, a program and its arguments. No shell reads them")
-    .option("--env <name>", "another environment than production")
-    .summary("run a command beside what is live: run -- node seed.js")
+    .argument("[project]", "project name; optional if there is only one project")
+    .argument("[command...]", "program and arguments, after `--`; they are not interpreted by a shell")
+    .option("--env <name>", "environment; default: production")
+    .summary("run a one-off command: run -- node seed.js")
     .description(
-      "Run a command with the folder, variables and files of what is live: `run -- node seed.js`. " +
-        "Its input, its outputs and its exit code are those of this command. Ctrl-C ends it.",
+      "Run a one-off command with the directory, variables and files of the live deployment: `run -- node seed.js`. " +
+        "Input, output and the exit code are passed through. Ctrl-C stops the command.",
     )
     .action(
       run(async (context, first: string | undefined, rest: string[], { env }: { readonly env?: string }) => {
@@ -35,14 +35,16 @@ export function addRun(program: Command, run: Runner): void {
         const before = all.length - command.length;
         if (command.length === 0 || before < 0 || before > 1)
           throw new UsageError(
-            `The command stands behind "--": ${context.words.program} run [project] -- node seed.js`,
+            `Specify the command after "--": ${context.words.program} run [project] -- node seed.js`,
           );
         const { place } = await findPlace(context, before === 1 ? first : undefined, env);
         const code = await follow(context, (signal) =>
           context.client.run(place, { command, hasInput: true }, signal),
         );
         if (code === EXIT_NOT_FOUND && /[ =]/.test(command[0] ?? ""))
-          context.caller.printError("No shell reads the command. For one that does: run -- sh -c 'COMMAND'");
+          context.caller.printError(
+            "The command is not interpreted by a shell. To use a shell: run -- sh -c 'COMMAND'",
+          );
         return code;
       }),
     );
@@ -72,7 +74,7 @@ async function follow(
       } else if (event.kind === "ended") {
         if (event.isCutOff)
           caller.printError(
-            `The command was ended with ${begun?.deployment}, which has been stopped or replaced.`,
+            `The command was terminated because ${begun?.deployment} was stopped or replaced.`,
           );
         if (isInterrupted) return ExitCode.interrupted;
         return event.isCutOff && event.code === 0 ? ExitCode.failed : event.code;
@@ -87,7 +89,7 @@ async function follow(
   }
   if (isInterrupted) return ExitCode.interrupted;
   caller.printError(
-    "The connection to Slipway was lost, which ends the command. It may have done a part of its work.",
+    "The command was terminated because the connection to Slipway was lost. It may have partially completed.",
   );
   return ExitCode.failed;
 }

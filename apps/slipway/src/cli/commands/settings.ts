@@ -32,19 +32,19 @@ const SECRET = "(secret)";
 /** Adds the commands for an environment's variables and domains. */
 export function addSettings(program: Command, run: Runner): void {
   addVariables(program, run);
-  const domain = program.command("domain").description("Host names of your own.");
+  const domain = program.command("domain").description("Manage custom domains.");
   withPlace(domain.command("add").argument("<host>"))
     .description(
-      "Lead a host name to an application. Its DNS has to lead to this machine. Repeat it to order a missing certificate at once.",
+      "Route a domain to an application. Its DNS records must point to this machine. Run the command again to request a missing certificate immediately.",
     )
     .action(
       run(async (context, host: string, options: PlaceOptions) => {
         const added = await context.client.addDomain(await placeOf(context, options), host);
-        context.answer(added, () => `${added.host} leads there.${httpsNote(added)}`);
+        context.answer(added, () => `Added ${added.host}.${httpsNote(added)}`);
       }),
     );
   withPlace(domain.command("list"))
-    .description("Host names of an application, without Slipway's own, and their certificates.")
+    .description("List an application's custom domains and their certificates.")
     .action(
       run(async (context, options: PlaceOptions) => {
         const domains = await context.client.domains(await placeOf(context, options));
@@ -52,17 +52,17 @@ export function addSettings(program: Command, run: Runner): void {
       }),
     );
   withPlace(domain.command("remove").argument("<host>"))
-    .description("Lead a host name nowhere any more.")
+    .description("Remove a custom domain.")
     .action(
       run(async (context, host: string, options: PlaceOptions) => {
         await context.client.removeDomain(await placeOf(context, options), host);
-        context.answer({ removed: host }, () => `${host} leads nowhere.`);
+        context.answer({ removed: host }, () => `Removed ${host}.`);
       }),
     );
 }
 
 function domainTable({ caller }: CommandContext, domains: readonly DomainView[]): string {
-  if (domains.length === 0) return "There are none.";
+  if (domains.length === 0) return "No custom domains.";
   const now = Date.now();
   const rows = domains.map(({ host, certificate }) => [host, httpsText(certificate, now)]);
   const problems = certificateProblems(domains, now).map((line) => `\n${line}`);
@@ -73,26 +73,28 @@ function httpsText(certificate: CertificateState | undefined, now: number): stri
   if (certificate === undefined) return "off: start Slipway with --tls-port";
   const { issuer, validUntil, problem } = certificate;
   if (issuer !== undefined && validUntil !== undefined)
-    return `certificate of ${issuer}, expires ${formatWhen(validUntil, now)}`;
-  return problem === undefined ? "certificate is being ordered" : "no certificate";
+    return `issued by ${issuer}, expires ${formatWhen(validUntil, now)}`;
+  return problem === undefined ? "certificate pending" : "no certificate";
 }
 
 function httpsNote({ certificate }: DomainView): string {
   if (certificate === undefined || certificate.issuer !== undefined) return "";
   const { problem, hint } = certificate;
-  return problem === undefined ? " Its certificate is being ordered." : ` No certificate: ${problem} ${hint}`;
+  return problem === undefined ? " A certificate has been requested." : ` No certificate: ${problem} ${hint}`;
 }
 
 function addVariables(program: Command, run: Runner): void {
   const env = program
     .command("env")
-    .description("Variables of an application, which the next deployment gets.");
+    .description("Manage environment variables. Changes apply to the next deployment.");
   withOwner(
-    env.command("set").argument("<name>", "NAME=value; or only NAME, to be asked for it or to pipe it in"),
+    env
+      .command("set")
+      .argument("<name>", "NAME=value, or NAME to read the value from a prompt or standard input"),
   )
-    .option("--plain", "show the value in lists: it is no secret")
+    .option("--plain", "store the value as plain text that lists show, not as a secret")
     .description(
-      "Set a variable, also before the first deployment. What is asked for or piped in is in no shell's history.",
+      "Set a variable. You can do this before the first deployment. To keep the value out of your shell history, enter it at the prompt or pipe it in.",
     )
     .action(
       run(
@@ -109,7 +111,7 @@ function addVariables(program: Command, run: Runner): void {
       ),
     );
   withOwner(env.command("list"))
-    .description("Variables with their values, except for secrets.")
+    .description("List variables and their values. Secret values are hidden.")
     .action(
       run(async (context, options: OwnerOptions) => {
         const variables = await context.client.variables(await ownerOf(context, options));
@@ -120,7 +122,7 @@ function addVariables(program: Command, run: Runner): void {
         ]);
         context.answer(variables, () =>
           rows.length === 0
-            ? "There are none."
+            ? "No variables."
             : formatTable(["NAME", "VALUE", "CHANGED"], rows, context.caller.terminal),
         );
       }),
@@ -136,9 +138,11 @@ function addVariables(program: Command, run: Runner): void {
 }
 
 function addImport(env: Command, run: Runner): void {
-  withOwner(env.command("import").argument("[file]", "such as .env; default: the standard input"))
-    .option("--plain", "show the values in lists: they are no secrets")
-    .description("Set all variables of a file, or none. PORT and others that Slipway sets are left out.")
+  withOwner(env.command("import").argument("[file]", "file to import, such as .env; default: standard input"))
+    .option("--plain", "store the values as plain text that lists show, not as secrets")
+    .description(
+      "Import all variables from a file atomically. Variables that Slipway sets, such as PORT, are skipped.",
+    )
     .action(
       run(
         async (
@@ -162,8 +166,8 @@ function addImport(env: Command, run: Runner): void {
 
 function withPlace(command: Command): Command {
   return command
-    .option("--project <name>", "default: the only one there is")
-    .option("--env <name>", "another environment than production");
+    .option("--project <name>", "project name; optional if there is only one project")
+    .option("--env <name>", "environment; default: production");
 }
 
 async function placeOf(context: CommandContext, { project, env }: PlaceOptions): Promise<PlaceName> {
@@ -171,7 +175,7 @@ async function placeOf(context: CommandContext, { project, env }: PlaceOptions):
 }
 
 function withOwner(command: Command): Command {
-  return withPlace(command).option("--previews", "for all previews of the project, also future ones");
+  return withPlace(command).option("--previews", "apply to all current and future previews of the project");
 }
 
 /** Returns the project and environment that own the variables. Neither has to exist yet. */
@@ -179,12 +183,13 @@ async function ownerOf(
   { client }: CommandContext,
   { project, env, previews }: OwnerOptions,
 ): Promise<PlaceName> {
-  if (previews === true && env !== undefined) throw new UsageError("Choose one of --env and --previews.");
+  if (previews === true && env !== undefined)
+    throw new UsageError("--env and --previews cannot be used together.");
   const environment = previews === true ? ALL_PREVIEWS : (env ?? PRODUCTION);
   if (project !== undefined) return { project, environment };
   const projects = await client.projects();
   if (projects.length === 0)
-    throw new UsageError("Nothing has been deployed. Name the project: --project NAME");
+    throw new UsageError("Nothing has been deployed. Specify the project: --project NAME");
   return { project: onlyOne(projects).name, environment };
 }
 

@@ -27,16 +27,13 @@ interface StartOptions extends GivenSettings {
   readonly keepApps?: boolean;
 }
 
-const KEEP_APPS = [
-  "--keep-apps",
-  "when it is stopped, leave the applications running for the next start",
-] as const;
+const KEEP_APPS = ["--keep-apps", "keep applications running when Slipway stops"] as const;
 
 /** Adds the commands that run the Slipway server: the default command and `serve`. */
 export function addStart(program: Command, run: Runner): void {
   program
-    .argument("[folder]", "an application to deploy at the start; without one, the sample")
-    .option("--once", "stop when the deployment has come to its end")
+    .argument("[folder]", "application to deploy on startup; default: the sample application")
+    .option("--once", "exit when the deployment finishes")
     .option(...KEEP_APPS)
     .action(
       run(async (context, folder: string | undefined, options: StartOptions) => {
@@ -47,15 +44,17 @@ export function addStart(program: Command, run: Runner): void {
     );
   program
     .command("serve")
-    .summary("start without deploying anything")
-    .description("Start without deploying anything, for a service manager.")
+    .summary("start the server without deploying")
+    .description(
+      "Start the server without deploying an application. Use this command with a service manager.",
+    )
     .option(...KEEP_APPS)
     .action(run((context) => start(context, context.options as StartOptions, "nothing")));
   program
     .command("end-apps")
-    .summary("end the applications that go on without Slipway")
+    .summary("stop applications that are running without Slipway")
     .description(
-      "End the applications and the edge that go on after a crash of Slipway or a stop with --keep-apps. The next start brings them back.",
+      "Stop the applications and the edge proxy that keep running after Slipway crashes or stops with --keep-apps. They restart when Slipway next starts.",
     )
     .action(run(endApps));
 }
@@ -63,7 +62,9 @@ export function addStart(program: Command, run: Runner): void {
 async function endApps(context: CommandContext): Promise<ExitCode> {
   const { options, caller } = context;
   if (namedAddress(options, caller.environment) !== undefined)
-    throw new UsageError("end-apps works on this machine only. Name the data directory: --data FOLDER");
+    throw new UsageError(
+      "end-apps works only on the local machine. Specify the data directory: --data FOLDER",
+    );
   const directory = dataDirectoryOf(options, caller.environment, caller.folder);
   if (readRunFacts(directory) === undefined && !existsSync(join(directory, "edge")))
     throw new UsageError(`Slipway has never run on ${directory}.`);
@@ -73,16 +74,18 @@ async function endApps(context: CommandContext): Promise<ExitCode> {
     const ended = await endLeftRunning(directory).finally(() => lock.release());
     const { edge, instances } = ended;
     const parts = [
-      ...(edge ? ["the edge"] : []),
+      ...(edge ? ["the edge proxy"] : []),
       ...(instances === 0 ? [] : [`${instances} instance${instances === 1 ? "" : "s"}`]),
     ];
     context.answer(ended, () =>
-      parts.length === 0 ? `Nothing runs on ${directory}.` : `Ended ${parts.join(" and ")}.`,
+      parts.length === 0 ? `Nothing is running on ${directory}.` : `Stopped ${parts.join(" and ")}.`,
     );
     return ExitCode.ok;
   } catch (error) {
     if (!(error instanceof DataLockedError)) throw error;
-    caller.printError(`${error.message} Stop it first; without --keep-apps, its applications end with it.`);
+    caller.printError(
+      `${error.message} Stop it first. Without --keep-apps, that also stops its applications.`,
+    );
     return ExitCode.failed;
   }
 }
@@ -116,10 +119,10 @@ function lockedText(error: DataLockedError, config: Config, { deploy, program }:
   const flags = commandFlags(config);
   const directory = typeof deploy === "object" ? deploy.directory : "path/to/app";
   const rows = [
-    ["deploy into it", `${program} deploy ${shellWord(directory)}${flags}`],
-    ["see what it does", `${program} status${flags}`],
+    ["deploy to it", `${program} deploy ${shellWord(directory)}${flags}`],
+    ["show its status", `${program} status${flags}`],
     ...(pid === undefined ? [] : [["stop it", `kill ${pid}`]]),
-    ["run another beside", `${program} --data another/directory`],
+    ["start another one", `${program} --data another/directory`],
   ];
   return [error.message, ...rows.map(([what = "", line]) => `  ${what.padEnd(18)}  ${line}`)].join("\n");
 }
@@ -128,5 +131,5 @@ function unknownWord(word: string, program: Command): UsageError {
   const names = program.commands.map((command) => command.name());
   const closest = closestName(word, names);
   const hint = closest === undefined ? "" : ` Did you mean "${closest}"?`;
-  return new UsageError(`There is neither a command nor a folder "${word}".${hint}`);
+  return new UsageError(`"${word}" is not a command or a directory.${hint}`);
 }

@@ -20,8 +20,8 @@ interface ReasonOptions {
   readonly reason?: string;
 }
 
-const ENV = ["--env <name>", "another environment than production"] as const;
-const REASON = ["--reason <text>", "for the history"] as const;
+const ENV = ["--env <name>", "environment; default: production"] as const;
+const REASON = ["--reason <text>", "reason to record in the history"] as const;
 
 /** Adds the commands that switch traffic to another deployment, and that stop or start a deployment. */
 export function addSwitches(program: Command, run: Runner): void {
@@ -29,9 +29,7 @@ export function addSwitches(program: Command, run: Runner): void {
     .command("promote")
     .argument("<deployment>")
     .summary("make a deployment live")
-    .description(
-      "Lead the visitors of its environment to a deployment. If it has stopped, it is started first.",
-    )
+    .description("Switch an environment's traffic to a deployment. A stopped deployment is started first.")
     .option(...REASON)
     .action(
       run(async (context, deployment: string, { reason }: ReasonOptions) => {
@@ -43,7 +41,7 @@ export function addSwitches(program: Command, run: Runner): void {
   addRollback(program, run);
   program
     .command("cancel")
-    .argument("[deployment]", "or a project; default: the only request in flight")
+    .argument("[deployment]", "deployment ID or project name; optional if only one request is in flight")
     .summary("cancel a deployment, rollback, promotion or restart")
     .description(
       "Cancel a deployment in flight, or the rollback, promotion or restart that is starting it. The live version keeps its traffic.",
@@ -58,16 +56,19 @@ export function addSwitches(program: Command, run: Runner): void {
     );
   program
     .command("redeploy")
-    .argument("[deployment]", "or a project: what is live, or else its newest deployment")
+    .argument(
+      "[deployment]",
+      "deployment ID, or a project name for its live deployment (or newest, if none is live)",
+    )
     .option(...ENV)
-    .option("--detach", "do not wait for the end")
-    .description("Deploy the source of an earlier deployment once more, with today's variables.")
+    .option("--detach", "do not wait for the deployment to finish")
+    .description("Redeploy the source of an earlier deployment with the current variables.")
     .action(
       run(
         async (context, word: string | undefined, options: PlaceOptions & { readonly detach?: boolean }) => {
           const target = await findTarget(context, word, options.env);
           const earlier = target.kind === "deployment" ? target.id : (target.live ?? target.latest);
-          if (earlier === undefined) throw new UsageError("Nothing has been deployed there yet.");
+          if (earlier === undefined) throw new UsageError("The environment has no deployments yet.");
           const begun = await context.client.redeploy(earlier);
           return options.detach === true ? answerBegun(context, begun) : watchDeployment(context, begun);
         },
@@ -79,13 +80,13 @@ export function addSwitches(program: Command, run: Runner): void {
 function addRollback(program: Command, run: Runner): void {
   program
     .command("rollback")
-    .argument("[project]", "default: the only one there is")
-    .summary("go back to the version before")
+    .argument("[project]", "project name; optional if there is only one project")
+    .summary("roll back to the previous deployment")
     .description(
-      "Switch traffic back to the previous deployment. A deployment that begins after this command goes live as usual.",
+      "Switch traffic back to the previous deployment. A deployment that starts after this command goes live as usual.",
     )
     .option(...ENV)
-    .option("--to <deployment>", "a certain earlier one")
+    .option("--to <deployment>", "roll back to this deployment instead")
     .option(...REASON)
     .action(
       run(
@@ -111,9 +112,9 @@ function addRollback(program: Command, run: Runner): void {
 function addStopAndWake(program: Command, run: Runner): void {
   program
     .command("stop")
-    .argument("[project]", "or a deployment")
+    .argument("[project]", "project name or deployment ID")
     .option(...ENV)
-    .description("Stop what is live. Its visitors are told so, until it is started again.")
+    .description("Stop the live deployment. Requests get an error page until you start it again.")
     .action(
       run(async (context, word: string | undefined, { env }: PlaceOptions) => {
         const target = await findTarget(context, word, env);
@@ -125,16 +126,16 @@ function addStopAndWake(program: Command, run: Runner): void {
         const isEmpty = target.kind === "environment" && target.live === undefined;
         context.answer({ stopped: name }, () =>
           isEmpty
-            ? `Nothing was live in ${name}.`
+            ? `${name} has no live deployment.`
             : `${name} has stopped. To start it again: ${context.command(wake)}`,
         );
       }),
     );
   program
     .command("wake")
-    .argument("[project]", "or a deployment")
+    .argument("[project]", "project name or deployment ID")
     .option(...ENV)
-    .description("Start again what was stopped.")
+    .description("Start a stopped deployment.")
     .action(
       run(async (context, word: string | undefined, { env }: PlaceOptions) => {
         const target = await findTarget(context, word, env);
@@ -144,7 +145,7 @@ function addStopAndWake(program: Command, run: Runner): void {
             ? await context.client.wakeDeployment(target.id)
             : await context.client.wake(target.place);
         if (made.outcome === "superseded") return answerSwitch(context, made);
-        context.answer(made, () => `${made.to} runs.`);
+        context.answer(made, () => `${made.to} is running.`);
         return ExitCode.ok;
       }),
     );
@@ -167,9 +168,9 @@ async function answerSwitch(context: CommandContext, made: Activation): Promise<
   const text: Readonly<Record<string, string>> = {
     switch: `${to} is live${instead}.`,
     superseded: `A later request has taken effect instead. The live version is ${to}.`,
-    confirm: `${to} is live, and newer deployments go live again.`,
+    confirm: `${to} is live. The rollback no longer prevents newer deployments from going live.`,
   };
-  context.answer(made, () => text[outcome] ?? `Nothing was changed: ${to} was live already.`);
+  context.answer(made, () => text[outcome] ?? `Nothing was changed: ${to} is already live.`);
   return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
 }
 
@@ -198,5 +199,5 @@ async function toCancel(
   const [only] = ids;
   if (only === undefined) throw new UsageError("No deployment is in flight.");
   if (ids.length === 1) return found(only);
-  throw new UsageError(`Which one? There are: ${ids.join(", ")}.`);
+  throw new UsageError(`Several deployments are in flight. Specify one of: ${ids.join(", ")}.`);
 }

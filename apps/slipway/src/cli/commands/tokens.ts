@@ -8,17 +8,17 @@ import type { Runner } from "../runner.ts";
 
 /** Adds the commands that manage access tokens. */
 export function addTokens(program: Command, run: Runner): void {
-  const tokens = program.command("tokens").description("Tokens with which others use this Slipway.");
+  const tokens = program.command("tokens").description("Manage access tokens.");
   tokens
     .command("create")
-    .argument("<name>", "shown as the one who did what is done with it")
-    .option("--role <role>", `what it allows: ${ROLES.join(", ")}`, "deploy")
+    .argument("<name>", "name that identifies the token in the audit log")
+    .option("--role <role>", `role of the token: ${ROLES.join(", ")}`, "deploy")
     .option(
       "--project <name>",
-      "limit the token to this project; repeat it for several; default: all projects",
+      "limit the token to this project (repeatable); default: all projects",
       (name: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), name],
     )
-    .description("Make a token, and print it. It is not shown again.")
+    .description("Create a token and print it. The token is shown only once.")
     .action(
       run(
         async (
@@ -28,7 +28,7 @@ export function addTokens(program: Command, run: Runner): void {
         ) => {
           const role = ROLES.find((each) => each === options.role);
           if (role === undefined)
-            throw new UsageError(`--role is "${options.role}"; it has to be one of ${ROLES.join(", ")}.`);
+            throw new UsageError(`--role must be one of ${ROLES.join(", ")}, but is "${options.role}".`);
           const made = await context.client.createToken({
             name,
             role,
@@ -40,7 +40,7 @@ export function addTokens(program: Command, run: Runner): void {
     );
   tokens
     .command("list")
-    .description("List the tokens with their roles, their last use and their projects.")
+    .description("List tokens with their role, last use and projects.")
     .action(
       run(async (context) => {
         const found = await context.client.tokens();
@@ -60,11 +60,11 @@ export function addTokens(program: Command, run: Runner): void {
   tokens
     .command("remove")
     .argument("<id>")
-    .description("Let nobody in with it any more.")
+    .description("Revoke a token.")
     .action(
       run(async (context, id: string) => {
         await context.client.removeToken(id);
-        context.answer({ removed: id }, () => `${id} lets nobody in any more.`);
+        context.answer({ removed: id }, () => `Revoked token ${id}.`);
       }),
     );
 }

@@ -44,7 +44,7 @@ it("rejects an invalid URL without quoting it", () => {
   for (const text of [...wrong, ...options.map((option) => `mysql://a:hush@db/x?${option}`)])
     assert.throws(
       () => read(text),
-      ({ message }) => message.startsWith("has ") && !message.includes("hush"),
+      ({ message }) => /^(has|must) /.test(message) && !message.includes("hush"),
       text,
     );
 });

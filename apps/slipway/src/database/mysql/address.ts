@@ -34,18 +34,20 @@ export function readMysqlAddress(text: string, folder: string): MysqlAddress {
   const host = parts["host"]?.replace(/^\[|\]$/g, "");
   const port = Number(parts["port"] ?? PORT);
   if (host === undefined || port < 1 || port > PORT_MAX)
-    throw new Error("has to look like mysql://USER:PASSWORD@HOST:3306/NAME");
+    throw new Error("must have the form mysql://USER:PASSWORD@HOST:3306/NAME");
   const options = new URLSearchParams(query);
   if ([...options.keys()].some((name) => !OPTIONS.includes(name)))
-    throw new Error(`has an option that is none of ${OPTIONS.join(", ")}`);
+    throw new Error(`has an unknown option. Valid options: ${OPTIONS.join(", ")}`);
   const file = (option: string): string | undefined => fileOf(option, options.get(option), folder);
   const [ca, secret] = [file("ca"), file("password-file")];
   const wanted = options.get("tls") ?? (isLoopback(host) && ca === undefined ? "off" : "verified");
   const tls = TLS_MODES.find((mode) => mode === wanted);
-  if (tls === undefined) throw new Error(`has a "tls" that is none of ${TLS_MODES.join(", ")}`);
-  if (ca !== undefined && tls !== "verified") throw new Error('has a "ca", which is only for tls=verified');
+  if (tls === undefined)
+    throw new Error(`has an invalid "tls" option. Valid values: ${TLS_MODES.join(", ")}`);
+  if (ca !== undefined && tls !== "verified")
+    throw new Error('has a "ca" option, which requires tls=verified');
   if (ca?.includes("-----BEGIN CERTIFICATE-----") === false)
-    throw new Error('has a "ca" whose file holds no certificate in PEM');
+    throw new Error('has a "ca" file that contains no PEM certificate');
   if (secret !== undefined && password !== "") throw new Error('has both a password and a "password-file"');
   return {
     host,
@@ -80,6 +82,6 @@ function fileOf(option: string, path: string | null, folder: string): string | u
   try {
     return path === null ? undefined : readFileSync(resolve(folder, path), "utf8");
   } catch {
-    throw new Error(`has a "${option}" that names no file that can be read`);
+    throw new Error(`has a "${option}" file that cannot be read`);
   }
 }

@@ -132,7 +132,7 @@ class LinkDriver implements Driver, DatabaseConnection {
   }
 
   streamQuery(): never {
-    throw new Error("Rows are not streamed: a stream could not go on with another connection.");
+    throw new Error("Streaming is not supported, because a stream cannot resume after a reconnect.");
   }
 
   destroy(): Promise<void> {

@@ -201,7 +201,7 @@ export class Link {
       return session;
     }
     if (standing.changes > this.#changes || !(isOurs || standing.changes <= this.#opened.changes))
-      throw refused("Another Slipway has changed the rows in the database.", "Stop this one.");
+      throw refused("Another Slipway server has modified the database.", "Stop this server.");
     await this.#catchUp(session, standing.changes);
     if (this.#writes !== undefined && this.#writes.length > 0) await sendAgain(session, this.#writes);
     return session;
@@ -211,8 +211,8 @@ export class Link {
     const lacks = this.#changes - has;
     if (lacks > this.#kept.length) {
       throw refused(
-        `The database lacks the last ${lacks} changes of the rows.`,
-        "Slipway goes on when a server answers that has them.",
+        `The database is missing the last ${lacks === 1 ? "transaction" : `${lacks} transactions`}.`,
+        "Slipway resumes when it connects to an up-to-date database server.",
       );
     }
     for (const [index, writes] of this.#kept.slice(this.#kept.length - lacks).entries()) {
@@ -227,7 +227,7 @@ export class Link {
       [changes, this.#run, this.#options.owner.place, changes - 1],
     );
     // A proxy may have silently moved the session to another server.
-    if (affected !== 1) throw refused("The rows in the database are not those that Slipway has left there.");
+    if (affected !== 1) throw refused("The database contents differ from what Slipway last wrote.");
     await session.run("commit");
   }
 
@@ -263,7 +263,7 @@ async function sendAgain(session: Session, writes: readonly Statement[]): Promis
  * statement.
  */
 function asTrouble(error: unknown): never {
-  throw troubleOf(error) ?? refused("The database reports a failure.", reasonOf(error));
+  throw troubleOf(error) ?? refused("The database returned an error.", reasonOf(error));
 }
 
 function charactersOf(writes: readonly Statement[]): number {

@@ -140,8 +140,8 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
         () => server.query("set global read_only = 1"),
         () => server.query("set global read_only = 0"),
       ],
-      [/does not answer/, () => server.signal("SIGSTOP"), () => server.signal("SIGCONT")],
-      [/nothing listens/, () => server.kill(), () => server.restart()],
+      [/did not respond/, () => server.signal("SIGSTOP"), () => server.signal("SIGCONT")],
+      [/connection was refused/, () => server.kill(), () => server.restart()],
     ];
     for (const [reason, begin, end] of days) {
       const change = database.change(async (change) => {
@@ -187,7 +187,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
         .execute();
     await failOver();
     const rows = added(database);
-    await database.says(/lacks the last 8 changes/);
+    await database.says(/missing the last 8 transactions/);
     await server.kill();
     rmSync(data, { recursive: true });
     renameSync(ahead, data);
@@ -198,12 +198,15 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   it("belongs to one data directory and one Slipway", async () => {
     using line = await FaultyLine.open(server.port);
     const address = await newAddress();
-    await assert.rejects(open(address, { owner: { ...owner, mayClaim: false } }), /does not have the rows/);
+    await assert.rejects(
+      open(address, { owner: { ...owner, mayClaim: false } }),
+      /does not contain the data/,
+    );
     await using first = await openWaiting({ ...address, port: line.port });
-    await assert.rejects(open(address), /Another Slipway works/);
+    await assert.rejects(open(address), /Another Slipway server is using/);
     await assert.rejects(
       open(address, { owner: { ...owner, id: "two" } }),
-      /another data directory.\nThat was here/,
+      /another data directory.\nThat directory was here/,
     );
 
     // A copy of the data directory takes over during an outage. The first Slipway must not mistake the copy's transaction
@@ -216,11 +219,11 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
       await add(second, "second");
     }
     line.faultAt = () => undefined;
-    await first.says(/Another Slipway has changed/);
+    await first.says(/Another Slipway server has modified/);
 
     const used = await newAddress();
     await server.query(`create table ${used.database}.orders (id integer)`);
-    await assert.rejects(open(used), /tables of another program/);
+    await assert.rejects(open(used), /tables from another program/);
   });
 
   it("fails a statement that the server would never accept, and continues", async () => {
@@ -243,9 +246,9 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     const refusals = [
       [at("tls=verified"), /not trusted/],
       [at("ca=ca", "localhost"), /not trusted/],
-      [at("tls=off"), /does not let this user in/],
-      [{ ...at("ca=ca"), password: "wrong" }, /does not let this user in/],
-      [{ ...at("ca=ca"), database: "other" }, /none of this name/],
+      [at("tls=off"), /denied access to this user/],
+      [{ ...at("ca=ca"), password: "wrong" }, /denied access to this user/],
+      [{ ...at("ca=ca"), database: "other" }, /or the database does not exist/],
     ];
     for (const [address, message] of refusals)
       await assert.rejects(start(address), { code: "database_refused", message });

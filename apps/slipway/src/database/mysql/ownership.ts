@@ -45,8 +45,8 @@ export async function takeDatabase(session: Session, owner: Owner, run: string):
   const standing = await readStanding(session, owner);
   if (own !== 1 || shared !== 1) {
     throw refused(
-      "Another Slipway works on the database.",
-      `Stop that one first. If its machine has crashed, the database lets go of it within ${IDLE_S} seconds.`,
+      "Another Slipway server is using the database.",
+      `Stop that server first. If its machine has crashed, the database releases its lock within ${IDLE_S} seconds.`,
     );
   }
   return standing ?? claim(session, owner, run);
@@ -56,21 +56,24 @@ export async function takeDatabase(session: Session, owner: Owner, run: string):
 export async function readStanding(session: Session, owner: Owner): Promise<Standing | undefined> {
   const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
   if (tables.length > 0 && !tables.includes(OWNER_TABLE))
-    throw refused("The database has tables of another program.", "Slipway needs an empty one of its own.");
+    throw refused(
+      "The database contains tables from another program.",
+      "Slipway requires an empty, dedicated database.",
+    );
   const row = tables.length === 0 ? {} : await session.row(`select * from ${OWNER_TABLE}`);
   const { id = NO_OWNER, place, changes, writer } = row;
   if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
   if (id !== NO_OWNER) {
     throw refused(
       "The database belongs to another data directory.",
-      `That was ${String(place)}. Rows are of no use without its engine and its secrets.key.`,
-      "Name that directory with --data, or give this one a database of its own. If it is lost, restore a backup.",
+      `That directory was ${String(place)}. The database cannot be used without its engine data and secrets.key.`,
+      "Specify that directory with --data, or use a separate database for this one. If that directory is lost, restore a backup.",
     );
   }
   if (owner.mayClaim) return undefined;
   throw refused(
-    "The database does not have the rows of this data directory.",
-    "Name the one that has them. If that is lost, restore a backup into a new data directory.",
+    "The database does not contain the data for this data directory.",
+    "Specify the correct database. If it is lost, restore a backup into a new data directory.",
   );
 }
 

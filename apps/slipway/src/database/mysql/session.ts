@@ -80,8 +80,8 @@ export class Session {
     this.#bytesMax = Number(bytes);
     if (/^(5\.|8\.0\.(\d|1[0-6])\b|10\.[0-5]\.)/.test(this.#version))
       throw refused(
-        `The server's version is ${this.#version}.`,
-        "Slipway needs MySQL 8.0.17 or MariaDB 10.6.",
+        `The database server's version, ${this.#version}, is not supported.`,
+        "Slipway requires at least MySQL 8.0.17 or MariaDB 10.6.",
       );
     await this.requireWritable();
   }
@@ -104,7 +104,7 @@ export class Session {
       // The server would close the connection on every attempt.
       if (Buffer.byteLength(statement) + 1 >= this.#bytesMax)
         throw new Error(`A row is larger than the database's max_allowed_packet, ${this.#bytesMax} bytes.`);
-      const timer = setTimeout(() => this.#lose(away("it does not answer")), silenceMs);
+      const timer = setTimeout(() => this.#lose(away("it did not respond")), silenceMs);
       this.#onLoss = (error) => {
         clearTimeout(timer);
         reject(error);

@@ -12,26 +12,26 @@ export const LOST = "the connection was lost";
 /** Transient errors, by server error number. They resolve without a change to Slipway's settings. */
 const PASSING: readonly (readonly [string, readonly number[]])[] = [
   [READ_ONLY, [1036, 1290, 1792, 1836, 1874]],
-  ["its disk is full or fails", [3, 1021, 1026, 1030, 1114, 1598]],
-  ["it has no room for another connection", [1037, 1040, 1041, 1135, 1203, 1226]],
+  ["its disk is full or failing", [3, 1021, 1026, 1030, 1114, 1598]],
+  ["it has too many connections", [1037, 1040, 1041, 1135, 1203, 1226]],
   ["another program holds a lock on its tables", [1205, 1213]],
-  ["it is shutting down or has ended the connection", [1053, 1152, 1317, 1927, 1969, 3024, 3169, 4031]],
+  ["it is shutting down or has closed the connection", [1053, 1152, 1317, 1927, 1969, 3024, 3169, 4031]],
   // The last four numbers come from proxies.
-  ["its cluster takes no writes", [1047, 1180, 3098, 3100, 3101, 2003, 2006, 2013, 9001]],
+  ["its cluster is not accepting writes", [1047, 1180, 3098, 3100, 3101, 2003, 2006, 2013, 9001]],
 ];
 
 const REFUSALS: readonly (readonly [readonly number[], string, string])[] = [
   [
     [1045, 1130, 1698, 1820, 1862, 3118, 4151],
-    "The database does not let this user in.",
-    'Look at user and password, at whether the user may come from this machine, and whether it needs TLS. A "%" in a password is written "%25".',
+    "The database denied access to this user.",
+    'Check the user name and password, whether the user may connect from this machine, and whether TLS is required. Write "%" in a password as "%25".',
   ],
-  [[3159], "The database takes only connections with TLS.", "Add ?tls=verified, or ?ca=FILE"],
-  [[1049], "The server has no database of this name.", "Make it there: CREATE DATABASE name"],
+  [[3159], "The database accepts only TLS connections.", "Add ?tls=verified or ?ca=FILE to the URL."],
+  [[1049], "The database does not exist on the server.", "To create it, run: CREATE DATABASE name"],
   [
     [1044, 1142, 1143],
-    "The user lacks a right in the database, or there is none of this name.",
-    "It needs SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX and REFERENCES there.",
+    "The user lacks a required privilege, or the database does not exist.",
+    "Grant SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX and REFERENCES on the database.",
   ],
 ];
 
@@ -39,15 +39,15 @@ const NETWORK: Readonly<Record<string, string>> = {
   ECONNRESET: LOST,
   EPIPE: LOST,
   PROTOCOL_CONNECTION_LOST: LOST,
-  ECONNREFUSED: "nothing listens at its address",
-  ENOTFOUND: "its host name is not known",
-  EAI_AGAIN: "its host name cannot be looked up",
-  EHOSTUNREACH: "there is no way to its machine",
-  ENETUNREACH: "there is no way to its machine",
+  ECONNREFUSED: "the connection was refused",
+  ENOTFOUND: "its host name was not found",
+  EAI_AGAIN: "the DNS lookup for its host name failed",
+  EHOSTUNREACH: "its host is unreachable",
+  ENETUNREACH: "its host is unreachable",
 };
 
 export function away(why: string): DatabaseError {
-  return new DatabaseError("database_away", `The database is away: ${why}.`);
+  return new DatabaseError("database_away", `The database is unavailable: ${why}.`);
 }
 
 /**
@@ -63,14 +63,21 @@ export function troubleOf(error: unknown): DatabaseError | undefined {
   const [, ...refusal] = REFUSALS.find(([numbers]) => has(numbers)) ?? [];
   if (refusal.length > 0) return refused(...(refusal as string[]));
   if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
-    return refused("This user cannot sign in safely without TLS.", "Take tls=off away.");
+    return refused("This user cannot authenticate securely without TLS.", "Remove tls=off from the URL.");
   if (code === "AUTH_SWITCH_PLUGIN_ERROR" || code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED")
-    return refused("Slipway does not know the way in which this user signs in.", "Give it a plain password.");
+    return refused(
+      "Slipway does not support this user's authentication method.",
+      "Configure password authentication for the user.",
+    );
   if (code === "HANDSHAKE_NO_SSL_SUPPORT")
-    return refused("The database offers no TLS.", "Turn it on there. To do without: ?tls=off");
+    return refused(
+      "The database does not support TLS.",
+      "Enable TLS on the database server, or add ?tls=off to the URL.",
+    );
   if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
-    const help = "It has to name the host. If an authority of your own has signed it, add ?ca=FILE";
-    return refused("The certificate of the database is not trusted.", String(message), help);
+    const help =
+      "The certificate must match the host name. If a private CA signed it, add ?ca=FILE to the URL.";
+    return refused("The database's certificate is not trusted.", String(message), help);
   }
   if (fatal !== true) return undefined;
   return away(typeof code === "string" ? (NETWORK[code] ?? `${LOST} (${code})`) : LOST);

@@ -35,7 +35,7 @@ const profile = z.looseObject({
   type: z.enum(["RuntimeDefault", "Localhost"], "must be RuntimeDefault or Localhost"),
 });
 const user = {
-  runAsUser: z.int().min(1, "would be root. Remove it, or use another user ID"),
+  runAsUser: z.int().min(1, "would run the container as root. Remove it, or use another user ID"),
   seccompProfile: profile,
   appArmorProfile: profile,
 };
@@ -67,9 +67,11 @@ const container = only(
     lifecycle: only("stopSignal", { postStart: action, preStop: action }),
     securityContext: only("runAsGroup runAsNonRoot readOnlyRootFilesystem", {
       ...user,
-      privileged: never(false, "give it the node"),
-      allowPrivilegeEscalation: never(false, "let it become root"),
-      capabilities: only("drop", { add: z.array(never("NET_BIND_SERVICE", "give it rights on the node")) }),
+      privileged: never(false, "give the container full access to the node"),
+      allowPrivilegeEscalation: never(false, "let the container become root"),
+      capabilities: only("drop", {
+        add: z.array(never("NET_BIND_SERVICE", "give the container privileges on the node")),
+      }),
     }),
   },
 ).extend({ name: z.string('is required. The application\'s container is named "app"') });

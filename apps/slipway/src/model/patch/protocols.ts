@@ -6,7 +6,7 @@ import { fieldsAt, itemsOf, PROBES, type Fields, type PatchDocument } from "../c
 const TLS = /^(https|tls|grpcs|kubernetes\.io\/wss)($|-)/i;
 const H2C = /^(h2c|http2|grpc(?!-web)|kubernetes\.io\/h2c)($|-)/i;
 const TLS_ADVICE =
-  'Slipway terminates TLS at its edge and sends plain HTTP to the application. Serve plain HTTP on that port, or set "port" in slipway.json to a port that does.';
+  'Slipway terminates TLS at its edge proxy and sends plain HTTP to the application. Serve plain HTTP on that port, or set "port" in slipway.json to a port that does.';
 
 export interface PortProtocol {
   /** "probed": a probe uses HTTPS. "declared": only a name or an `appProtocol` indicates TLS. */

@@ -21,11 +21,11 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
   [
     "Ingress",
-    'Its paths and annotations, including access rules such as IP allowlists and authentication, do not apply: Slipway\'s edge serves every path to every client. If that is acceptable, add its host names with "slipway domain add".',
+    'Its paths and annotations, including access rules such as IP allowlists and authentication, do not apply: Slipway\'s edge proxy serves every path to every client. If that is acceptable, add its host names with "slipway domain add".',
   ],
   [
     "HTTPRoute",
-    'Its matches, filters and attached policies, including access rules, do not apply: Slipway\'s edge serves every path to every client. If that is acceptable, add its host names with "slipway domain add".',
+    'Its matches, filters and attached policies, including access rules, do not apply: Slipway\'s edge proxy serves every path to every client. If that is acceptable, add its host names with "slipway domain add".',
   ],
   [
     "Job",
@@ -160,7 +160,9 @@ function sharingWarnings({ document, source }: ReadDocument, built: Built): stri
 function jobWarnings(document: PatchDocument): string[] {
   const [probes, command] = [fieldsSet(document, PROBES), fieldsSet(document, ["command", "args"])];
   return [
-    ...(probes.length > 0 ? [`Slipway omits ${probes.join(", ")}, because a command does not listen.`] : []),
+    ...(probes.length > 0
+      ? [`Slipway omits ${probes.join(", ")}, because a command does not listen on a port.`]
+      : []),
     ...(command.length > 0
       ? [`The release command is changed by ${command.join(" and ")}. "slipway run" is not affected.`]
       : []),

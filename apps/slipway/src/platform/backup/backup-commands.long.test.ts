@@ -54,7 +54,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     const { pid } = await first.visit("/add");
 
     const refused = await attempt("backup", file, "--url", controlOf(original), "--token", token);
-    assert.match(refused.output, /may only deploy/);
+    assert.match(refused.output, /has only the "deploy" role/);
     // The file exceeds the connection's buffers, so the first backup is still being sent when it is aborted.
     const [environment] = readdirSync(join(original.directory, "files"));
     const large = join(original.directory, "files", environment, "data/large");
@@ -67,11 +67,11 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     await reader.cancel();
     rmSync(large);
     await first.slipway.until(() => readdirSync(join(original.directory, "work")).length === 0);
-    assert.match(await command(original, "backup", file), /1 project.*holds all secrets/s);
+    assert.match(await command(original, "backup", file), /1 project.*contains unencrypted secrets/s);
     assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.deepEqual(readdirSync(join(original.directory, "work")), []);
     await first.visit("/add");
-    assert.match((await attempt("restore", file, "--data", original.directory)).output, /replaces nothing/);
+    assert.match((await attempt("restore", file, "--data", original.directory)).output, /never overwrites/);
 
     // Simulate the leftovers of a killed restore.
     mkdirSync(join(restored.directory, "engine/restoring"), { recursive: true });
@@ -98,10 +98,10 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     const folder = new TemporaryDirectory();
     const whole = await emptyBackup();
     const cases = [
-      [whole.subarray(0, -600), /is cut off/],
-      [Buffer.from(whole.toString("latin1").replace("/old", "/new"), "latin1"), /is damaged/],
-      ["a shopping list", /is not a backup of Slipway/],
-      [await emptyBackup(["9999-future"]), /newer Slipway/],
+      [whole.subarray(0, -600), /is truncated/],
+      [Buffer.from(whole.toString("latin1").replace("/old", "/new"), "latin1"), /is corrupt/],
+      ["a shopping list", /is not a Slipway backup/],
+      [await emptyBackup(["9999-future"]), /newer version of Slipway/],
     ];
     for (const [content, message] of cases) {
       writeFileSync(folder.file("b.tar"), content);
@@ -120,7 +120,7 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     const control = `http://127.0.0.1:${server.address().port}`;
     writeFileSync(folder.file("run.json"), JSON.stringify({ pid: process.pid, startedAt: "", control }));
     const { code, output } = await attempt("backup", folder.file("b.tar"), "--data", folder.path);
-    assert.match(output, /^No backup was made: the connection to Slipway was lost/);
+    assert.match(output, /^No backup was created: the connection to Slipway was lost/);
     assert.equal(code, 1);
   });
 
@@ -131,10 +131,10 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
     const backUp = () =>
       attempt("backup", folder.file("b.tar"), "--url", `127.0.0.1:${server.address().port}`);
-    assert.match((await backUp()).output, /No backup was made.*cut off/);
+    assert.match((await backUp()).output, /No backup was created.*truncated/);
     assert.deepEqual(readdirSync(folder.path), []);
     writeFileSync(folder.file("b.tar"), "yesterday's");
-    assert.match((await backUp()).output, /is there already/);
+    assert.match((await backUp()).output, /already exists/);
     assert.equal(readFileSync(folder.file("b.tar"), "utf8"), "yesterday's");
   });
 });

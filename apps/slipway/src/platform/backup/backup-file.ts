@@ -92,7 +92,7 @@ export async function readBackup(
     if (!(error instanceof TarError)) throw error;
   });
   if (first?.path.toString() !== MANIFEST)
-    throw new BackupError("not_a_backup", `${name} is not a backup of Slipway.`);
+    throw new BackupError("not_a_backup", `${name} is not a Slipway backup.`);
   try {
     const manifest = await readManifest(read, first.size, name);
     for (;;) {
@@ -110,9 +110,7 @@ export async function readBackup(
     return manifest;
   } catch (error) {
     if (!(error instanceof TarError)) throw error;
-    throw error.isCut
-      ? new BackupError("backup_cut_off", `${name} is cut off: its end is missing.`)
-      : damaged(name);
+    throw error.isCut ? new BackupError("backup_cut_off", `${name} is truncated.`) : damaged(name);
   }
 }
 
@@ -138,9 +136,12 @@ async function readManifest(read: ReadBytes, size: number, name: string): Promis
 }
 
 export function damaged(name: string): BackupError {
-  return new BackupError("backup_damaged", `${name} is damaged: it is not what was written.`);
+  return new BackupError("backup_damaged", `${name} is corrupt: its contents differ from what was written.`);
 }
 
 export function tooNew(name: string): BackupError {
-  return new BackupError("backup_too_new", `${name} was made by a newer Slipway. Update this one first.`);
+  return new BackupError(
+    "backup_too_new",
+    `${name} was created by a newer version of Slipway. Upgrade Slipway first.`,
+  );
 }

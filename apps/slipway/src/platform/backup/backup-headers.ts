@@ -25,7 +25,7 @@ export async function readHeader(read: ReadBytes): Promise<Required<Header<Buffe
       const time = Number.parseInt(field(block, 136, 12).toString(), 8) || 0;
       return { path, type, mode: numberIn(field(block, 100, 8), 8), size, target, time };
     }
-    if (size > PAX_BYTES_MAX) throw new TarError("An archive is damaged: a header is too long.");
+    if (size > PAX_BYTES_MAX) throw new TarError("The archive is corrupt: a header is too long.");
     long = paxRecords(Buffer.from(await read(padded(size))).subarray(0, size));
   }
 }
@@ -34,7 +34,7 @@ function paxRecords(records: Buffer): ReadonlyMap<string, Buffer> {
   const found = new Map<string, Buffer>();
   for (let offset = 0; offset < records.length;) {
     const length = numberIn(records.subarray(offset, offset + 10), 10);
-    if (length === 0) throw new TarError("An archive is damaged: a header has an empty record.");
+    if (length === 0) throw new TarError("The archive is corrupt: a header has an empty record.");
     const record = records.subarray(offset, offset + length - 1);
     const split = record.indexOf("=");
     found.set(record.toString("utf8", record.indexOf(" ") + 1, split), record.subarray(split + 1));
@@ -52,7 +52,7 @@ function field(block: Buffer, offset: number, bytes: number): Buffer {
 function numberIn(digits: Buffer, base: 8 | 10): number {
   const value = Number.parseInt(digits.toString(), base);
   if (value >= 0) return value;
-  throw new TarError("An archive is damaged: a header holds no number where one belongs.");
+  throw new TarError("The archive is corrupt: a header has an invalid numeric field.");
 }
 
 export function readerOf(pieces: AsyncIterator<Uint8Array>): ReadBytes {
@@ -61,7 +61,7 @@ export function readerOf(pieces: AsyncIterator<Uint8Array>): ReadBytes {
     const parts = [ahead];
     for (let length = ahead.length; length < bytes;) {
       const next = await pieces.next();
-      if (next.done === true) throw new TarError("An archive ends in the middle of an entry.", true);
+      if (next.done === true) throw new TarError("The archive ends in the middle of an entry.", true);
       parts.push(next.value);
       length += next.value.length;
     }

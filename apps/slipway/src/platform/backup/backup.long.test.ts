@@ -97,9 +97,12 @@ describe("after a restore", { skip: process.platform !== "linux" }, () => {
     await command(original, "delete", "shop", "--after", "30m", "--yes");
     await slipway.terminate();
     await command(original, "backup", folder.file("all.tar"));
-    assert.match(await command(restored, "restore", folder.file("all.tar")), /shop was to be deleted on/);
+    assert.match(
+      await command(restored, "restore", folder.file("all.tar")),
+      /shop is scheduled for deletion on/,
+    );
     const second = await serve(restored);
-    await second.slipway.says(/shop was due to be deleted, and has three more days/);
+    await second.slipway.says(/The deletion of shop was postponed by three days/);
     await command(restored, "restore", "shop");
     assert.deepEqual((await second.untilVersion(1)).kept, [1, 1, 1]);
   });

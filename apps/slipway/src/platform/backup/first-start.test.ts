@@ -33,7 +33,10 @@ describe("the first start after a restore", () => {
       await world.deploy({ name, origin: `/${name}` });
       await world.deletions.delete(name, "ada", { afterMs: hours * HOUR_MS });
     }
-    assert.match(await startRestored(world, 3 * HOUR_MS), /^shop was due[^\n]*restore shop$/);
+    assert.match(
+      await startRestored(world, 3 * HOUR_MS),
+      /^The deletion of shop was postponed[^\n]*restore shop$/,
+    );
     const namesAfter = async (time) => {
       await world.advance(time);
       await world.look();

@@ -30,7 +30,7 @@ export async function settleRestored(parts: Parts, tell: (message: string) => vo
   });
   for (const project of postponed)
     tell(
-      `${project} was due to be deleted, and has three more days. This brings it back: restore ${project}`,
+      `The deletion of ${project} was postponed by three days. To keep the project, run: restore ${project}`,
     );
   await rm(mark);
 }

@@ -168,7 +168,7 @@ async function filesOf(source: BackupSource, scratch: string, environment: strin
         const goOn = (): void => {
           signal?.throwIfAborted();
           hasYielded = yields < YIELDS_MAX && isAwaited();
-          if (hasYielded) throw new Error("A version is to start.");
+          if (hasYielded) throw new Error("A version is waiting to start.");
         };
         return snapshotFiles({ dataDirectory, environment, live, scratch: own, goOn });
       });

@@ -14,6 +14,6 @@ export function refuseHalfRestored(directory: string): void {
   if (!existsSync(join(directory, UNFINISHED))) return;
   throw new BackupError(
     "restore_unfinished",
-    `A restore into ${directory} has not come to its end.\nIf it was interrupted, run it again.`,
+    `A restore into ${directory} has not finished.\nIf it was interrupted, run it again.`,
   );
 }

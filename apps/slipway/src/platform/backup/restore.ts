@@ -84,10 +84,12 @@ function requireEmpty(directory: string): void {
   const allowed = names.includes(UNFINISHED) ? [...NO_DATA, UNFINISHED, ...PARTS] : NO_DATA;
   const found = names.filter((name) => !allowed.includes(name));
   if (found.length === 0) return;
-  const what = found.includes(ROWS) ? "has the data of a Slipway" : `is not empty: it has ${found[0]}`;
+  const what = found.includes(ROWS)
+    ? "already contains Slipway data"
+    : `is not empty (it contains ${found[0]})`;
   throw new BackupError(
     "restore_refused",
-    `${directory} ${what}, and a restore replaces nothing.\nName a new directory with --data, or move this one away when no Slipway runs on it.`,
+    `${directory} ${what}. A restore never overwrites files.\nSpecify a new directory with --data, or stop Slipway and move this directory elsewhere.`,
   );
 }
 
@@ -101,7 +103,7 @@ function requireSpace(directory: string, bytes: number): void {
   const [needed, free] = [bytes, bavail * bsize].map((each) => Math.ceil(each / PIECE_BYTES));
   throw new BackupError(
     "restore_failed",
-    `The backup needs ${needed} MB, and ${directory} has ${free} MB free.`,
+    `The backup needs ${needed} MB, but ${directory} has only ${free} MB free.`,
   );
 }
 

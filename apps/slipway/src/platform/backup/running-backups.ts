@@ -38,7 +38,7 @@ export class RunningBackups {
 
   /** Creates a backup. `signal` aborts when the client no longer wants it. */
   async make(actor: string, signal: AbortSignal): Promise<SentBackup> {
-    if (this.#isMaking) throw new RefusedError("conflict", "Another backup is under way.");
+    if (this.#isMaking) throw new RefusedError("conflict", "Another backup is in progress.");
     this.#isMaking = true;
     await using stack = new AsyncDisposableStack();
     stack.defer(() => void (this.#isMaking = false));
@@ -72,7 +72,7 @@ export class RunningBackups {
       if (backup.served.every((environment) => served.has(environment))) return backup;
       await backup[Symbol.asyncDispose]();
     }
-    throw new RefusedError("conflict", "Environments were being deleted all the time. Try again.");
+    throw new RefusedError("conflict", "Environments were deleted during every backup attempt. Try again.");
   }
 
   /**
@@ -96,7 +96,7 @@ export class RunningBackups {
   }
 
   #send({ contents }: Backup, held: AsyncDisposableStack, signal: AbortSignal): ReadableStream<Uint8Array> {
-    const warn = (error: unknown): void => this.#onWarning(`A backup has failed: ${reasonOf(error)}`);
+    const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${reasonOf(error)}`);
     let ended: Promise<void> | undefined;
     const end = (): Promise<void> => {
       clearTimeout(idle);
@@ -124,5 +124,5 @@ export class RunningBackups {
 
 /** Returns the error for an aborted backup. No client receives it, and it is not a Slipway failure. */
 function givenUp(): RefusedError {
-  return new RefusedError("conflict", "The backup was given up.");
+  return new RefusedError("conflict", "The backup was cancelled.");
 }

@@ -20,7 +20,7 @@ export async function backUpDirectory(config: Config): Promise<PackedBackup> {
   const { dataDirectory } = config;
   refuseHalfRestored(dataDirectory);
   if (findRows(dataDirectory).kind === "nowhere")
-    throw new BackupError("backup_failed", `There is no data of Slipway in ${dataDirectory}.`);
+    throw new BackupError("backup_failed", `${dataDirectory} contains no Slipway data.`);
   await using stack = new AsyncDisposableStack();
   const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
   stack.defer(() => lock.release());

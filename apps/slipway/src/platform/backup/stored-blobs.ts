@@ -42,7 +42,7 @@ export async function farBlobs(
       for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1))
         yield { ...facts, type: "5", mode: 0o700, path: path.slice(0, end), size: 0, content: [] };
       const content = await blobs.get(key);
-      if (content === undefined) throw new Error(`${key} was deleted meanwhile. Try again.`);
+      if (content === undefined) throw new Error(`${key} was deleted during the backup. Try again.`);
       yield { ...facts, type: "0", mode: 0o600, path, size, content };
     }
   }

@@ -32,7 +32,7 @@ export class Unpacker implements AsyncDisposable {
     const steps = path.split("/");
     const isInside = steps.every((step) => !["", ".", ".."].includes(step));
     if (!isInside || (steps.length > 1 && !this.#folders.has(steps.slice(0, -1).join("/"))))
-      throw new TarError("An entry is in no folder of the archive.");
+      throw new TarError("An entry is outside the archive's directories.");
     const place = this.#place(path);
     if (type === "5") {
       if (!this.#folders.has(path)) await mkdir(place, PRIVATE_FOLDER);

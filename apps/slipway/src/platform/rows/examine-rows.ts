@@ -22,7 +22,7 @@ export async function examineRows(
     const owner = isNew ? newcomerOf(dataDirectory) : ownerOf(dataDirectory);
     const standing = await readStanding(session, owner);
     if (standing !== undefined && !isRunning) requireSameMoment(dataDirectory, standing.changes);
-    const state = isNew ? "is free" : "has the rows";
+    const state = isNew ? "is unused" : "contains Slipway's data";
     return {
       isFine: true,
       text: `${shownAddress(address)} ${state}: ${session.version}, TLS ${address.tls}`,

@@ -29,15 +29,16 @@ export async function moveRows(config: RowsConfig, to: "mysql" | "sqlite"): Prom
   const { dataDirectory: directory, database: address } = config;
   refuseHalfRestored(directory);
   if (findRows(directory).kind === "nowhere") {
-    const help = "A new data directory needs no move: its first start takes the database that is named.";
-    throw refused(`There are no rows in ${directory}.`, help);
+    const help =
+      "A new data directory has nothing to move. It uses the database that is configured at its first start.";
+    throw refused(`${directory} has no database.`, help);
   }
   const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
     const { kind } = findRows(directory);
     if (to === "sqlite" && kind === "sqlite") return undefined;
     if (address === undefined)
-      throw refused('Name the database with --database, SLIPWAY_DATABASE, or "database" in config.json.');
+      throw refused('Specify the database with --database, SLIPWAY_DATABASE, or "database" in config.json.');
     if (to === "sqlite") return await moveBack(config);
     const count = kind === "sqlite" ? await moveOut(directory, address) : undefined;
     // Open the database as startup would. This verifies that it is the right one, and records its transaction count in the
@@ -85,7 +86,8 @@ async function moveBack(config: RowsConfig): Promise<number> {
 
 async function requireEqual(source: Database, target: Database): Promise<void> {
   const table = await findDifference(source.read, target.read);
-  if (table !== undefined) throw refused(`The rows were not moved: the copy of the table ${table} differs.`);
+  if (table !== undefined)
+    throw refused(`The rows were not moved: the copy of table ${table} differs from the original.`);
 }
 
 /**

@@ -50,7 +50,7 @@ export async function openRows(config: RowsConfig, waiting?: Waiting): Promise<D
       noteChanges(directory, changes);
     } catch (error) {
       // The commit has succeeded, so do not report a failure to its caller.
-      waiting?.onWarning(`The data directory could not note a change of the rows: ${String(error)}`);
+      waiting?.onWarning(`Could not record a database change in the data directory: ${String(error)}`);
     }
   };
   return openMysql({ address, owner: ownerOf(directory), onOpen, onCommit, ...onWait }, presence);
@@ -63,15 +63,15 @@ export function requireRightKind(config: RowsConfig): Whereabouts {
   const flags = `${commandFlags(config)} --database URL`;
   if (found.kind === "mysql" && database === undefined) {
     throw refused(
-      `The rows of ${dataDirectory} are in ${found.address}, and no database is named.`,
-      'Name it with --database, SLIPWAY_DATABASE, or "database" in config.json.',
-      `To do without it, bring the rows back first: slipway move-rows sqlite${flags}`,
+      `${dataDirectory} stores its rows in ${found.address}, but no database is configured.`,
+      'Specify it with --database, SLIPWAY_DATABASE, or "database" in config.json.',
+      `To stop using it, first move the rows back to SQLite: slipway move-rows sqlite${flags}`,
     );
   }
   if (found.kind === "sqlite" && database !== undefined) {
     throw refused(
-      `The rows of ${dataDirectory} are in its file ${ROWS}, and not in ${shownAddress(database)}.`,
-      `Name no database, or move them there first: slipway move-rows mysql${flags}`,
+      `${dataDirectory} stores its rows in the file ${ROWS}, not in ${shownAddress(database)}.`,
+      `Remove the database setting, or move the rows first: slipway move-rows mysql${flags}`,
     );
   }
   return found;
@@ -96,7 +96,7 @@ function teller(address: MysqlAddress, presence: Presence, { onWarning, onDataba
     else presence.lost(trouble.reason);
     if (!isNew) return;
     onDatabase?.(trouble?.reason);
-    if (trouble === undefined) onWarning(`${shown}: The database is back.`);
-    else onWarning(`${shown}: ${trouble.message.replaceAll("\n", " ")} Slipway waits for it.`);
+    if (trouble === undefined) onWarning(`${shown}: The database is available again.`);
+    else onWarning(`${shown}: ${trouble.message.replaceAll("\n", " ")} Slipway is waiting for the database.`);
   };
 }

@@ -30,7 +30,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     mkdirSync(app, { recursive: true });
     const scripts = {
       start: "node server.js",
-      ...(gate && { build: `echo waiting; until [ -e ${gate} ]; do sleep .1; done` }),
+      ...(gate && { build: `echo gated; until [ -e ${gate} ]; do sleep .1; done` }),
     };
     writeFileSync(join(app, "package.json"), JSON.stringify({ name: "shop", scripts }));
     const answer = `(_, answer) => answer.end("${version}")`;
@@ -42,7 +42,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
   const page = async (port) => (await fetchPage(port, "shop.localhost")).body;
   const serve = async (data, ...words) => {
     const slipway = data.start("serve", ...words);
-    const [, port] = await slipway.says(/visitors on port (\d+)/);
+    const [, port] = await slipway.says(/traffic on port (\d+)/);
     await slipway.says(/shop\.localhost/);
     const body = await page(Number(port));
     assert.equal(await slipway.terminate(), 0);
@@ -61,11 +61,11 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
 
     writeApp("two", folder.file("gate"));
     const deploy = data.start("deploy", app);
-    await deploy.says(/waiting/);
+    await deploy.says(/gated/);
     await server.kill();
     writeFileSync(folder.file("gate"), "");
-    await deploy.says(/The database is away: .* waits for it/);
-    assert.match(await run(data, 1, "status"), /nothing listens at its address.\nNothing was done/);
+    await deploy.says(/The database is unavailable: .* is waiting for the database/);
+    assert.match(await run(data, 1, "status"), /the connection was refused.\nNo changes were made/);
     assert.equal(await page(port), "one");
     await server.restart();
     assert.equal(await deploy.exited, 0, deploy.output);
@@ -76,17 +76,20 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     await run(data, 1, "rollback");
     assert.equal(await slipway.terminate(), 0, slipway.output);
     const next = data.start("serve", ...database);
-    await next.says(/The database is away: .* Slipway waits for it/);
-    assert.match(await run(data, 1, "status"), /The database is away.*\nSlipway \(process \d+\) starts when/);
-    assert.match(await run(data, 1, "doctor", ...database), /database .*nothing listens/);
+    await next.says(/The database is unavailable: .* Slipway is waiting for the database/);
+    assert.match(
+      await run(data, 1, "status"),
+      /The database is unavailable.*\nSlipway \(process \d+\) will start when/,
+    );
+    assert.match(await run(data, 1, "doctor", ...database), /database .*connection was refused/);
     assert.equal(await page(port), "two");
     await server.restart();
-    await next.says(/visitors on port/);
+    await next.says(/traffic on port/);
     assert.doesNotMatch(slipway.output + next.output, /hush/);
 
     await run(data, 0, "backup", folder.file("running.tar"));
     assert.equal(await next.terminate(), 0);
-    assert.match(await run(data, 1, "backup", folder.file("none.tar")), /no database is named/);
+    assert.match(await run(data, 1, "backup", folder.file("none.tar")), /no database is configured/);
     await run(data, 0, "backup", folder.file("stopped.tar"), ...database);
     assert.match(await run(data, 0, "backup", "--check", folder.file("stopped.tar")), /1 project/);
     await using restored = new TestData();
@@ -100,7 +103,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     using line = await FaultyLine.open(server.port);
     const url = (await server.createDatabase()).replace(`:${server.port}/`, `:${line.port}/`);
     const slipway = data.start("serve", "--database", url);
-    await slipway.says(/visitors on port/);
+    await slipway.says(/traffic on port/);
     let [isRecorded, isAway] = [false, false];
     line.faultAt = (text) => {
       if (isAway) return "before";
@@ -110,10 +113,10 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     };
     writeApp("one");
     const deploy = data.start("deploy", app);
-    await deploy.says(/The database is away: .* The deployment waits for it/);
+    await deploy.says(/The database is unavailable: .* The deployment is waiting for the database/);
     for (const path of ["/v2/", "/git/shop/info/refs?service=git-receive-pack"]) {
       const response = await fetch(`${controlOf(data)}${path}`);
-      assert.match(`${response.status} ${await response.text()}`, /^503 .*The database is away/);
+      assert.match(`${response.status} ${await response.text()}`, /^503 .*The database is unavailable/);
     }
     line.faultAt = () => undefined;
     assert.equal(await deploy.exited, 0, deploy.output);
@@ -145,11 +148,11 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     assert.match(await run(copy, 1, "serve", ...database), /data directory is older than the database/);
     assert.match(
       await run(data, 1, "serve", "--database", await server.createDatabase()),
-      /does not have the rows/,
+      /does not contain the data/,
     );
-    assert.match(await run(data, 1, "serve"), /no database is named[^]*move-rows sqlite/);
+    assert.match(await run(data, 1, "serve"), /no database is configured[^]*move-rows sqlite/);
     rmSync(join(data.directory, "slipway.db"));
-    assert.match(await run(data, 1, "serve"), /no database is named/);
+    assert.match(await run(data, 1, "serve"), /no database is configured/);
     const owner = `${new URL(url).pathname.slice(1)}.slipway_owner`;
     await server.query(`update ${owner} set changes = changes - 1`);
     assert.match(await run(data, 1, "serve", ...database), /database is older than the data directory/);
@@ -163,8 +166,11 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     // The database can be claimed again, and its old rows do not reappear.
     await using fresh = new TestData();
     const slipway = fresh.start("serve", ...database);
-    await slipway.says(/visitors on port/);
+    await slipway.says(/traffic on port/);
     assert.doesNotMatch(await run(fresh, 0, "status"), /shop/);
-    assert.match(await run(fresh, 1, "move-rows", "sqlite", ...database), /already running[^]*Stop it first/);
+    assert.match(
+      await run(fresh, 1, "move-rows", "sqlite", ...database),
+      /already running[^]*Stop Slipway first/,
+    );
   });
 });

@@ -49,8 +49,8 @@ export function ownerOf(directory: string): Owner {
   const path = join(directory, ID);
   if (!existsSync(path)) {
     throw refused(
-      `${path} is missing, which says which database belongs to this data directory.`,
-      "If it is the right one, write into that file what this gives there: SELECT id FROM slipway_owner",
+      `${path} is missing. This file identifies the database that belongs to this data directory.`,
+      "If the configured database is correct, write the result of this query to the file: SELECT id FROM slipway_owner",
     );
   }
   return { id: readFileSync(path, "utf8").trim(), place: `${hostname()}:${directory}`, mayClaim: false };
@@ -76,7 +76,7 @@ export function claimantOf(directory: string): Owner {
 
 /** Makes the rows in MySQL authoritative. Any SQLite file must have been closed. */
 export function noteMysql(directory: string, address: string): void {
-  const text = `${NOTE}${address}\nKeep this file. To bring them back into it: slipway move-rows sqlite\n`;
+  const text = `${NOTE}${address}\nDo not delete this file. To move the rows back into it, run: slipway move-rows sqlite\n`;
   writeWhole(join(directory, ROWS), text);
 }
 
@@ -97,10 +97,10 @@ export function requireSameMoment(directory: string, changes: number): void {
   if (Number.isNaN(known) || changes === known || changes === known + 1) return;
   throw refused(
     changes < known
-      ? `The database is older than the data directory: it has ${changes} of ${known} changes. It may be a dump, or a replica that was behind.`
-      : `The data directory is older than the database: it knows ${known} of ${changes} changes. It may be a copy.`,
-    `Use the ${changes < known ? "server" : "directory"} that is up to date, or restore a backup of Slipway, which has both.`,
-    `To go on with these two all the same, delete ${path}. Applications that the rows do not know then end, and lose their files.`,
+      ? `The database is older than the data directory: it has ${changes} of ${known} changes. It may be a restored dump or a lagging replica.`
+      : `The data directory is older than the database: it has recorded ${known} of ${changes} changes. It may be a copy.`,
+    `Use the up-to-date ${changes < known ? "server" : "directory"}, or restore a Slipway backup, which contains both.`,
+    `To continue anyway, delete ${path}. Applications that are not in the database are then stopped, and their files are deleted.`,
   );
 }
 

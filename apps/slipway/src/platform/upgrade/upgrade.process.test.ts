@@ -8,7 +8,7 @@ test("serves the applications of an earlier Slipway version and finishes its in-
   await using data = new TestData();
   unpackGolden(data.directory);
   const slipway = data.start();
-  const [, text] = await slipway.says(/visitors on port (\d+)/);
+  const [, text] = await slipway.says(/traffic on port (\d+)/);
   const port = Number(text);
   const versionOf = async (app: string): Promise<unknown> => {
     const { status, body } = await fetchPage(port, `${app}.localhost`);
@@ -16,8 +16,8 @@ test("serves the applications of an earlier Slipway version and finishes its in-
   };
 
   await slipway.says(/slow is live/); // This deployment was being built.
-  await slipway.says(/late-\w+ failed: There is no directory/); // This deployment's directory no longer exists.
-  assert.match(slipway.output, /Upgraded the data of an earlier Slipway/);
+  await slipway.says(/late-\w+ failed: The directory .* does not exist/); // This deployment's directory no longer exists.
+  assert.match(slipway.output, /Upgraded data from an earlier version of Slipway/);
   assert.deepEqual(await Promise.all(["shop", "blog", "twin", "slow"].map(versionOf)), [
     "shop two",
     "blog one",

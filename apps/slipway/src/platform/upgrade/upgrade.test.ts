@@ -91,7 +91,7 @@ const EVERYTHING = [
 
 test("every application becomes a project with its deployment numbers, history and live version", async (t) => {
   await using data = await OldData.open(temporaryDirectory(t));
-  assert.match((await data.upgrade()) ?? "", /earlier Slipway: 6 applications with 9 deployments/);
+  assert.match((await data.upgrade()) ?? "", /applications: 6, deployments: 9/);
   assert.deepEqual(await data.deployments(), EVERYTHING);
 
   const blog = await data.environment("blog");

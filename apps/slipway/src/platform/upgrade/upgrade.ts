@@ -56,8 +56,8 @@ export async function upgradeData(parts: UpgradeParts): Promise<string | undefin
   // The cache key includes the project, which exists only now. After a crash here, the build is repeated.
   for (const deployment of deployments) await rememberBuild(parts, deployment);
   return (
-    `Upgraded the data of an earlier Slipway: ${old.domains.size} applications with ` +
-    `${deployments.length} deployments.`
+    `Upgraded data from an earlier version of Slipway (applications: ${old.domains.size}, ` +
+    `deployments: ${deployments.length}).`
   );
 }
 

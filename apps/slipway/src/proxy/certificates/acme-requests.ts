@@ -20,11 +20,13 @@ const ANSWERS_MAX = 20;
 /** An order fails if the authority rejects a step and requests a longer delay than this. */
 const PAUSE_MS_MAX = 10_000;
 
-const SERVER_HINT = "If that lasts, check --acme-server and the way from this machine to it.";
-const LATER_HINT = "Slipway waits as long as the authority asks.";
-const TRUST_HINT = "Name a file with the authority's root certificate in NODE_EXTRA_CA_CERTS.";
-const BINDING_HINT = "If it gave you a key for your account, check --acme-eab-id and --acme-eab-key-file.";
-const NAME_HINT = "Ask another authority with --acme-server, or bring one with --certificates DIR.";
+const SERVER_HINT = "If the problem persists, check --acme-server and the network connection to it.";
+const LATER_HINT = "Slipway retries after the delay that the authority requested.";
+const TRUST_HINT = "Set NODE_EXTRA_CA_CERTS to a file that contains the authority's root certificate.";
+const BINDING_HINT =
+  "If the authority issued a key for your account, check --acme-eab-id and --acme-eab-key-file.";
+const NAME_HINT =
+  "Use another authority with --acme-server, or provide a certificate with --certificates DIR.";
 
 export interface Patience {
   /** The timeout for the complete response to one request. */
@@ -100,26 +102,34 @@ export class AcmeRequests {
     const askedMs = this.#askedMs;
     const ms = Math.max(askedMs ?? 0, Math.min(count, 10) * this.#patience.pauseMs);
     if (performance.now() + ms <= this.#endsAt) return sleep(ms, undefined, { signal: this.#signal });
-    const hint = "If that lasts, ask those who run it.";
-    throw new OrderError(`The authority takes too long to ${work}.`, { kind: "refused", hint, askedMs });
+    const hint = "If the problem persists, contact the authority's operator.";
+    throw new OrderError(`The certificate authority took too long to ${work}.`, {
+      kind: "refused",
+      hint,
+      askedMs,
+    });
   }
 
   #check({ status, headers, data }: Answer): void {
-    if (++this.#answers > ANSWERS_MAX) throw notAcme("it leads round in circles");
+    if (++this.#answers > ANSWERS_MAX) throw notAcme("too many redirects or retries");
     const askedMs = (this.#askedMs = retryAfterMs(headers["retry-after"], headers["date"]));
     const { type, detail } = problemOf(data);
     // The library retries these requests itself.
     if (status < 300 || (status === 400 && type === "badNonce")) return;
     const said = detail ?? `HTTP status ${status}`;
     if (status === 429 || type === "rateLimited") {
-      const hint = askedMs === undefined ? "It has named no time." : LATER_HINT;
+      const hint = askedMs === undefined ? "The authority did not specify when to retry." : LATER_HINT;
       const kind = askedMs === undefined ? "refused" : "later";
-      throw new OrderError(`The authority limits orders: ${said}`, { kind, hint, askedMs });
+      throw new OrderError(`The certificate authority's rate limit was reached: ${said}`, {
+        kind,
+        hint,
+        askedMs,
+      });
     }
     if (status < 500 && type !== undefined) throw refusal(data, askedMs);
     const [kind, hint] =
       askedMs === undefined ? (["outage", SERVER_HINT] as const) : (["later", LATER_HINT] as const);
-    throw new OrderError(`The authority does not work: ${said}`, { kind, hint, askedMs });
+    throw new OrderError(`The certificate authority is unavailable: ${said}`, { kind, hint, askedMs });
   }
 }
 
@@ -129,15 +139,19 @@ interface Answer {
   readonly data: unknown;
 }
 
-const SILENT = "The authority does not answer.";
+const SILENT = "The certificate authority did not respond.";
 
 /** Creates the error for a problem document (RFC 8555, 6.7), or for whatever the authority sent instead. */
 export function refusal(problem: unknown, askedMs?: number): OrderError {
-  const { type = "", detail = type || "it gives no reason" } = problemOf(problem);
+  const { type = "", detail = type || "no reason given" } = problemOf(problem);
   let hint = DNS_HINT;
   if (/external ?account|\bEAB\b|\bH?MAC\b/i.test(`${type} ${detail}`)) hint = BINDING_HINT;
   else if (/^(rejectedIdentifier|unsupportedIdentifier|caa)$/.test(type)) hint = NAME_HINT;
-  return new OrderError(`The authority refuses: ${detail}`, { kind: "refused", hint, askedMs });
+  return new OrderError(`The certificate authority rejected the request: ${detail}`, {
+    kind: "refused",
+    hint,
+    askedMs,
+  });
 }
 
 /** Replaces the DNS hint in an error from creating the account, which is unrelated to any host name. */
@@ -147,7 +161,7 @@ export function ofAccount(error: unknown): unknown {
 }
 
 export function notAcme(detail: string): OrderError {
-  const message = `The authority's answer is not ACME: ${oneLine(detail)}`;
+  const message = `The certificate authority sent an invalid ACME response: ${oneLine(detail)}`;
   return new OrderError(message, { kind: "outage", hint: SERVER_HINT });
 }
 
@@ -155,9 +169,9 @@ function noAnswer(error: unknown): OrderError {
   // The causes of the HTTP client's errors only repeat their messages.
   const { code = "", message: said = "" } = error as Partial<NodeJS.ErrnoException>;
   if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
-  if (code === "ERR_BAD_RESPONSE") return notAcme("it breaks off, or is too long");
+  if (code === "ERR_BAD_RESPONSE") return notAcme("it is truncated or too long");
   const hint = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code) ? TRUST_HINT : SERVER_HINT;
-  const message = `The authority cannot be reached: ${oneLine(said) || code}`;
+  const message = `The certificate authority is unreachable: ${oneLine(said) || code}`;
   return new OrderError(message, { kind: "outage", hint });
 }
 

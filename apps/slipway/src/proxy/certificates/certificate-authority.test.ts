@@ -127,19 +127,22 @@ describe("an order", () => {
   it("fails if the authority does not respond or never finishes", async () => {
     const patience = { ...PATIENCE, answerMs: 50 };
     for (const directory of [() => undefined, (response: ServerResponse) => void response.write("{")])
-      assert.equal((await failure({ directory }, { patience })).message, "The authority does not answer.");
+      assert.equal(
+        (await failure({ directory }, { patience })).message,
+        "The certificate authority did not respond.",
+      );
     const slow = await failure({
       state: (to) => send(to, 200, { status: "processing" }, { "retry-after": "7200" }),
     });
     assert.deepEqual(
       [slow.message, slow.trouble.askedMs],
-      ["The authority takes too long to sign.", 7_200_000],
+      ["The certificate authority took too long to issue the certificate.", 7_200_000],
     );
   });
 
   it("reports why the authority is unreachable, without repeating the cause", async () => {
     const { message } = await failure({ directory: (response) => void response.destroy() });
-    assert.match(message, /^The authority cannot be reached: [^(]+$/);
+    assert.match(message, /^The certificate authority is unreachable: [^(]+$/);
   });
 
   it("is aborted when Slipway shuts down", async () => {
@@ -153,7 +156,11 @@ describe("an order", () => {
     for (const stage of STAGES.filter((each) => !["nonce", "challenge", "certificate"].includes(each))) {
       for (const body of ["<html>", "null", "{}", "x".repeat(200_000)]) {
         const { message, trouble } = await failure({ [stage]: (to) => send(to, 200, body) });
-        assert.match(message, /^The authority's answer is not ACME/, `${stage}: ${body.slice(0, 9)}`);
+        assert.match(
+          message,
+          /^The certificate authority sent an invalid ACME response/,
+          `${stage}: ${body.slice(0, 9)}`,
+        );
         assert.equal(trouble.kind, ["finalize", "state"].includes(stage) ? "refused" : "outage");
       }
     }
@@ -164,7 +171,7 @@ describe("an order", () => {
     const { message, trouble } = await failure({
       challenge: (to) => send(to, 200, { status: "invalid", error }),
     });
-    assert.equal(message, "The authority refuses: Nobody answers");
+    assert.equal(message, "The certificate authority rejected the request: Nobody answers");
     assert.match(trouble.hint, /DNS/);
     const named = await failure({ order: (to) => send(to, 400, problem("rejectedIdentifier", "Not ours")) });
     assert.match(named.trouble.hint, /another authority/);
@@ -174,7 +181,7 @@ describe("an order", () => {
     const binding = { kid: "ann", hmacKey: "c2VjcmV0" };
     const account = (to: ServerResponse) => send(to, 403, problem("unauthorized", "c2VjcmV0 is used up"));
     const { message, trouble } = await failure({ account }, { binding });
-    assert.equal(message, "The authority refuses: (secret) is used up");
+    assert.equal(message, "The certificate authority rejected the request: (secret) is used up");
     assert.match(trouble.hint, /--acme-eab-id/);
   });
 

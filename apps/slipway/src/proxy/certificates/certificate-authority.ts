@@ -89,7 +89,7 @@ export class CertificateAuthority {
     const again = (): Promise<Order> => client.getOrder(placed);
     try {
       const finalized = await requests.step(() => client.finalizeOrder(placed, csr));
-      const order = await settled(requests, finalized, again, "sign");
+      const order = await settled(requests, finalized, again, "issue the certificate");
       if (order.status !== "valid") throw refusal(order.error);
       const certificate = await requests.step(async () => (await client.getCertificate(order)).trim());
       return `${certificate}\n${key.toString()}`;
@@ -134,7 +134,7 @@ export class CertificateAuthority {
       const answered = await requests.step(() => client.completeChallenge(challenge));
       if (answered.status === "valid") return;
       if (answered.status === "invalid") throw refusal(answered.error);
-      const checked = await settled(requests, authorization, again, "check the host name");
+      const checked = await settled(requests, authorization, again, "validate the host name");
       if (checked.status !== "valid") throw refusal(challengeOf(checked).error);
     } finally {
       await answerChallenge(challenge.token, undefined).catch(() => undefined);
@@ -146,8 +146,12 @@ function challengeOf({ challenges }: Authorization): Authorization["challenges"]
   if (!Array.isArray(challenges)) throw notAcme("it has no challenges");
   const challenge = challenges.find(({ type }) => type === "http-01");
   if (challenge !== undefined) return challenge;
-  const hint = "Have it allow the challenge http-01, or bring one with --certificates DIR.";
-  throw new OrderError("The authority does not check host names by HTTP.", { kind: "refused", hint });
+  const hint =
+    "Enable the http-01 challenge at the authority, or provide a certificate with --certificates DIR.";
+  throw new OrderError("The certificate authority does not offer HTTP validation.", {
+    kind: "refused",
+    hint,
+  });
 }
 
 /** Polls until the authority has finished `work`, successfully or not. */

@@ -43,10 +43,7 @@ it("unusable files are skipped and reported with the reason", () => {
   assert.deepEqual(certificates, []);
   assert.equal(problems.length, 3);
   const told = problems.map(({ message, hosts }) => `${hosts.join()} ${message}`).join("\n");
-  assert.match(
-    told,
-    /^shop\.example .*shop\.crt is not used: none of the private keys in the folder belongs to it/m,
-  );
-  assert.match(told, /^old\.example .*old\.pem is not used: it has expired on \d{4}-/m);
+  assert.match(told, /^shop\.example .*shop\.crt is not used: no private key in the directory matches it/m);
+  assert.match(told, /^old\.example .*old\.pem is not used: it expired on \d{4}-/m);
   assert.match(told, /torn\.pem cannot be read: /);
 });

@@ -84,13 +84,13 @@ export function stateOf(folder: string): string {
  */
 export function checkCertificate(text: string, host: string, at: number): void {
   const [[certificate], [key]] = [text.match(CERTIFICATE) ?? [], text.match(KEY) ?? []];
-  if (certificate === undefined || key === undefined) throw new Error("it is no certificate");
+  if (certificate === undefined || key === undefined) throw new Error("it is not a certificate");
   const leaf = new X509Certificate(certificate);
   if (leaf.checkHost(host, { subject: "never" }) === undefined)
-    throw new Error("it is for another host name");
-  if (!leaf.checkPrivateKey(createPrivateKey(key))) throw new Error("it is for another private key");
+    throw new Error("it was issued for a different host name");
+  if (!leaf.checkPrivateKey(createPrivateKey(key))) throw new Error("it does not match the private key");
   if (leaf.validToDate.getTime() <= at)
-    throw new Error(`it is valid until ${leaf.validToDate.toISOString()}`);
+    throw new Error(`it is valid only until ${leaf.validToDate.toISOString()}`);
 }
 
 /** Writes a private file atomically. A crash leaves either the old or the complete new file. */
@@ -100,9 +100,9 @@ export function writePrivate(path: string, text: string): void {
 }
 
 function problemOf(leaf: X509Certificate, key: KeyObject | undefined, now: number): string | undefined {
-  if (key === undefined) return "none of the private keys in the folder belongs to it";
-  if (leaf.validToDate.getTime() <= now) return `it has expired on ${leaf.validToDate.toISOString()}`;
-  return hostsOf(leaf).length === 0 ? "it names no host" : undefined;
+  if (key === undefined) return "no private key in the directory matches it";
+  if (leaf.validToDate.getTime() <= now) return `it expired on ${leaf.validToDate.toISOString()}`;
+  return hostsOf(leaf).length === 0 ? "it contains no host names" : undefined;
 }
 
 /** Prefers the certificate that expires later, then the file with the longer chain. */

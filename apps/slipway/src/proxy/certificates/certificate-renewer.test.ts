@@ -140,8 +140,8 @@ describe("certificates", () => {
     assert.equal(problem, "The host name does not lead here.");
     assert.equal(retryAt, harness.now + HOUR_MS);
     assert.match(hint ?? "", /DNS/);
-    assert.match(harness.renewer.stateOf("shop.internal").problem ?? "", /not public/);
-    assert.match(harness.renewer.stateOf("blog.example").problem ?? "", /Nothing is live/);
+    assert.match(harness.renewer.stateOf("shop.internal").problem ?? "", /private host name/);
+    assert.match(harness.renewer.stateOf("blog.example").problem ?? "", /No version is live/);
 
     harness.renewer.retry("shop.example");
     assert.deepEqual(harness.renewer.stateOf("shop.example"), {});
@@ -190,7 +190,10 @@ describe("certificates", () => {
     harness.failure = "Not now";
     await harness.after(41 * MINUTE_MS);
     const { problem, issuer } = harness.renewer.stateOf("shop.example");
-    assert.deepEqual([problem, issuer], ["It is not renewed yet. Not now.", "shop.example"]);
+    assert.deepEqual(
+      [problem, issuer],
+      ["The certificate has not been renewed yet. Not now.", "shop.example"],
+    );
     harness.failure = undefined;
     await harness.after(10 * MINUTE_MS);
     assert.equal(harness.renewer.stateOf("shop.example").problem, undefined);
@@ -208,10 +211,10 @@ describe("certificates", () => {
       makeCertificate({ names: [host], validUntil: new Date(harness.now + lifeMs) });
     const [other, brief] = [make("other.example"), make("shop.example", 5_000)];
     for (const [pem, reason] of [
-      ["<html>", /no certificate/],
-      [other.cert + other.key, /another host name/],
-      [make("shop.example").cert + other.key, /another private key/],
-      [brief.cert + brief.key, /valid until/],
+      ["<html>", /not a certificate/],
+      [other.cert + other.key, /different host name/],
+      [make("shop.example").cert + other.key, /does not match the private key/],
+      [brief.cert + brief.key, /valid only until/],
     ] as const) {
       harness.instead = () => Promise.resolve(pem);
       harness.orders.length = 0;
@@ -245,7 +248,7 @@ describe("certificates", () => {
     harness.instead = () => new Promise(() => undefined);
     for (let starts = 0; starts < 5; starts++) await harness.open(["shop.example"]);
     assert.equal(harness.orders.length, 2);
-    assert.match(harness.renewer.stateOf("shop.example").problem ?? "", /Slipway ended/);
+    assert.match(harness.renewer.stateOf("shop.example").problem ?? "", /Slipway stopped/);
     await harness.after(MINUTE_MS);
     assert.equal(harness.orders.length, 3);
   });
@@ -324,7 +327,7 @@ describe("certificates", () => {
     assert.deepEqual(hosts(), []);
     writeFileSync(join(harness.users, "shop.pem"), cert);
     await harness.after(0);
-    assert.match(harness.warnings.join(), /none of the private keys/);
+    assert.match(harness.warnings.join(), /no private key/);
     writeFileSync(join(harness.users, "shop.key"), key);
     await harness.after(0);
     assert.deepEqual(hosts(), ["*.shop.example"]);

@@ -140,7 +140,7 @@ export class CertificateRenewer implements Certificates {
       this.#users = readCertificates(folder, now);
       this.#warnings = this.#users.problems.map(({ message }) => message);
     } catch (error) {
-      this.#warnings = [`The folder of --certificates cannot be read: ${reasonOf(error)}`];
+      this.#warnings = [`The --certificates directory cannot be read: ${reasonOf(error)}`];
     }
     for (const warning of this.#warnings) if (!before.includes(warning)) this.#options.onWarning(warning);
   }
@@ -168,7 +168,7 @@ export class CertificateRenewer implements Certificates {
       this.#beginOrders();
       this.#tellChanges();
     } catch (error) {
-      this.#options.onWarning(`The certificates could not be looked at: ${reasonOf(error)}`);
+      this.#options.onWarning(`Could not check the certificates: ${reasonOf(error)}`);
     }
   }
 
@@ -202,7 +202,7 @@ export class CertificateRenewer implements Certificates {
       const { reason, hint = "", retryAt } = failure;
       const minutes = Math.ceil((retryAt - clock.now()) / 60_000);
       const wait = minutes < 60 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
-      onWarning(`No certificate for ${host}: ${`${reason} ${hint}`.trim()} It is tried again in ${wait}.`);
+      onWarning(`No certificate for ${host}: ${`${reason} ${hint}`.trim()} Retrying in ${wait}.`);
       try {
         this.#note(host, failure);
       } catch {
@@ -219,8 +219,8 @@ export class CertificateRenewer implements Certificates {
     try {
       checkCertificate(pem, host, now + LIFE_MS_MIN);
     } catch (error) {
-      const hint = "Check the clock of this machine, and ask those who run the authority.";
-      throw new OrderError(`What the authority sent cannot be used: ${reasonOf(error)}`, {
+      const hint = "Check this machine's clock, and contact the authority's operator.";
+      throw new OrderError(`The certificate authority returned an unusable certificate: ${reasonOf(error)}`, {
         kind: "refused",
         hint,
       });

@@ -4,9 +4,9 @@ import type { OrderFailure } from "./order-failures.ts";
 const DAY_MS = 86_400_000;
 /** The warning period for expiring user-supplied certificates. Renewal tools normally renew earlier than this. */
 const SOON_MS = 14 * DAY_MS;
-const BRING = "bring one with --certificates DIR";
+const BRING = "provide a certificate with --certificates DIR";
 export const DNS_HINT =
-  "Its DNS entry has to lead to this machine, and the authority has to reach port 80 there.";
+  "The domain's DNS record must point to this machine, and the authority must be able to reach port 80.";
 
 /** A certificate that the edge proxy serves. */
 export interface ServedCertificate {
@@ -39,18 +39,23 @@ export function certificateState(facts: CertificateFacts): CertificateState {
   if (served?.isUsers === true) {
     const { issuer, validUntil } = served;
     if (validUntil - now > SOON_MS) return { issuer, validUntil };
-    const hint = "Put its successor into the folder of --certificates.";
-    return { issuer, validUntil, problem: "It expires soon, and Slipway does not renew it.", hint };
+    const hint = "Add a renewed certificate to the --certificates directory.";
+    return {
+      issuer,
+      validUntil,
+      problem: "The certificate expires soon, and Slipway does not renew it.",
+      hint,
+    };
   }
   const obstacle = obstacleOf(facts);
   const found = served === undefined ? {} : { issuer: served.issuer, validUntil: served.validUntil };
   if (served !== undefined && now < served.renewAt) return found;
   if (obstacle !== undefined) return { ...found, ...obstacle };
   if (failure === undefined || failure.retryAt <= now) return found;
-  const { reason = "It could not be ordered.", hint = DNS_HINT, retryAt } = failure;
+  const { reason = "The certificate could not be ordered.", hint = DNS_HINT, retryAt } = failure;
   return {
     ...found,
-    problem: served === undefined ? reason : `It is not renewed yet. ${reason}`,
+    problem: served === undefined ? reason : `The certificate has not been renewed yet. ${reason}`,
     hint,
     retryAt,
   };
@@ -65,12 +70,18 @@ function obstacleOf({
 }: CertificateFacts): CertificateState | undefined {
   if (isCheckable && isOrdering) {
     if (isInUse) return undefined;
-    return { problem: "Nothing is live there.", hint: "It is ordered with the first deployment." };
+    return {
+      problem: "No version is live on this domain.",
+      hint: "Slipway orders the certificate after the first deployment.",
+    };
   }
-  if (fileProblem !== undefined) return { problem: fileProblem, hint: "Replace it there." };
+  if (fileProblem !== undefined) return { problem: fileProblem, hint: "Replace the file." };
   if (!isCheckable) {
-    const hint = `Name an authority of your own with --acme-server URL, or ${BRING}.`;
-    return { problem: "No public authority can check this name: it is not public.", hint };
+    const hint = `Use a private authority with --acme-server URL, or ${BRING}.`;
+    return { problem: "A public certificate authority cannot validate this private host name.", hint };
   }
-  return { problem: "Slipway orders none.", hint: `Start it with --acme-email ADDRESS, or ${BRING}.` };
+  return {
+    problem: "Automatic certificates are disabled.",
+    hint: `Start Slipway with --acme-email ADDRESS, or ${BRING}.`,
+  };
 }

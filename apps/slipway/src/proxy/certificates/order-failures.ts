@@ -58,8 +58,8 @@ export function interrupted(failures: number, now: number): OrderFailure {
   return {
     count: failures + 1,
     retryAt: failures === 0 ? now : now + doubled("later", failures),
-    reason: "Slipway ended while it was being ordered.",
-    hint: "Nothing has to be done.",
+    reason: "Slipway stopped while it was ordering the certificate.",
+    hint: "No action is required.",
   };
 }
 

@@ -61,7 +61,7 @@ if (outside === undefined) {
     assert.equal(await get(await region.whenHealthy("blog-1", signal), "/?tell=$PORT"), "9000");
     await assert.rejects(
       region.whenHealthy("wiki-1", signal),
-      /port 80, but not at the address that .* HOST names/,
+      /port 80, but not on the address in the HOST environment variable/,
     );
   });
 }

@@ -115,7 +115,7 @@ export class ContainerEngine {
       headers: { ...(body === undefined ? {} : { "content-type": "application/json" }), ...headers },
       ...(signal && { signal }),
     });
-    sent.setTimeout(silenceMs, () => sent.destroy(new Error(`nothing within ${silenceMs / 1_000} s`)));
+    sent.setTimeout(silenceMs, () => sent.destroy(new Error(`timed out after ${silenceMs / 1_000} s`)));
     sent.on("error", (error) => fail(this.#gone(error)));
     return sent.end(body === undefined ? undefined : JSON.stringify(body));
   }
@@ -124,11 +124,11 @@ export class ContainerEngine {
     const body = await text(response).catch((error: Error) => Promise.reject(this.#gone(error)));
     const status = response.statusCode ?? 0;
     if (status < STATUS_ERROR) return body;
-    throw new EngineRefusal(status, messageIn(body) ?? `the container engine answers ${status}`);
+    throw new EngineRefusal(status, messageIn(body) ?? `the container engine returned status ${status}`);
   }
 
   #gone({ code, message }: NodeJS.ErrnoException): EngineGone {
-    const what = code === "EACCES" ? "does not let this user in" : "does not answer";
+    const what = code === "EACCES" ? "does not allow access for this user" : "does not respond";
     return new EngineGone(`the container engine at ${this.socket} ${what} (${code ?? message})`);
   }
 }

@@ -106,7 +106,7 @@ export class ContainerHealthcheck {
     const session = await this.#engine.call<Session>("GET", `/exec/${id}/json`, { signal: ended });
     if (session.Running) {
       if (findAllWithin(this.#home).includes(session.Pid)) process.kill(session.Pid, "SIGKILL");
-      return { kind: "failed", reason: `no result within ${timeoutMs / 1_000} s` };
+      return { kind: "failed", reason: `timed out after ${timeoutMs / 1_000} s` };
     }
     const shown = output.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
     const reason = `exit code ${session.ExitCode}${shown === "" ? "" : `: ${shown}`}`;

@@ -134,7 +134,7 @@ export class ContainerProgram {
       NO_INIT.test(error.message) ? create(false) : Promise.reject(error),
     );
     await this.#attach();
-    if (this.#signal !== undefined) throw new Error("it was asked to end");
+    if (this.#signal !== undefined) throw new Error("a stop was requested");
     // The container may have started even if the engine did not respond.
     await this.#engine.call("POST", `/containers/${this.#id}/start`).catch((error: unknown) => {
       if (!(error instanceof EngineGone)) throw error;
@@ -167,7 +167,9 @@ export class ContainerProgram {
         if (wasCutOff) {
           this.#connection?.destroy();
           await this.#attach();
-          this.#listener.onNote("the container engine is back. What was written meanwhile is missing here");
+          this.#listener.onNote(
+            "the container engine is available again. Output written during the outage is missing from this log",
+          );
           if (this.#signal !== undefined && !this.#isVisible) void this.#send(this.#signal);
         }
         this.#isVisible ||= this.#processes().length > 0;
@@ -183,7 +185,7 @@ export class ContainerProgram {
         const { needsCode = false, engineWaitMs = ENGINE_WAIT_MS } = this.#run;
         if (this.#processes().length === 0) {
           if (this.#isVisible && (!needsCode || this.#signal !== undefined))
-            return { code: undefined, reason: `its container ended while ${message}` };
+            return { code: undefined, reason: `its container exited, and ${message}` };
           deadline ??= performance.now() + engineWaitMs;
           if (needsCode && performance.now() >= deadline)
             return {
@@ -210,16 +212,16 @@ export class ContainerProgram {
     if (code === 0 && NOT_STARTED.includes(status))
       return {
         code: undefined,
-        reason: "the container engine was interrupted while it started the container",
+        reason: "the container engine was interrupted while starting the container",
       };
     const limit = this.#run.definition.HostConfig.Memory;
     if (limit === undefined || code === 0) return endOf(code, null);
-    const advice = `its limit is ${Math.round(limit / MEGABYTE)} MB, which "memory" in slipway.json sets`;
-    if (hadNoMemory) return { code, reason: `it was killed for memory: ${advice}`, isOutOfMemory: true };
+    const advice = `exceeding its memory limit of ${Math.round(limit / MEGABYTE)} MB. Raise "memory" in slipway.json`;
+    if (hadNoMemory) return { code, reason: `it was killed for ${advice}`, isOutOfMemory: true };
     // Some engines do not register the OOM kill in time.
     const isLikely = code === KILLED && this.#signal === undefined;
     return isLikely
-      ? { code, reason: `it was killed, most likely for memory: ${advice}`, isOutOfMemory: true }
+      ? { code, reason: `it was killed, most likely for ${advice}`, isOutOfMemory: true }
       : endOf(code, null);
   }
 

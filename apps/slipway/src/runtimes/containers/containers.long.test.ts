@@ -49,7 +49,10 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     assert.ok(Number(await get(address, "/?spin")) <= 30);
     await get(address, "/?eat=200");
     await until(() => region.list()[0].lastExit !== undefined, "its end");
-    assert.match(region.list()[0].lastExit.reason, /^it was killed.* for memory: its limit is 64 MB/);
+    assert.match(
+      region.list()[0].lastExit.reason,
+      /^it was killed.* for exceeding its memory limit of 64 MB/,
+    );
     await region.whenHealthy("shop-1", signal);
   });
 
@@ -129,12 +132,15 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
       const { region, appOf } = await openContainerHarness(t, { podman, image: pushed, images });
       region.apply({ generation: 1, instances: [] });
       const spec = await appOf("shop-1", "");
-      await assert.rejects(region.prepare(spec), { code: "image_pull_failed", message: /wants credentials/ });
+      await assert.rejects(region.prepare(spec), {
+        code: "image_pull_failed",
+        message: /credentials are missing/,
+      });
       credentials = REGISTRY_LOGIN;
       const unknown = { ...spec, image: `${name}@sha256:${"0".repeat(64)}` };
       await assert.rejects(region.prepare(unknown), {
         code: "image_pull_failed",
-        message: /does not have it/,
+        message: /not found in the registry/,
       });
       await region.prepare(spec);
       await registry.kill();
@@ -170,16 +176,16 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     held.end();
     await assert.rejects(region.prepare(shop), { name: "EngineGone" });
     await get(ends, "/?exit=1");
-    await until(() => /engine .* does not answer/.test(region.list()[1].trouble?.reason), "the reason");
+    await until(() => /engine .* does not respond/.test(region.list()[1].trouble?.reason), "the reason");
     region.apply({ generation: 2, instances: [shop, blog] });
     await region.whenStopped("wiki-1");
     assert.ok(existsSync(join(root, "files/wiki/data/note")), "it had its time");
 
     await own.start();
-    assert.match((await released).message, /exit code 4/, "a release command has its own exit code");
+    assert.match((await released).message, /exited with code 4/, "a release command has its own exit code");
     await region.whenHealthy("blog-1", signal);
     assert.equal(await get(stays, "/"), life);
-    await until(() => readFileSync(logOf("shop-1"), "utf8").includes("is back"), "the supervisor");
+    await until(() => readFileSync(logOf("shop-1"), "utf8").includes("is available again"), "the supervisor");
     await get(stays, "/?say=ahoy");
     await until(() => readFileSync(logOf("shop-1"), "utf8").includes("ahoy"), "the log to go on");
     region.apply({ generation: 3, instances: [] });

@@ -52,7 +52,7 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     });
     await assert.rejects(containers.pull(IMAGE), {
       code: "image_pull_failed",
-      message: /does not have it \(/,
+      message: /not found in the registry \(/,
     });
   });
 
@@ -84,7 +84,7 @@ describe("containers", { skip: process.platform === "win32" }, () => {
     const run = { socket, name: "migration", home: root, needsCode: true, engineWaitMs: 1, definition };
     const { code, reason } = await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited;
     assert.equal(code, undefined);
-    assert.match(reason, /exit code is unknown, because the container engine .* does not answer/);
+    assert.match(reason, /exit code is unknown, because the container engine .* does not respond/);
   });
 
   it("do not report nginx's temporary folders as unsaved files", async (t) => {

@@ -320,7 +320,7 @@ export class Containers {
     const can = await this.#engine.call<EngineInfo>("GET", "/info");
     const cannot = (name: string): Error =>
       new Error(
-        `the container engine cannot hold it to "${name}" of slipway.json: it lacks the control group`,
+        `the container engine cannot enforce "${name}" in slipway.json, because the required cgroup controller is unavailable`,
       );
     if (memoryBytes !== undefined && !can.MemoryLimit) throw cannot("memory");
     if (cpus !== undefined && !can.CpuCfsQuota) throw cannot("cpus");
@@ -332,7 +332,7 @@ export class Containers {
 }
 
 function noShell(): TerminalError {
-  const advice = "A command for it is a program and its arguments, without variables, && or |";
+  const advice = "Use only a program and its arguments, without variables, && or |";
   return new TerminalError(`The command needs /bin/sh, but the image has no shell. ${advice}.`, {
     code: "settings_invalid",
     status: 422,

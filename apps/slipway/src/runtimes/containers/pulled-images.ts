@@ -102,7 +102,7 @@ export class PulledImages {
     const pulled = reason === undefined ? await this.#find(reference) : undefined;
     if (pulled !== undefined) return pulled;
     await this.#record.delete(reference);
-    throw pullFailure(reference, reason ?? "the engine does not have it after the pull");
+    throw pullFailure(reference, reason ?? "the image is missing from the container engine after the pull");
   }
 
   /** Resolves with the failure reason, or undefined on success. `isHere` is true if the registry is on this machine. */
@@ -157,10 +157,12 @@ function pullFailure(reference: string, said: string): Error {
     .trim();
   const fail = (advice: string, code = "image_pull_failed"): Error =>
     new TerminalError(`${reference} cannot be pulled: ${advice} (${reason}).`, { code, status: 422 });
-  if (NO_ROOM.test(said)) return fail("the disk of the container engine is full", "disk_full");
+  if (NO_ROOM.test(said)) return fail("the container engine's disk is full", "disk_full");
   if (NO_TLS.test(said))
-    return fail("its registry has no TLS, so the container engine has to list it as insecure");
-  if (REFUSED.test(said)) return fail("its registry wants credentials, or others. They may have expired");
-  if (UNKNOWN.test(said)) return fail("its registry does not have it");
+    return fail(
+      "the registry does not use TLS, so it must be configured as insecure in the container engine",
+    );
+  if (REFUSED.test(said)) return fail("the registry credentials are missing, invalid or expired");
+  if (UNKNOWN.test(said)) return fail("the image was not found in the registry");
   return new Error(`${reference} cannot be pulled: ${reason}`);
 }

@@ -23,7 +23,7 @@ export async function vacateVolume(
   );
   if (users.some(({ Labels, State }) => COMMAND_LABEL in Labels && State === "running"))
     throw new TerminalError(
-      "The image moves a VOLUME to a child folder, but a running command uses that volume. Retry when the command has finished.",
+      "The image moves a VOLUME to a subdirectory, but a running command uses that volume. Retry when the command has finished.",
       { code: "volume_in_use", status: 409 },
     );
   await Promise.all(

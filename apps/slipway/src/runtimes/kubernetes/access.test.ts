@@ -107,15 +107,15 @@ users:
 
   it("is rejected with a suggested fix, without quoting its content", async () => {
     for (const [{ source }, message] of [
-      [sourceOf("{ token: hunter2 }", ""), /"context" has to be one of those in \S+: one, two, three$/],
-      [sourceOf("{ token: hunter2"), /^\S+ is no kubeconfig with clusters and contexts$/],
+      [sourceOf("{ token: hunter2 }", ""), /"context" must be one of the contexts in \S+: one, two, three$/],
+      [sourceOf("{ token: hunter2"), /^\S+ is not a valid kubeconfig with clusters and contexts$/],
       [sourceOf("{ auth-provider: { name: oidc } }"), /does not support "auth-provider"/],
-      [sourceOf("{ client-key: hunter2 }"), /^the file of "client-key" in \S+ cannot be read \(ENOENT\)$/],
+      [sourceOf("{ client-key: hunter2 }"), /^the "client-key" file in \S+ cannot be read \(ENOENT\)$/],
       [sourceOf("{ exec: { apiVersion: v1, command: ./none } }"), /command "\.\/none" failed \(ENOENT\)/],
       [sourceOf("{ client-key-data: hunter2 }"), /needs both "client-certificate" and "client-key"/],
-      [sourceOf("{}", "three"), /lacks the user of its context "three".*--flatten/],
-      [{ source: new AccessSource({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) }, /reads one file/],
-      [{ source: new AccessSource({}, {}) }, /runs in no cluster/],
+      [sourceOf("{}", "three"), /does not define the user of the context "three".*--flatten/],
+      [{ source: new AccessSource({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) }, /reads only one file/],
+      [{ source: new AccessSource({}, {}) }, /not running in a cluster/],
     ])
       await assert.rejects(source.get(), { message });
   });

@@ -55,7 +55,7 @@ export class AccessSource {
       data?: string,
     ): Promise<string | undefined> => {
       if (data !== undefined) return Buffer.from(data, "base64").toString();
-      return file && read(resolve(dirname(path), file), `the file of "${name}" in ${path}`);
+      return file && read(resolve(dirname(path), file), `the "${name}" file in ${path}`);
     };
     const ca = await load(
       "certificate-authority",
@@ -95,7 +95,8 @@ export class AccessSource {
 
   async #inCluster(): Promise<Access> {
     const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = this.#environment;
-    if (host === undefined) throw new Error('Slipway runs in no cluster, so the region needs a "kubeconfig"');
+    if (host === undefined)
+      throw new Error('Slipway is not running in a cluster, so the region requires a "kubeconfig"');
     const own = (name: string): Promise<string> => read(join(SERVICE_ACCOUNT, name));
     return {
       server: new URL(`https://${isIPv6(host) ? `[${host}]` : host}:${port}`),

@@ -19,14 +19,14 @@ export function changesByHand(wanted: WantedObject, there: ClusterObject): reado
     const home = kind === "Secret" ? "its variables" : `slipway.json and ${PATCH_FILE}`;
     const exception = fields.includes("spec.replicas") ? ", but it inherits the number of replicas" : "";
     return [
-      `${deed} ${shown} of the ${kind} ${metadata.name}. That stays until this version stops; the next one has only what ${home} say${exception}`,
+      `${deed} ${shown} of the ${kind} ${metadata.name}. The change lasts until this version stops. The next version uses only ${home}${exception}`,
     ];
   };
   const set = (there.metadata.managedFields ?? []).flatMap(({ manager, subresource, fieldsV1 = {} }) =>
     CONTROLLERS.has(manager) || subresource === "status"
       ? []
       : say(
-          `${manager} has changed`,
+          `${manager} changed`,
           pathsIn({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, ""),
         ),
   );
@@ -35,7 +35,7 @@ export function changesByHand(wanted: WantedObject, there: ClusterObject): reado
     ...missingIn(there.spec, wanted.spec, "spec"),
     ...missingIn(there.data, wanted.data, "data"),
   ];
-  return [...set, ...say("somebody has removed", removed)];
+  return [...set, ...say("a manual change removed", removed)];
 }
 
 /**

@@ -65,7 +65,7 @@ describe("the API server client", () => {
       status: 400,
       message: "Upgrade request required",
     });
-    await assert.rejects(api.upgrade("/attach", {}, "v5"), /opens no WebSocket/);
+    await assert.rejects(api.upgrade("/attach", {}, "v5"), /did not accept the WebSocket upgrade/);
   });
 
   it("stops waiting for a WebSocket when the call is aborted", async (t) => {

@@ -114,7 +114,7 @@ export class ClusterApi {
     const { response, socket } = await this.#send(path, call, protocol);
     if (socket !== undefined) return socket;
     response.destroy();
-    throw new Error("the API server opens no WebSocket");
+    throw new Error("the API server did not accept the WebSocket upgrade");
   }
 
   /** Retries a request that the API server rejects with `Retry-After`. With `protocol`, the request opens a WebSocket. */
@@ -166,7 +166,7 @@ export class ClusterApi {
           )
         : openWebSocket(url, protocol, routedOptions(url, access, options) as ClientOptions);
     const answer = await pending.catch((error: NodeJS.ErrnoException) => {
-      throw new Error(`the API server at ${server.host} does not answer (${error.code ?? error.message})`);
+      throw new Error(`the API server at ${server.host} is unreachable (${error.code ?? error.message})`);
     });
     const { statusCode: status = 0 } = answer.response;
     for (const [, quoted = ""] of (answer.response.headers.warning ?? "").matchAll(
@@ -175,19 +175,19 @@ export class ClusterApi {
       call.onWarning?.(quoted.replaceAll(/\\(.)/g, "$1").replace(/[. ]+$/, ""));
     if (status < 300) return answer;
     const said = await text(answer.response).catch(() => "");
-    const message = messageIn(said) ?? `the API server answers ${status}`;
+    const message = messageIn(said) ?? `the API server returned status ${status}`;
     // Use a generic message, because the original names a different resource for each request.
     const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
     if (status === 403 && who !== undefined)
       throw new ApiError(
         status,
-        `${who} lacks rights in the namespace ${where}, or that is gone. "slipway doctor" names the rights`,
+        `${who} lacks permissions in the namespace ${where}, or the namespace does not exist. Run "slipway doctor" to list the missing permissions`,
       );
     if (status !== 401) throw new ApiError(status, message, retryAfterOf(answer.response));
     this.#source.refused();
     throw new ApiError(
       status,
-      `the API server at ${server.host} refuses Slipway's credentials, which may have expired`,
+      `the API server at ${server.host} rejected Slipway's credentials, which may have expired`,
     );
   }
 }
@@ -200,7 +200,7 @@ interface Exchange {
 function answerTo(request: ClientRequest, silenceMs: number): Promise<Exchange> {
   return new Promise((resolve, reject) => {
     request.on("error", reject);
-    request.on("timeout", () => request.destroy(new Error("it is silent")));
+    request.on("timeout", () => request.destroy(new Error("timed out")));
     request.once("response", (response) => {
       request.setTimeout(silenceMs);
       resolve({ response });

@@ -31,26 +31,29 @@ const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
  * token.
  */
 export function readClusters(value: unknown, from: string): readonly ClusterSettings[] {
-  if (!isObject(value)) throw new Error(`has to be an object of regions, such as ${EXAMPLE}`);
+  if (!isObject(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
   return Object.entries(value).map(([name, given]) => {
-    const fault = (reason: string): Error => new Error(`has a region ${JSON.stringify(name)} that ${reason}`);
+    const fault = (reason: string): Error =>
+      new Error(`has an invalid region ${JSON.stringify(name)}: ${reason}`);
     if (!REGION_NAME.test(name) || name === "build")
-      throw fault('needs another name, of lower-case letters, digits and hyphens, such as "eu-1"');
-    if (!isObject(given)) throw fault(`has to be an object, as in ${EXAMPLE}`);
+      throw fault(
+        'the name must consist of lowercase letters, digits and hyphens, such as "eu-1", and cannot be "build"',
+      );
+    if (!isObject(given)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
     const other = Object.keys(given).find((key) => !KEYS.includes(key));
     if (other !== undefined) {
       const known = closestName(other, KEYS) ?? KEYS.join(", ");
-      throw fault(`has no setting ${JSON.stringify(other)}. There is: ${known}`);
+      throw fault(`unknown setting ${JSON.stringify(other)}. Expected: ${known}`);
     }
     const { namespace, kubeconfig, context, rolloutTimeout: seconds } = given;
     if (typeof namespace !== "string" || !NAMESPACE.test(namespace))
-      throw fault('needs a "namespace" of lower-case letters, digits and hyphens');
+      throw fault('"namespace" is required and must consist of lowercase letters, digits and hyphens');
     if (kubeconfig !== undefined && (typeof kubeconfig !== "string" || !/^.+$/.test(kubeconfig)))
-      throw fault('needs the path of a file as its "kubeconfig"');
+      throw fault('"kubeconfig" must be a file path');
     if (context !== undefined && (typeof context !== "string" || kubeconfig === undefined))
-      throw fault('needs a "kubeconfig", and a name in it as its "context"');
+      throw fault('"context" requires a "kubeconfig" and must name one of its contexts');
     if (seconds !== undefined && !(typeof seconds === "number" && seconds >= 1 && seconds <= ROLLOUT_S_MAX))
-      throw fault(`needs seconds from 1 to ${ROLLOUT_S_MAX} as its "rolloutTimeout"`);
+      throw fault(`"rolloutTimeout" must be from 1 to ${ROLLOUT_S_MAX} seconds`);
     return {
       name,
       namespace,

@@ -79,7 +79,7 @@ function run({ command, args, installHint }: Plugin, folder: string, env: Enviro
     execFile(program, args ?? [], options, (error, stdout) => {
       const given = error === null ? credentialIn(stdout) : undefined;
       if (given !== undefined) return succeed(given);
-      const how = error === null ? "gave no credentials" : `failed (${error.code ?? "no answer"})`;
+      const how = error === null ? "returned no credentials" : `failed (${error.code ?? "no response"})`;
       const hint =
         error?.code === "ENOENT" && installHint
           ? inOneLine(installHint)

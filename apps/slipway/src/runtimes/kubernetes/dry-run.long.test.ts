@@ -72,7 +72,7 @@ describe("a dry run", { concurrency: true }, () => {
     const { api, check, noted } = await open(t);
     api.isAway = true;
     const result = check();
-    assert.match(await noted(), /waits for the cluster: the API server .* does not answer/);
+    assert.match(await noted(), /waiting for the cluster: the API server .* is unreachable/);
     api.isAway = false;
     assert.deepEqual(await result, { problems: [], warnings: [] });
   });
@@ -142,7 +142,7 @@ describe("a dry run", { concurrency: true }, () => {
     const { api, check, noted } = await open(t);
     api.pods = FULL;
     const result = check();
-    assert.match(await noted(), /waits: pods of web: exceeded quota/);
+    assert.match(await noted(), /waiting: pods of web: exceeded quota/);
     api.pods = undefined;
     assert.deepEqual(await result, { problems: [], warnings: [] });
   });

@@ -75,7 +75,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
     if (typeof outcome === "string") {
       if (Date.now() - begun > options.dispensableMs && isDispensable("unreachable"))
         return { problems: [], warnings: [`The dry run was skipped: ${outcome}`] };
-      onWait(`waits for the cluster: ${outcome}`);
+      onWait(`waiting for the cluster: ${outcome}`);
       continue;
     }
     const [problems, warnings, delays] = [
@@ -89,7 +89,7 @@ export async function dryRun(request: CheckRequest, options: DryRunOptions): Pro
       return { problems, warnings: [...warnings, ...delays] };
     if (delayedMs >= options.rolloutMs) return { problems: delays, warnings };
     delayedMs += RETRY_MS;
-    onWait(`waits: ${delays.join("; ")}`);
+    onWait(`waiting: ${delays.join("; ")}`);
   }
 }
 

@@ -46,9 +46,9 @@ export async function examineCluster(
     if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
   }
   if (missing.size === 0)
-    return [`Kubernetes ${gitVersion} gives Slipway what it needs in ${namespace}`, ...warnings].join(
+    return [`Kubernetes ${gitVersion}, with all required permissions in ${namespace}`, ...warnings].join(
       ". Warning: ",
     );
   const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
-  throw new Error(`In ${namespace}, Slipway lacks rights on ${lacks.join(", ")}`);
+  throw new Error(`In ${namespace}, Slipway lacks permissions for ${lacks.join(", ")}`);
 }

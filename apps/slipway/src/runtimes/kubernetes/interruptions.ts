@@ -70,7 +70,7 @@ export function interruptionOf(
   // A cluster withdraws `DisruptionTarget` if no deletion follows, so `earlier` alone counts only for a pod that is gone.
   if (earlier !== undefined && (signs.length > 0 || pod === undefined)) signs.push(earlier);
   if (failed !== undefined && containerOf(pod)?.state?.terminated?.exitCode === 0)
-    signs.push({ reason: `its Job has failed: ${trimmed(failed.message)}`, at: failedAt });
+    signs.push({ reason: `its Job failed: ${trimmed(failed.message)}`, at: failedAt });
   const [first] = signs;
   const times = signs.map(({ at }) => at).filter((at) => !Number.isNaN(at));
   return first && { reason: first.reason, at: times.length === 0 ? 0 : Math.min(...times) };

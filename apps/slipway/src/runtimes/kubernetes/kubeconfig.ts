@@ -3,7 +3,8 @@
 import { parseAllDocuments } from "yaml";
 import { z } from "zod";
 
-export const ONE_FILE = 'Slipway reads one file, which "kubectl config view --flatten" makes of several';
+export const ONE_FILE =
+  'Slipway reads only one file. To merge several files, run "kubectl config view --flatten"';
 
 /** An empty string is treated as a missing field. */
 const text = z
@@ -73,8 +74,8 @@ export function selectContext(content: string, path: string, wanted: string | un
   const { contexts, clusters, users } = parseFile(content, path);
   const [found, other] = contexts?.filter(({ name }) => wanted === undefined || name === wanted) ?? [];
   if (found === undefined || other !== undefined) {
-    const names = contexts?.map(({ name }) => name).join(", ") || "it has none";
-    throw new Error(`the region's "context" has to be one of those in ${path}: ${names}`);
+    const names = contexts?.map(({ name }) => name).join(", ") || "none are defined";
+    throw new Error(`the region's "context" must be one of the contexts in ${path}: ${names}`);
   }
   const read = <Value>(schema: z.ZodType<Value>, kind: string, entry?: Record<string, unknown>): Value => {
     const { data, error } = schema.safeParse(entry?.[kind] ?? {});
@@ -85,11 +86,11 @@ export function selectContext(content: string, path: string, wanted: string | un
   const names = read(context, "context", found);
   const itsCluster = clusters?.find(({ name }) => name === names.cluster);
   if (itsCluster === undefined)
-    throw new Error(`${path} lacks the cluster of its context "${found.name}". ${ONE_FILE}`);
+    throw new Error(`${path} does not define the cluster of the context "${found.name}". ${ONE_FILE}`);
   const itsUser = users?.find(({ name }) => name === names.user);
   // kubectl would look in the other files of KUBECONFIG.
   if (names.user !== undefined && itsUser === undefined)
-    throw new Error(`${path} lacks the user of its context "${found.name}". ${ONE_FILE}`);
+    throw new Error(`${path} does not define the user of the context "${found.name}". ${ONE_FILE}`);
   const selected = { cluster: read(cluster, "cluster", itsCluster), user: read(user, "user", itsUser) };
   if (selected.user["auth-provider"])
     throw new Error(
@@ -114,7 +115,7 @@ function parseFile(content: string, path: string): z.infer<typeof file> {
   } catch {
     // Discard the parser's message. It quotes the offending line, which may contain a key.
   }
-  throw new Error(`${path} is no kubeconfig with clusters and contexts`);
+  throw new Error(`${path} is not a valid kubeconfig with clusters and contexts`);
 }
 
 function warningsOf(given: Pick<KubeContext, "cluster" | "user">): readonly string[] {

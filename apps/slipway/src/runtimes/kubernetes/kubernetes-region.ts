@@ -165,7 +165,8 @@ export class KubernetesRegion implements Region {
     const result = await this.#until((): Address | Wait | undefined => {
       const program = this.#webOf(deployment);
       if (this.#desired === undefined) return undefined;
-      if (program === undefined) throw this.#failure(deployment, `${failed}: it is no longer wanted`);
+      if (program === undefined)
+        throw this.#failure(deployment, `${failed}: it is no longer scheduled to run`);
       const wait = this.#waitOf(program);
       const serving = this.#currentOf(program).find(({ isServing }) => isServing);
       if (wait === undefined) return serving && addressOf(serving);
@@ -229,21 +230,21 @@ export class KubernetesRegion implements Region {
     for (const program of [...this.#programs, ...this.#commands.keys()]) {
       const { deployment, worker } = program.spec;
       const wait = this.#waitOf(program);
-      const whose = worker === undefined ? "" : `the worker "${worker}" `;
+      const whose = worker === undefined ? "" : `the worker "${worker}" is `;
       if (this.#isEarly(program))
         add(
           deployment,
-          `${whose || "the release command "}waits until those of the version before have ended`,
+          `${whose || "the release command is "}waiting for the previous version's ${whose ? "workers" : "release command"} to exit`,
         );
-      else if (wait?.stage === "cluster") add(deployment, `${whose}waits for the cluster: ${wait.reason}`);
+      else if (wait?.stage === "cluster") add(deployment, `${whose}waiting for the cluster: ${wait.reason}`);
       else if (wait !== undefined && wait.stage !== "health")
-        add(deployment, `${whose}waits: ${wait.reason}`);
-      else if (away !== undefined) add(deployment, `what runs goes on, but ${away}`);
+        add(deployment, `${whose}waiting: ${wait.reason}`);
+      else if (away !== undefined) add(deployment, `existing pods keep running, but ${away}`);
       for (const note of this.#notesOfPods(program)) add(deployment, note);
     }
     for (const deployment of this.#reconciler.placed)
       if (away !== undefined && !notes.has(deployment))
-        add(deployment, `its removal waits for the cluster: ${away}`);
+        add(deployment, `its removal is waiting for the cluster: ${away}`);
     for (const [deployment, note] of this.#checkNotes) add(deployment, note);
     for (const [change, deployment] of this.#reconciler.changes) add(deployment, change);
     return notes;
@@ -575,7 +576,8 @@ export class KubernetesRegion implements Region {
   #warn(): void {
     const { failure } = this.#namespace;
     const warnings = new Set(this.#reconciler.changes.keys());
-    if (failure !== undefined) warnings.add(`${failure}. What runs there goes on, and changes wait`);
+    if (failure !== undefined)
+      warnings.add(`${failure}. Existing pods keep running, and changes are delayed`);
     for (const warning of warnings)
       if (!this.#warned.has(warning)) this.#options.onWarning(`${this.name}: ${warning}.`);
     this.#warned = warnings;

@@ -98,7 +98,7 @@ describe("a region in a cluster", { skip }, () => {
       const exit = await until(exitAfterEating, "its exit", { pauseMs: 250 }).catch(async (error) =>
         assert.fail(`${error.message}\n${JSON.stringify(region.list())}\n${await kubectl("describe pods")}`),
       );
-      assert.match(exit.reason, /^it was killed.* for memory: its limit is 64 MB/);
+      assert.match(exit.reason, /^it was killed.* for exceeding its memory limit of 64 MB/);
       await region.whenHealthy("shop-1", signal);
     });
 
@@ -163,7 +163,7 @@ describe("a region in a cluster", { skip }, () => {
         patched({ ...spec, deployment: "shop-3" }, ofPods({ affinity: { nodeAfinity: {} } })),
       ];
       region.apply({ generation: 1, instances });
-      await until(() => /fra: waits: it fits on no node/.test(notesOf(region, "shop-2")));
+      await until(() => /fra: waiting: it cannot be scheduled on any node/.test(notesOf(region, "shop-2")));
       await Promise.all([
         assert.rejects(region.whenHealthy("shop-1", signal), {
           code: "image_pull_failed",
@@ -171,7 +171,7 @@ describe("a region in a cluster", { skip }, () => {
         }),
         assert.rejects(region.whenHealthy("shop-2", signal), {
           code: "no_node",
-          message: /within 25 s: it fits on no node: .*Insufficient cpu\.$/,
+          message: /timed out after 25 s: it cannot be scheduled on any node: .*Insufficient cpu\.$/,
         }),
         assert.rejects(region.whenHealthy("shop-3", signal), {
           code: "cluster_refused",
@@ -219,8 +219,7 @@ describe("a region in a cluster", { skip }, () => {
       await region.whenHealthy("shop-1", signal);
       await kubectl("scale deployment --all --replicas=2");
       await until(
-        () =>
-          /kubectl has changed spec\.replicas of the Deployment shop-1-web/.test(notesOf(region, "shop-1")),
+        () => /kubectl changed spec\.replicas of the Deployment shop-1-web/.test(notesOf(region, "shop-1")),
         () => notesOf(region, "shop-1"),
       );
       await region.close();
@@ -233,9 +232,9 @@ describe("a region in a cluster", { skip }, () => {
       const metadata = { name: "brake", finalizers: ["test.example/brake"] };
       await kubectl("create --filename=-", JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata }));
       await kubectl(`delete namespace ${namespace} --wait=false`);
-      await until(() => /waits for the cluster: .*being terminated/.test(notesOf(next, "shop-1")));
+      await until(() => /waiting for the cluster: .*being terminated/.test(notesOf(next, "shop-1")));
       await kubectl('patch configmap brake --type=merge --patch={"metadata":{"finalizers":null}}');
-      await until(() => warnings.some((text) => /somebody has deleted the Deployment/.test(text)));
+      await until(() => warnings.some((text) => /the Deployment .* was deleted outside Slipway/.test(text)));
       assert.match(await get(await next.whenHealthy("shop-1", signal), "/"), /^\d+$/);
     });
 
@@ -272,7 +271,10 @@ describe("a region in a cluster", { skip }, () => {
         { worker: "_mail", status: "healthy", address: undefined },
       ]);
       region.apply({ generation: 2, instances: [await workerOf("shop-2")] });
-      assert.match(notesOf(region, "shop-2"), /"_mail" waits until those of the version before have ended/);
+      assert.match(
+        notesOf(region, "shop-2"),
+        /"_mail" is waiting for the previous version's workers to exit/,
+      );
       await until(
         async () => (await kubectl("get deployments --output=name")).includes("shop-2"),
         "the next",
@@ -352,7 +354,7 @@ describe("a region in a cluster", { skip }, () => {
       region.apply({ generation: 1, instances: [], releasing: ["shop-1"] });
       await assert.rejects(region.runOnce(spec, "/app say=begun", signal), {
         code: "cluster_refused",
-        message: /within 25 s: .*no PriorityClass with name urgnet/,
+        message: /timed out after 25 s: .*no PriorityClass with name urgnet/,
       });
     });
 
@@ -414,7 +416,7 @@ describe("a region in a cluster", { skip }, () => {
       const { cluster } = site;
       assert.match(
         await examineCluster({ namespace: "default", kubeconfig: cluster.kubeconfig }, {}),
-        /gives Slipway what it needs/,
+        /with all required permissions/,
       );
       const kubeconfig = join(new TemporaryDirectory().path, "kubeconfig");
       writeFileSync(
@@ -423,7 +425,7 @@ describe("a region in a cluster", { skip }, () => {
       );
       await assert.rejects(
         examineCluster({ namespace: "default", kubeconfig }, {}),
-        /lacks rights on secrets \(list, watch/,
+        /lacks permissions for secrets \(list, watch/,
       );
     });
   });
@@ -438,7 +440,7 @@ describe("a region in a cluster", { skip }, () => {
     const life = await get(address, "/");
     await site.cluster.killApiServer();
     await until(() =>
-      /what runs goes on, but the API server at .* does not answer/.test(notesOf(region, "shop-1")),
+      /existing pods keep running, but the API server at .* is unreachable/.test(notesOf(region, "shop-1")),
     );
     await region.close();
 
@@ -449,13 +451,13 @@ describe("a region in a cluster", { skip }, () => {
     const later = Promise.all([next.whenHealthy("wiki-1", signal), next.whenStopped("blog-1")]);
     await assert.rejects(
       next.whenHealthy("wiki-1", signal, () => true),
-      /does not answer/,
+      /is unreachable/,
     );
     assert.match(
       notesOf(next, "wiki-1"),
-      /^fra: waits for the cluster: the API server at .* does not answer/,
+      /^fra: waiting for the cluster: the API server at .* is unreachable/,
     );
-    assert.match(notesOf(next, "blog-1"), /its removal waits for the cluster/);
+    assert.match(notesOf(next, "blog-1"), /its removal is waiting for the cluster/);
     await site.cluster.restartApiServer();
     await later;
     assert.equal(await get(await next.whenHealthy("shop-1", signal), "/"), life);

@@ -71,7 +71,7 @@ export class Namespace {
       if (!hasStatus(error, 404)) throw error;
       const body = { apiVersion: "v1", kind: "Namespace", metadata: { name: this.name } };
       await this.api.call("/api/v1/namespaces", { method: "POST", body }).catch(() => Promise.reject(error));
-      onCreated(`the namespace ${this.name} was not there, so Slipway has made it.`);
+      onCreated(`the namespace ${this.name} did not exist, so Slipway created it.`);
       return send();
     }
   }

@@ -50,7 +50,7 @@ export function podCommand(pod: CommandPod): RunningCommand {
   };
   const exited = run(pod, { input, output, say }, ignored.signal)
     .catch((error: unknown) => {
-      say(`The command did not run to its end: ${reasonOf(error)}`);
+      say(`The command did not complete: ${reasonOf(error)}`);
       return NOT_STARTED;
     })
     .finally(() => {
@@ -112,7 +112,7 @@ async function run(
     });
     await Promise.all([finished(log), finished(log.pipe(outputs))]);
   } catch (error) {
-    if (!signal.aborted) say(`Its output may be incomplete: ${reasonOf(error)}`);
+    if (!signal.aborted) say(`The command's output may be incomplete: ${reasonOf(error)}`);
   }
   const detach = (socket: WebSocket | Error | undefined) => socket instanceof Error || socket?.terminate();
   const last = await ended.finally(() => void attached.then(detach));

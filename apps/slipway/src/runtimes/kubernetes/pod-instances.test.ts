@@ -99,7 +99,7 @@ it("the status of a restarted pod names the liveness probe that may have stopped
   };
   for (const exitCode of [0, 137, 143])
     for (const reason of reasonsOf({ app: ended(exitCode) }))
-      assert.match(reason, /exit code \d+\. .*livenessProbe of its container "app" \(GET \/readyz/);
+      assert.match(reason, /exited with code \d+\. .*livenessProbe of its container "app" \(GET \/readyz/);
   for (const containers of [
     { app: ended(1) },
     { app: ended(137, "OOMKilled") },
@@ -127,8 +127,11 @@ it("the status of a restarted pod quotes the kubelet's event only for the run th
     return viewOf(first()).lastExit.reason;
   };
   for (let round = 0; round < 2; round++)
-    assert.match(await reasonAfter(1, 2), /exit code 2\. The kubelet reported: .* failed liveness probe/);
-  assert.match(await reasonAfter(2, 3), /exit code 2$/);
+    assert.match(
+      await reasonAfter(1, 2),
+      /exited with code 2\. The kubelet reported: .* failed liveness probe/,
+    );
+  assert.match(await reasonAfter(2, 3), /exited with code 2$/);
   assert.equal(call.mock.callCount(), 2);
 });
 
@@ -195,42 +198,42 @@ describe("the wait for a new pod", () => {
     [
       "includes a startup probe",
       { app: starting },
-      /^within 360 s: the startupProbe .* "app" \(GET \/readyz on port http\)/,
+      /^timed out after 360 s: the startupProbe .* "app" \(GET \/readyz on port http\)/,
     ],
     [
       "includes a sidecar's startup probe",
       { sidecar: starting },
-      /^within 360 s: the startupProbe .* "proxy"/,
+      /^timed out after 360 s: the startupProbe .* "proxy"/,
     ],
     [
       "excludes a startup probe that has succeeded",
       { app: { ...starting, started: true, readinessProbe: HTTP } },
-      /^within 60 s: the readinessProbe/,
+      /^timed out after 60 s: the readinessProbe/,
     ],
     [
       "includes an initial delay",
       { app: { ready: false, livenessProbe: { initialDelaySeconds: 120 } } },
-      /^within 180 s/,
+      /^timed out after 180 s/,
     ],
     [
       "includes a slow readiness probe",
       { app: { ready: false, readinessProbe: { periodSeconds: 30, successThreshold: 3 } } },
-      /^within 150 s/,
+      /^timed out after 150 s/,
     ],
     [
       "names an init container",
       { app: waiting, init: {} },
-      /^within 600 s: its init container "prepare" has not finished/,
+      /^timed out after 600 s: its init container "prepare" has not finished/,
     ],
     [
       "includes the startup probe of an init container",
       { app: waiting, init: starting },
-      /^within 900 s: the startupProbe .* "prepare"/,
+      /^timed out after 900 s: the startupProbe .* "prepare"/,
     ],
     [
       "names a liveness probe",
       { app: { ...killed, livenessProbe: HTTP } },
-      /exit code 143\. .*livenessProbe/,
+      /exited with code 143\. .*livenessProbe/,
     ],
     [
       "names a sidecar's liveness probe",
@@ -243,8 +246,8 @@ describe("the wait for a new pod", () => {
   it("suggests the path of a readiness probe that succeeds while the default health check fails", () => {
     const { report, wait, first } = open();
     report(pod("new", { app: { readinessProbe: HTTP } }));
-    Object.assign(first(), { reason: "it answers its health check with 503", isListening: true });
-    assert.match(wait().reason, /with 503\. .*\/healthz.*To check \/readyz instead, set "health"/);
+    Object.assign(first(), { reason: "its health check returned 503", isListening: true });
+    assert.match(wait().reason, /returned 503\. .*\/healthz.*To check \/readyz instead, set "health"/);
     first().isListening = false;
     assert.doesNotMatch(wait().reason, /"health"/);
   });
@@ -277,7 +280,7 @@ describe("the wait for a new pod", () => {
       patience.judge({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
     );
     assert.deepEqual(results.filter(Boolean), [results.at(-1)]);
-    assert.match(results.at(-1), /^within 660 s, during which its pods were replaced: unready$/);
+    assert.match(results.at(-1), /^timed out after 660 s, during which its pods were replaced: unready$/);
   });
 
   it("gives each pod its own timeout", () => {
@@ -285,7 +288,7 @@ describe("the wait for a new pod", () => {
     const at = (seconds, uid) => patience.judge({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
     assert.deepEqual(
       [at(0, "a"), at(50, "b"), at(100, "b"), at(110, "b")],
-      [undefined, undefined, undefined, "within 60 s: b"],
+      [undefined, undefined, undefined, "timed out after 60 s: b"],
     );
   });
 });

@@ -237,10 +237,10 @@ function failureOf(
   { address: { host, port }, isReachable }: Check,
   result: Exclude<ProbeResult, { kind: "healthy" }>,
 ): string {
-  const found = result.kind === "absent" ? `nothing listens on its port ${port}` : result.reason;
+  const found = result.kind === "absent" ? `nothing is listening on its port ${port}` : result.reason;
   const isReady = !hasServed && containerOf(pod)?.ready === true;
   if (result.kind === "silent" && !isReachable && isReady)
-    return `its node reaches it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pods' addresses, and no network policy in its way`;
+    return `its node can reach it, but at ${host}, port ${port}, ${found}. Slipway needs a route to the pod addresses, and network policies must allow its connections`;
   if (result.kind !== "absent") return found;
   const policy = isReady
     ? ". If it already does, a network policy may be rejecting Slipway's connections"

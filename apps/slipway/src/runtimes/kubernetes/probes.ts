@@ -87,7 +87,7 @@ export function failingProbeOf(pod: ClusterObject): string | undefined {
   const unready = containersOf(pod).filter(
     ({ readinessProbe, status }) => readinessProbe && status?.state?.running && status.ready !== true,
   );
-  const names = unready.map((container) => `${nameOf(container, "readinessProbe")} does not succeed`);
+  const names = unready.map((container) => `${nameOf(container, "readinessProbe")} is failing`);
   return pendingStartupOf(pod) ?? (names.length > 0 ? names.join(", and ") : undefined);
 }
 

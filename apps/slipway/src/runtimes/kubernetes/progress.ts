@@ -53,7 +53,7 @@ export interface Goal {
   readonly minReadyMs: number;
 }
 
-const NO_POD: Obstacle = { code: "region_unhealthy", reason: "the cluster has not made its pod yet" };
+const NO_POD: Obstacle = { code: "region_unhealthy", reason: "the cluster has not created its pod yet" };
 
 /** Returns the wait that prevents a program's objects from being created or observed, if any. */
 export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined): Wait | undefined {
@@ -61,7 +61,7 @@ export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined
     return {
       stage: "cluster",
       code: "region_unhealthy",
-      reason: namespace.failure ?? "the API server has not answered yet",
+      reason: namespace.failure ?? "the API server has not responded yet",
     };
   return refusal && { ...refusal, stage: refusal.isOfCluster === true ? "cluster" : "rollout" };
 }
@@ -128,7 +128,7 @@ function waitOfInstance(namespace: Namespace, instance: PodInstance): Wait {
     return {
       stage: "rollout",
       code: "no_node",
-      reason: "its node does not answer. The cluster will move it",
+      reason: "its node is not responding. The cluster will reschedule the pod",
     };
   const exit = lastExitOf(pod, program.spec.memoryBytes);
   const ends = endsOf(instance);
@@ -178,7 +178,7 @@ function findingsOfHealth({
     ];
   if (probe === undefined)
     return [
-      reason ?? (isAnswering ? "the cluster does not report its pod as ready" : "it has not answered yet"),
+      reason ?? (isAnswering ? "the cluster does not report its pod as ready" : "it has not responded yet"),
     ];
   const advice = `If it needs more time to start, add a startupProbe to ${PATCH_FILE}`;
   const port = isAnswering
@@ -203,7 +203,7 @@ export function waitOfCommand(
   const wait = waitOfObjects(namespace, refusal);
   if (wait !== undefined || pod === undefined) return wait ?? { ...NO_POD, stage: "rollout" };
   if (!isOnSilentNode(pod)) return waitOfStart(namespace, pod);
-  return { stage: "rollout", code: "release_failed", reason: "its node does not respond and may be lost" };
+  return { stage: "rollout", code: "release_failed", reason: "its node is not responding and may be lost" };
 }
 
 /** Tracks the time spent in each stage of a wait. Waiting for the cluster never times out. */
@@ -236,11 +236,11 @@ export class Patience {
     if (wait.isFinal === true || this.#isDeniedAgain(wait)) return wait.reason;
     const name = STAGES[wait.stage];
     const limit = name === undefined ? Infinity : this.#limits[name] + (wait.extraMs ?? 0);
-    if (spentIn(key) >= limit) return `within ${limit / 1_000} s: ${wait.reason}`;
+    if (spentIn(key) >= limit) return `timed out after ${limit / 1_000} s: ${wait.reason}`;
     // Each pod has its own timeout, so an overall limit is needed in case the cluster keeps replacing pods.
     const total = limit + this.#limits.rollout;
     if (spentIn(wait.stage) < total) return undefined;
-    return `within ${total / 1_000} s, during which its pods were replaced: ${wait.reason}`;
+    return `timed out after ${total / 1_000} s, during which its pods were replaced: ${wait.reason}`;
   }
 
   /**

@@ -42,7 +42,7 @@ describe("a problem reported by a cluster", () => {
     for (const reason of ["Error", "StartError"])
       assert.match(exitReason({ exitCode: 1, reason, message }), /setcap -r.*add: \[NET_BIND_SERVICE\]/);
     const other = { exitCode: 1, reason: "Error", message: "chown /data: operation not permitted" };
-    assert.equal(exitReason(other), "its process ended with exit code 1");
+    assert.equal(exitReason(other), "its process exited with code 1");
   });
 
   it("names who changed which fields, ignoring controllers", () => {
@@ -69,10 +69,13 @@ describe("a problem reported by a cluster", () => {
       { kind: "Deployment", metadata, spec: wanted },
       { metadata, spec },
     );
-    assert.match(removal, /^somebody has removed spec.nodeSelector, spec.containers\[app\].env\[A\] of the /);
+    assert.match(
+      removal,
+      /^a manual change removed spec.nodeSelector, spec.containers\[app\].env\[A\] of the /,
+    );
     assert.match(
       change,
-      /^kubectl-edit has changed spec.containers\[app\].image, spec.containers\[app\].env\[DEBUG\] of the Deployment shop\./,
+      /^kubectl-edit changed spec.containers\[app\].image, spec.containers\[app\].env\[DEBUG\] of the Deployment shop\./,
     );
     assert.deepEqual(others, []);
   });
@@ -88,6 +91,6 @@ describe("a problem reported by a cluster", () => {
       at(3_607, "health"),
     ];
     assert.deepEqual(new Set(verdicts), new Set([undefined]));
-    assert.equal(at(3_608, "health"), "within 5 s: health");
+    assert.equal(at(3_608, "health"), "timed out after 5 s: health");
   });
 });

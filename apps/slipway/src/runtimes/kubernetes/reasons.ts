@@ -52,7 +52,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   if (scheduled?.status === "False")
     return {
       code: "no_node",
-      reason: `it fits on no node: ${trimmed(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
+      reason: `it cannot be scheduled on any node: ${trimmed(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
     };
   const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
   for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
@@ -67,12 +67,16 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
         culprit: { pod, name },
       };
     if (reason !== "" && !ON_ITS_WAY.has(reason) && lastState?.terminated === undefined)
-      return { code: "region_unhealthy", reason: `its container "${name}" cannot be made: ${trimmed(said)}` };
+      return {
+        code: "region_unhealthy",
+        reason: `its container "${name}" cannot be created: ${trimmed(said)}`,
+      };
   }
   const own = containerOf(pod);
   if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
     return undefined;
-  if (phase === "Failed") return { code: "no_node", reason: `its node has given it up: ${trimmed(message)}` };
+  if (phase === "Failed")
+    return { code: "no_node", reason: `its pod failed on its node: ${trimmed(message)}` };
   // Init containers start in order, so the last running one is the one that the pod waits for.
   const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
   if (init !== undefined && conditionOf(pod, "Initialized")?.status !== "True") {
@@ -80,7 +84,9 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
     return { code: "region_unhealthy", reason, isInitializing: true, culprit: { pod, name: init.name } };
   }
   const reason =
-    scheduled === undefined ? "it has no node yet" : "its node is getting its image and its volumes";
+    scheduled === undefined
+      ? "it has not been scheduled on a node yet"
+      : "its node is pulling the image and mounting volumes";
   return { code: "region_unhealthy", reason };
 }
 
@@ -101,7 +107,7 @@ function obstacleOfPull(container: string, reason: string, message: string): Obs
   const isLocal = /"(localhost|127\.[\d.]+|\[::1\])[:/]/.test(message);
   const hint =
     isLocal && !isDenied && !isMissing
-      ? ". A node cannot reach a registry on Slipway's loopback: name another with --registry"
+      ? ". Nodes cannot reach a registry on Slipway's loopback address. Specify another registry with --registry"
       : "";
   return {
     code: "image_pull_failed",
@@ -116,14 +122,14 @@ export function obstacleOfDeployment(deployment: ClusterObject | undefined): Obs
   const { status, message = "" } = conditionOf(deployment, "ReplicaFailure") ?? {};
   if (status !== "True") return undefined;
   const isFinal = /violates PodSecurity|denied the request|must specify/.test(message);
-  return { code: "cluster_refused", reason: `the cluster refuses its pods: ${trimmed(message)}`, isFinal };
+  return { code: "cluster_refused", reason: `the cluster rejected its pods: ${trimmed(message)}`, isFinal };
 }
 
 export function exitReason({ exitCode, reason, message }: Terminated, memoryBytes?: number): string {
   // The runtime may fail to detect that the kernel killed a program for lack of memory.
   if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
-    const limit = memoryBytes === undefined ? "" : `: its limit is ${Math.round(memoryBytes / 2 ** 20)} MB`;
-    return `it was killed${reason === "Error" ? ", most likely" : ""} for memory${limit}. Raise "memory" in slipway.json`;
+    const limit = memoryBytes === undefined ? "" : ` of ${Math.round(memoryBytes / 2 ** 20)} MB`;
+    return `it was killed${reason === "Error" ? ", most likely" : ""} for exceeding its memory limit${limit}. Raise "memory" in slipway.json`;
   }
   const advice = exitCode === 0 ? "" : fileCapabilitiesAdvice(message ?? "", "cluster");
   if (reason === "StartError" || reason === "ContainerCannotRun") {
@@ -132,8 +138,8 @@ export function exitReason({ exitCode, reason, message }: Terminated, memoryByte
       : advice;
     return `its command could not be started: ${trimmed(message)}${hint}`;
   }
-  if (reason === "ContainerStatusUnknown") return "its node has lost it";
-  return `its process ended with exit code ${exitCode}${advice}`;
+  if (reason === "ContainerStatusUnknown") return "its node no longer reports the container's status";
+  return `its process exited with code ${exitCode}${advice}`;
 }
 
 /** Returns the most recent exit of the application's container. */
@@ -150,5 +156,5 @@ export function lastExitOf(pod: ClusterObject, memoryBytes?: number): InstanceEx
 }
 
 export function trimmed(message: string | undefined): string {
-  return (message ?? "no reason is given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
+  return (message ?? "no reason given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
 }

@@ -229,7 +229,7 @@ export class Reconciler {
       });
     if (there === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
-        `${site.region}: somebody has deleted the ${key}. Slipway has made it again, because it has to run.`,
+        `${site.region}: the ${key} was deleted outside Slipway. Slipway recreated it, because it is still required.`,
       );
     this.#applied.set(key, { at: Date.now(), wasThere: false });
     if (kind !== "Job") return;
@@ -305,7 +305,7 @@ function refusalOf(error: unknown): Omit<Refusal, "at"> {
     return { code: "cluster_refused", reason, isOfCluster: true };
   return {
     code: "cluster_refused",
-    reason: `the cluster refuses it: ${reason}`,
+    reason: `the cluster rejected it: ${reason}`,
     isFinal: isInvalid || FOR_GOOD.test(reason),
   };
 }

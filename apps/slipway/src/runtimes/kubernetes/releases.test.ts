@@ -67,7 +67,7 @@ describe("a release command that exits with 0", () => {
       [[pod(13, deleted(10)), condition("FailureTarget", "DeadlineExceeded", 10)]],
       /deadline/,
     ],
-    ["fails if only its Job shows the interruption", [[pod(13), backoff]], /Job has failed/],
+    ["fails if only its Job shows the interruption", [[pod(13), backoff]], /Job failed/],
     [
       "fails if the final deletion hides the first",
       [[pod(0, deleted(10))], [pod(13, deleted(14, 0))]],
@@ -78,7 +78,7 @@ describe("a release command that exits with 0", () => {
       [[pod(0, deleted(10))], [undefined, complete]],
       /was deleted/,
     ],
-    ["fails if its Job has failed and its pod is gone", [[undefined, backoff]], /evicted or deleted/],
+    ["fails if its Job failed and its pod is gone", [[undefined, backoff]], /evicted or deleted/],
     [
       "succeeds if it finished before an eviction",
       [[pod(9, deleted(10), disrupted("EvictionByEvictionAPI", 10)), backoff]],

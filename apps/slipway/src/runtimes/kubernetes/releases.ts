@@ -66,8 +66,7 @@ export class Releases {
     if (conditionOf(job, "Complete")?.status === "True") return { kind: "exited", exitCode: 0 };
     const failed = failureOfJob(job);
     return (
-      failed &&
-      interrupted(`its Job has failed, and its pod was evicted or deleted (${trimmed(failed.message)})`)
+      failed && interrupted(`its Job failed, and its pod was evicted or deleted (${trimmed(failed.message)})`)
     );
   }
 

@@ -14,8 +14,8 @@ it("a rejected health check reports the host name that it used", async () => {
   await using server = createServer(({ url }, response) => response.writeHead(Number(url.slice(1))).end());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const ask = (path: string) => probe({ port: server.address().port, host: "shop.localhost", path });
-  assert.match((await ask("/400")).reason, /with 400\. .* allow shop\.localhost$/);
-  assert.match((await ask("/500")).reason, /with 500$/);
+  assert.match((await ask("/400")).reason, /returned 400\. .* allow shop\.localhost$/);
+  assert.match((await ask("/500")).reason, /returned 500$/);
 });
 
 it("a starting server that responds with 400 is unhealthy only if it requires TLS", async () => {
@@ -82,7 +82,7 @@ it("a gRPC server's health follows its health service, and a server without one 
   assert.equal((await ask()).kind, "unhealthy");
   [code, page] = ["14", 204];
   assert.equal((await ask("/ready")).kind, "healthy");
-  assert.match((await probe({ port, host: "shop.localhost" })).reason, /needs "protocol": "h2c"/);
+  assert.match((await probe({ port, host: "shop.localhost" })).reason, /set "protocol": "h2c"/);
 });
 
 it("a server without HTTP/2 gets a hint that its settings require it", async () => {
@@ -91,6 +91,6 @@ it("a server without HTTP/2 gets a hint that its settings require it", async () 
   const target = { port: server.address().port, host: "shop.localhost", protocol: "h2c" };
   const { reason } = await probe(target);
   await server[Symbol.asyncDispose]();
-  assert.match(reason, /has to speak HTTP\/2/);
+  assert.match(reason, /must serve HTTP\/2/);
   assert.deepEqual(await probe(target), { kind: "absent" });
 });

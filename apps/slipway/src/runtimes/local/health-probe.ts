@@ -24,9 +24,9 @@ const GRPC_ONLY_STATUSES = [405, STATUS_UNSUPPORTED_TYPE];
 const LOOPBACKS = ["127.0.0.1", "::1"];
 /** Hints for the errors caused by a mismatch between HTTP/1.1 and HTTP/2. */
 const HINTS: Readonly<Record<string, string>> = {
-  HPE_INVALID_CONSTANT: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
-  ECONNRESET: '. If it speaks gRPC or HTTP/2, its slipway.json needs "protocol": "h2c"',
-  ERR_HTTP2_ERROR: '. Its slipway.json says "protocol": "h2c", so it has to speak HTTP/2 without TLS',
+  HPE_INVALID_CONSTANT: '. If it serves gRPC or HTTP/2, set "protocol": "h2c" in slipway.json',
+  ECONNRESET: '. If it serves gRPC or HTTP/2, set "protocol": "h2c" in slipway.json',
+  ERR_HTTP2_ERROR: '. slipway.json sets "protocol": "h2c", so the application must serve HTTP/2 without TLS',
 };
 /** The errors caused by a plaintext request to a TLS server. */
 const TLS_ERRORS = new Set(["ECONNRESET", "HPE_INVALID_CONSTANT"]);
@@ -64,7 +64,7 @@ export async function probe(
     if (isStarting === true && (await requiresTls(address, hostHeader, status)))
       return {
         kind: "unhealthy",
-        reason: `it requires TLS on port ${port}. Slipway terminates TLS at its edge, so the application must serve plain HTTP`,
+        reason: `it requires TLS on port ${port}. Slipway terminates TLS at the edge proxy, so the application must serve plain HTTP`,
       };
     if (typeof status === "number" && status >= STATUS_OK && status < tooHigh) {
       return { kind: "healthy", address };
@@ -72,12 +72,12 @@ export async function probe(
     if (typeof status === "number") {
       result = {
         kind: "unhealthy",
-        reason: `it answers its health check${path === undefined ? "" : ` ${path}`} with ${status}${HOST_REFUSALS.includes(status) ? `. If it checks the host name, it has to allow ${hostHeader}` : ""}`,
+        reason: `its health check${path === undefined ? "" : ` ${path}`} returned ${status}${HOST_REFUSALS.includes(status) ? `. If the application validates host names, it must allow ${hostHeader}` : ""}`,
       };
     } else if (status !== "ECONNREFUSED" && host === hosts[0]) {
       result = {
         kind: "silent",
-        reason: `it does not answer its health check (${status})${hintFor(status, protocol)}`,
+        reason: `it did not respond to its health check (${status})${hintFor(status, protocol)}`,
       };
     }
   }
@@ -155,7 +155,7 @@ function questionTo(address: Address, hostHeader: string): Question {
 }
 
 function codeOf({ name, code, message }: NodeJS.ErrnoException): string {
-  if (name === "AbortError") return `nothing within ${PROBE_TIMEOUT_MS / 1_000} s`;
+  if (name === "AbortError") return `timed out after ${PROBE_TIMEOUT_MS / 1_000} s`;
   return code ?? message;
 }
 
@@ -190,7 +190,7 @@ function get(
       resolve(response.statusCode ?? STATUS_SERVER_ERROR);
     });
     // Neither an error nor a response arrived, for example because the server switched protocols.
-    asked.once("close", () => resolve("no answer"));
+    asked.once("close", () => resolve("connection closed"));
     asked.end();
   });
 }

@@ -20,6 +20,6 @@ it("a failed health check names the other candidates only if the container uses 
     );
     return ended.signal.reason;
   };
-  assert.match(await reasonFor(80), /with 500\. Slipway guessed that port 80 .*port 8081\. Set "port"/);
-  assert.match(await reasonFor(server.address().port), /with 500$/);
+  assert.match(await reasonFor(80), /returned 500\. Slipway guessed that port 80 .*port 8081\. Set "port"/);
+  assert.match(await reasonFor(server.address().port), /returned 500$/);
 });

@@ -74,7 +74,7 @@ export async function watchHealth(
     const { kind } = await check(program);
     silent = kind === "silent" || kind === "absent" ? silent + 1 : 0;
   }
-  return ended.aborted ? undefined : `it answered none of ${SILENT_CHECKS_MAX} health checks in a row`;
+  return ended.aborted ? undefined : `it did not respond to ${SILENT_CHECKS_MAX} consecutive health checks`;
 }
 
 async function untilHealthy(
@@ -140,7 +140,7 @@ async function untilPassed(
     }
     if (!ended.aborted)
       listener.onReason(
-        `the image's HEALTHCHECK fails (${reason}). To replace it, set "health" in slipway.json`,
+        `the image's HEALTHCHECK failed (${reason}). To replace it, set "health" in slipway.json`,
         false,
       );
     await sleep(FIRST_PASS_MS);
@@ -177,9 +177,9 @@ function portsOf({ pid, home }: WatchedProgram): readonly number[] {
 
 function absenceOf(port: number, others: readonly number[]): string {
   if (others.includes(port))
-    return `it listens on port ${port}, but not at the address that its environment variable HOST names`;
+    return `it is listening on port ${port}, but not on the address in the HOST environment variable`;
   if (others.length === 0)
-    return `nothing listens on port ${port}, which its environment variable PORT names`;
+    return `nothing is listening on port ${port}, the value of the PORT environment variable`;
   const list = others.join(" and ");
-  return `it listens on port ${list}. It has to listen on the port that its environment variable PORT names, which is ${port}`;
+  return `it is listening on port ${list}. It must listen on the port in the PORT environment variable, which is ${port}`;
 }

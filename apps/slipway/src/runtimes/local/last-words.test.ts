@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { lastWords } from "./last-words.ts";
 
-const END = "[slipway] 2026-01-01T00:00:00.000Z its process ended with exit code 1";
+const END = "[slipway] 2026-01-01T00:00:00.000Z its process exited with code 1";
 
 it("returns only the lines of the last run of a program that exited several times", () => {
   using directory = new TemporaryDirectory();

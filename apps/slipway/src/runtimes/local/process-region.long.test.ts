@@ -64,13 +64,13 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     const expected = [
       {
         program: "setInterval(() => {}, 1000)",
-        reason: /within 0.5 s: (nothing listens on port \d+|it has not)/,
+        reason: /timed out after 0.5 s: (nothing is listening on port \d+|it has not)/,
       },
       {
         program: SERVER.replace("response.end(", "response.writeHead(500); response.end("),
-        reason: /it answers its health check with 500/,
+        reason: /its health check returned 500/,
       },
-      { program: parrot, reason: /it does not answer its health check/ },
+      { program: parrot, reason: /it did not respond to its health check/ },
     ];
     const specs = await Promise.all(expected.map(({ program }, index) => specOf(`shop-${index}`, program)));
     region.apply({ generation: 1, instances: specs });
@@ -104,7 +104,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     region.apply({ generation: 2, instances: [{ ...next, files: "shop" }] });
     let hasEnded = false;
     void region.whenStopped("shop-1").then(() => (hasEnded = true));
-    await assert.rejects(region.whenHealthy("shop-2", signal), /within 0.05 s/);
+    await assert.rejects(region.whenHealthy("shop-2", signal), /timed out after 0.05 s/);
     assert.ok(hasEnded);
   });
 
@@ -115,7 +115,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     const address = await region.whenHealthy("shop-1", signal);
     void get(address, "/hang");
     await until(() => region.list()[0]?.lastExit !== undefined, "the restart");
-    assert.match(region.list()[0]?.lastExit?.reason ?? "", /answered none of 3 health checks/);
+    assert.match(region.list()[0]?.lastExit?.reason ?? "", /did not respond to 3 consecutive health checks/);
     await region.whenHealthy("shop-1", signal);
   });
 
@@ -129,7 +129,7 @@ describe("a region on this machine", { concurrency: 4 }, () => {
     region.apply({ generation: 1, instances: [await specOf("shop-1", program)] });
     await assert.rejects(
       region.whenHealthy("shop-1", signal),
-      /it listens on port \d+\. It has to listen on the port that its environment variable PORT names/,
+      /it is listening on port \d+\. It must listen on the port in the PORT environment variable/,
     );
   });
 

@@ -109,7 +109,7 @@ export class ProcessRegion implements Region {
       if (address !== undefined && addresses.length === instances.length) return address;
       // After a restart, a caller may ask before the region has its desired state.
       if (instances.length === 0 && this.#generation >= 0)
-        throw this.#unhealthy(deployment, "it is no longer wanted");
+        throw this.#unhealthy(deployment, "it is no longer scheduled to run");
       for (const { failures, isHopeless, reason } of instances) {
         if (isHopeless) throw this.#unhealthy(deployment, reason);
         // The engine may come back in time, and its outage is not the program's fault.
@@ -122,7 +122,7 @@ export class ProcessRegion implements Region {
         const late = instances.find(({ view }) => view.status !== "healthy");
         throw this.#unhealthy(
           deployment,
-          `within ${healthTimeoutMs / 1_000} s: ${late?.reason ?? "it was never started"}`,
+          `timed out after ${healthTimeoutMs / 1_000} s: ${late?.reason ?? "it was never started"}`,
         );
       }
       await this.#nextChange(Math.min(left, healthTimeoutMs), signal);
@@ -200,7 +200,8 @@ export class ProcessRegion implements Region {
       await this.#options.folders.prepare(version);
     } catch (error) {
       if (isOfStore(error)) throw error;
-      if (isDiskFull(error)) throw diskFull(`The disk was full when ${version.deployment} was unpacked.`);
+      if (isDiskFull(error))
+        throw diskFull(`The disk ran out of space while unpacking ${version.deployment}.`);
       throw this.#unhealthy(
         version.deployment,
         `it could not be unpacked: ${reasonOf(error).replace(/\.$/, "")}`,

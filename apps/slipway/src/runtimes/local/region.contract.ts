@@ -72,15 +72,15 @@ function running(open: Open, it: It): void {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "'say=no anchor' exit=3")] });
     await assert.rejects(region.whenHealthy("shop-1", signal), {
-      message: /it was started 3 times, and its process ended with exit code 3/,
+      message: /it was started 3 times, and its process exited with code 3/,
       data: { region: "fra", lastLines: ["no anchor"] },
     });
-    const reason = "its process ended with exit code 3";
+    const reason = "its process exited with code 3";
     assert.deepEqual(region.list()[0]?.trouble, { kind: "start", reason });
     region.apply({ generation: 2, instances: [await appOf("shop-2", "say=bye")] });
     await assert.rejects(
       region.whenHealthy("shop-2", signal),
-      /exit code 0\. The process must keep running in the foreground\.$/,
+      /exited with code 0\. The process must keep running in the foreground\.$/,
     );
   });
 
@@ -93,7 +93,7 @@ function running(open: Open, it: It): void {
       await until(() => region.list()[0]?.restarts === end, `restart ${end}`);
     }
     await until(() => region.list()[0]?.status === "healthy", "the last start");
-    const reason = "its process ended with exit code 7";
+    const reason = "its process exited with code 7";
     assert.deepEqual(region.list()[0]?.trouble, { kind: "end", reason });
   });
 
@@ -112,14 +112,14 @@ function ending(open: Open, it: It): void {
   it("rejects a wait for health when the instance is no longer wanted", async (t) => {
     const { region, appOf } = await open(t);
     region.apply({ generation: 1, instances: [await appOf("shop-1", "idle")] });
-    const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
+    const outcome = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer scheduled to run/);
     region.apply({ generation: 2, instances: [] });
     await outcome;
   });
 
   it("rejects a wait for an unknown deployment once it has received a desired state", async (t) => {
     const { region } = await open(t);
-    const asked = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer wanted/);
+    const asked = assert.rejects(region.whenHealthy("shop-1", signal), /it is no longer scheduled to run/);
     region.apply({ generation: 1, instances: [] });
     await asked;
   });
@@ -181,13 +181,13 @@ function withoutSlipway(open: Open, it: It): void {
     let life = first;
     await until(async () => LIFE.test((life = await get(address, "/"))));
     assert.notEqual(life, first);
-    assert.match(readFileSync(logOf("shop-1"), "utf8"), /exit code 7\n.*started again/);
+    assert.match(readFileSync(logOf("shop-1"), "utf8"), /exited with code 7\n.*restarting the instance/);
 
     const next = openRegion();
     next.apply({ generation: 1, instances });
     assert.equal(await get(await next.whenHealthy("shop-1", signal), "/"), life);
     const [{ restarts, lastExit }] = next.list();
-    assert.deepEqual([restarts, lastExit.reason], [1, "its process ended with exit code 7"]);
+    assert.deepEqual([restarts, lastExit.reason], [1, "its process exited with code 7"]);
   });
 
   it("stops an instance automatically when no Slipway comes back within the configured time", async (t) => {
@@ -236,7 +236,7 @@ function commands(open: Open, it: It): void {
     assert.match(readFileSync(logOf("shop-1"), "utf8"), /^migrated Bakery$/m);
     await assert.rejects(region.runOnce(spec, `${program} "say=no table" exit=4`, signal), {
       code: "release_failed",
-      message: /failed: its process ended with exit code 4/,
+      message: /failed: its process exited with code 4/,
       data: { region: "fra", lastLines: ["no table"] },
     });
     await untilNothingRuns();

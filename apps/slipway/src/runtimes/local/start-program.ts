@@ -114,8 +114,11 @@ export async function enterFolder(
 /** @throws TerminalError "containers_unavailable" if no container engine is configured. */
 export function containersIn({ containers }: Pick<StartOptions, "containers">): Containers {
   if (containers !== undefined) return containers;
-  throw new TerminalError("An image needs containers: start Slipway with --containers docker, or podman.", {
-    code: "containers_unavailable",
-    status: 422,
-  });
+  throw new TerminalError(
+    "Running an image requires a container engine. Start Slipway with --containers docker or --containers podman.",
+    {
+      code: "containers_unavailable",
+      status: 422,
+    },
+  );
 }

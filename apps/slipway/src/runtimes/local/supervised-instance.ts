@@ -28,7 +28,7 @@ const WELL_MS = 60_000;
 /** More consecutive failures of the same kind than this are reported as a persistent problem. */
 const ACCIDENTS_MAX = 2;
 const PORT_TAKEN = /EADDRINUSE|address already in use/i;
-const PORT_ADVICE = "It has to listen on the port that its environment variable PORT names";
+const PORT_ADVICE = "It must listen on the port in the PORT environment variable";
 /** Advice for exit code 0. A typical cause is a start command that runs the server in the background. */
 const END_ADVICE = "The process must keep running in the foreground";
 /** The grace period for stopping a hung program, in milliseconds. */
@@ -315,7 +315,7 @@ export class SupervisedInstance {
     const output = [reason, ...lastLines].join("\n");
     const advice = this.spec.image === undefined ? "" : fileCapabilitiesAdvice(output, "container");
     this.reason = isTaken
-      ? `${reason}, because it listens on a port that is taken. ${PORT_ADVICE}`
+      ? `${reason}, because its port is already in use. ${PORT_ADVICE}`
       : `${reason}${advice}`;
     this.#lastExit = { at, reason: this.reason, lastLines };
   }

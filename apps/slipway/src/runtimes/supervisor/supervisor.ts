@@ -101,7 +101,7 @@ async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<Pr
   const { note, exitFile } = run;
   const log = new LimitedLog(run.log);
   if (revivals !== undefined) {
-    log.note(`${new Date().toISOString()} it is started again, while Slipway does not run`);
+    log.note(`${new Date().toISOString()} restarting the instance while Slipway is not running`);
     quietly(() => rmSync(exitFile, { force: true }));
   }
   program =

@@ -55,8 +55,10 @@ export class Access {
     }
     const visitor = await this.#identify(headers, port);
     if (includesRole(visitor.role, role)) return visitor;
-    const hint = "Ask an administrator for another token.";
-    throw new ApiError(403, "role_missing", `"${visitor.actor}" may only ${visitor.role}.`, { hint });
+    const hint = `Ask an administrator for a token with the "${role}" role.`;
+    throw new ApiError(403, "role_missing", `"${visitor.actor}" has only the "${visitor.role}" role.`, {
+      hint,
+    });
   }
 
   /** Pages need no token, because they contain no secrets and load their data from the API. */
@@ -89,8 +91,8 @@ export class Access {
     const session = await this.#session(headers.get("cookie") ?? "");
     if (session !== undefined) return session;
     if (!this.#options.needsToken) return LOCAL;
-    throw new ApiError(401, "token_missing", "A token is needed here.", {
-      hint: 'Send it as "Authorization: Bearer …".',
+    throw new ApiError(401, "token_missing", "This request requires a token.", {
+      hint: 'Send the token in the header "Authorization: Bearer …".',
       headers: { "WWW-Authenticate": "Bearer" },
     });
   }
@@ -121,7 +123,7 @@ export class Access {
     const known = await this.#options.tokens.find({ token });
     if (known !== undefined) return known;
     if (this.#waiting >= WAITING_MAX) {
-      throw new ApiError(429, "too_many_attempts", "Too many wrong tokens.", {
+      throw new ApiError(429, "too_many_attempts", "Too many requests with invalid tokens.", {
         headers: { "Retry-After": "5" },
       });
     }
@@ -135,8 +137,8 @@ export class Access {
 
 export function unknownToken(): ApiError {
   const hint =
-    "It may have been removed, or be that of another Slipway. An administrator makes another one: slipway tokens create NAME";
-  return new ApiError(401, "token_unknown", "This token is not known.", { hint });
+    "The token may have been revoked, or may belong to another Slipway server. An administrator can create a new one: slipway tokens create NAME";
+  return new ApiError(401, "token_unknown", "The token is not valid.", { hint });
 }
 
 /** Extracts a bearer token, or the basic authentication password that Git sends. A cross-origin page can send neither. */

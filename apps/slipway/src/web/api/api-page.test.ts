@@ -18,10 +18,8 @@ it("docs/slipway/api.md lists the routes and the failure codes", () => {
       `| \`${code}\` | ${meaning} | ${hint} | ${isRetryable ? "yes" : "no"} |`,
   );
   const sections = {
-    routes: ["| route | role | limited token | |", "|---|---|---|---|", ...routes].join("\n"),
-    failures: ["| code | meaning | what to do | can go well later |", "|---|---|---|---|", ...failures].join(
-      "\n",
-    ),
+    routes: ["| Route | Role | Limited token | Description |", "|---|---|---|---|", ...routes].join("\n"),
+    failures: ["| Code | Meaning | Suggested fix | Retryable |", "|---|---|---|---|", ...failures].join("\n"),
   };
   for (const [name, text] of Object.entries(sections)) assertGenerated("docs/slipway/api.md", text, name);
 });

@@ -74,7 +74,7 @@ describe("the API", () => {
       hint: /openapi/,
     });
     await assert.rejects(client.deployments({ status: ["gone" as "ready"] }), {
-      message: /There are: awaiting_upload/,
+      message: /Valid statuses: awaiting_upload/,
     });
     await assert.rejects(client.deployments({ limit: 100_000 }), { status: 400 });
     const post = (body: string): Promise<Response> =>
@@ -119,7 +119,7 @@ describe("the API", () => {
     const next = events.next();
     await until(() => told.length > 0);
     t.mock.timers.enable({ apis: ["setTimeout"] });
-    presence.lost("The database is away.");
+    presence.lost("The database is unavailable.");
     t.mock.timers.tick(3_000);
     t.mock.timers.reset();
     await until(() => told.includes("database_away"));

@@ -127,7 +127,8 @@ export class ApiServer {
       return await presence.unlessAway(answer());
     } catch (error) {
       if (!(error instanceof DatabaseError) || method === "GET") throw error;
-      const hint = "This had begun, and goes on when the database is back. Look before you repeat it.";
+      const hint =
+        "The operation had already started, and resumes when the database is available. Check its status before retrying.";
       throw new ApiError(503, "database_away_meanwhile", error.reason, { hint });
     }
   }
@@ -197,8 +198,8 @@ export class ApiServer {
     const page = await this.#options.page?.(request);
     if (page !== undefined) return page;
     const { pathname } = new URL(request.url);
-    throw new ApiError(404, "not_found", `There is no ${request.method} ${pathname}.`, {
-      hint: "GET /v1/openapi.json lists what there is.",
+    throw new ApiError(404, "not_found", `No route matches ${request.method} ${pathname}.`, {
+      hint: "GET /v1/openapi.json lists the available routes.",
     });
   }
 
@@ -206,7 +207,7 @@ export class ApiServer {
     const problem = problemOf(error);
     // A database outage has already been logged once.
     if (problem.status >= 500 && !problem.code.startsWith("database_away"))
-      this.#options.onWarning(`A request to the API failed: ${problem.detail}`);
+      this.#options.onWarning(`An API request failed: ${problem.detail}`);
     const headers = error instanceof ApiError ? error.headers : {};
     return json(problem, problem.status, { "Content-Type": "application/problem+json", ...headers });
   }

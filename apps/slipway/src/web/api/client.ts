@@ -422,22 +422,22 @@ async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promi
       detail: `The store ${new URL(url).origin} ${what}.`,
       status,
       code: "store_unavailable",
-      hint: "This machine has to reach it. See to the store, its bucket or Slipway's credentials, and deploy again.",
+      hint: "Check that this machine can reach the store, and that the bucket and Slipway's credentials are valid. Then deploy again.",
     });
   const response = await send(url, { method: "PUT", body }).catch((error: unknown) => {
     const cause = error instanceof Error && error.cause instanceof Error ? `: ${error.cause.message}` : "";
-    throw refused(503, `cannot be reached${cause}`);
+    throw refused(503, `is unreachable${cause}`);
   });
   const code = /<Code>(\w+)<\/Code>/.exec(await response.text().catch(() => ""))?.[1];
   if (!response.ok)
-    throw refused(response.status, `refuses the source: ${code ?? `status ${response.status}`}`);
+    throw refused(response.status, `rejected the source upload: ${code ?? `status ${response.status}`}`);
 }
 
 async function errorOf(response: Response): Promise<SlipwayError> {
   const text = await response.text();
   const isOurs = response.headers.get("content-type")?.startsWith("application/problem+json") === true;
   if (isOurs) return new SlipwayError(JSON.parse(text) as Problem);
-  const detail = `Something that is not Slipway answered with status ${response.status}.`;
-  const hint = "Look at the address, and at proxies on the way.";
+  const detail = `Received a response with status ${response.status} that did not come from Slipway.`;
+  const hint = "Check the server URL and any proxies in front of Slipway.";
   return new SlipwayError({ detail, status: response.status, code: "unexpected_answer", hint });
 }

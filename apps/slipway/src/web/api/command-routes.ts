@@ -16,13 +16,13 @@ export type CommandEvent =
   | ({ readonly kind: "ended" } & CommandEnd);
 
 const command = z
-  .array(z.string().refine((word) => !word.includes("\0"), "It has a zero byte."))
-  .refine(([program = ""]) => program !== "", "It has to begin with a program.")
+  .array(z.string().refine((word) => !word.includes("\0"), "Arguments must not contain a null byte."))
+  .refine(([program = ""]) => program !== "", "The first element must be a program name.")
   .refine(
     (words) => Buffer.byteLength(words.join(" ")) <= COMMAND_BYTES_MAX,
-    `It has more than ${COMMAND_BYTES_MAX} bytes.`,
+    `The command must not exceed ${COMMAND_BYTES_MAX} bytes.`,
   )
-  .describe("A program and its arguments. No shell reads them.");
+  .describe("A program and its arguments. They are not interpreted by a shell.");
 
 /** Routes for one-off commands, which run alongside the live version. */
 export function commandRoutes({ views, commands }: Product): readonly Route[] {
@@ -31,13 +31,16 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/commands",
       summary:
-        "Runs a command beside what is live, until it ends or the connection does. Server-sent events have the `kind` `begun` " +
-        "(`id`, `deployment`), `stdout` and `stderr` (`data` in Base64), and `ended` (`code`, `isCutOff`).",
+        "Runs a command alongside the live deployment until it exits or the connection closes. Streams server-sent events whose `kind` is " +
+        "`begun` (`id`, `deployment`), `stdout` or `stderr` (`data` in Base64), or `ended` (`code`, `isCutOff`).",
       role: "deploy",
       scope: "project",
       body: z.strictObject({
         command,
-        hasInput: z.boolean().default(false).describe("Its standard input stays open. Default: false."),
+        hasInput: z
+          .boolean()
+          .default(false)
+          .describe("Keeps the command's standard input open. Default: false."),
       }),
       handle: async (request) => {
         const { params, body, actor, scope, signal } = request;
@@ -59,12 +62,12 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
       method: "POST",
       path: "/v1/commands/{command}/input",
       summary:
-        "Writes to the standard input of a command of yours. Unless it answers `isTaken`, send the same again.",
+        "Writes to the standard input of a command that you started. If `isTaken` is false in the response, send the same data again.",
       role: "deploy",
       scope: "command",
       body: z.strictObject({
         data: z.base64().default(""),
-        isLast: z.boolean().default(false).describe("Ends the input. Default: false."),
+        isLast: z.boolean().default(false).describe("Closes standard input. Default: false."),
       }),
       handle: async ({ params, body, actor }) => ({
         isTaken: await commands.write(params.command, actor, Buffer.from(body.data, "base64"), body.isLast),
@@ -73,7 +76,7 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
     route({
       method: "DELETE",
       path: "/v1/commands/{command}",
-      summary: "Asks a command of yours to end. Its events go on until it has.",
+      summary: "Signals a command that you started to stop. Its event stream continues until it exits.",
       role: "deploy",
       scope: "command",
       handle: ({ params, actor }) => Promise.resolve(commands.stop(params.command, actor)),

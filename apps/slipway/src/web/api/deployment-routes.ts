@@ -14,34 +14,37 @@ import { requireHostAccess, requireUnlimited } from "./route-scope.ts";
 import { route, type ApiRequest, type Route } from "./route.ts";
 
 const place = {
-  project: name.exactOptional().describe("Default: what the application calls itself."),
+  project: name.exactOptional().describe("Default: the application's name."),
   environment: name.exactOptional().describe('Default: "production".'),
 };
 
 const newDeployment = z.union([
   z.strictObject({
-    directory: z.string().min(1).describe("Folder of the machine that Slipway runs on, as an absolute path."),
+    directory: z.string().min(1).describe("The absolute path of a directory on the Slipway server."),
     ...place,
   }),
   z.strictObject({
-    upload: z.string().min(1).describe("What `POST /v1/uploads` has answered. It may still be on its way."),
-    name: z.string().min(1).describe("What the application calls itself."),
-    origin: z.string().min(1).describe("Where it comes from, for people."),
-    folder: z.string().min(1).exactOptional().describe("The application's folder in the source."),
+    upload: z
+      .string()
+      .min(1)
+      .describe("The upload ID returned by `POST /v1/uploads`. The upload can still be in progress."),
+    name: z.string().min(1).describe("The application's name."),
+    origin: z.string().min(1).describe("A human-readable description of where the source came from."),
+    folder: z.string().min(1).exactOptional().describe("The application's directory within the source."),
     ...place,
   }),
   z.strictObject({
-    image: z.string().min(1).describe("With a digest, or with a tag, which is looked up once."),
+    image: z.string().min(1).describe("An image reference with a digest or a tag. A tag is resolved once."),
     settings: z
       .record(z.string(), z.unknown())
       .exactOptional()
-      .describe("For the image: what a slipway.json would have."),
+      .describe("Settings for the image, in the format of slipway.json."),
     ...place,
   }),
 ]);
 
 const NOT_YOUR_FOLDERS =
-  "Only an administrator may deploy a folder of Slipway's own machine. Upload the source, or push it with Git.";
+  "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
 const intent = z.strictObject({ reason: reason.exactOptional() });
 
@@ -111,7 +114,7 @@ async function deploy(
   }
   // This could publish any file that Slipway can read, so it requires the admin role.
   if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
-  requireUnlimited(request, "Deploying a folder of Slipway's own machine can expose any project");
+  requireUnlimited(request, "Deploying a directory on the Slipway server can expose any project");
   return answerBegun(product, scope, await product.deploy({ ...body, ...by }));
 }
 
@@ -121,14 +124,16 @@ function beginRoutes(product: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/deployments",
-      summary: "Deployments, newest first.",
+      summary: "Lists deployments, newest first.",
       role: "read",
       scope: "list",
       query: z.strictObject({
         project: name.exactOptional(),
         environment: name.exactOptional(),
-        status: statuses.exactOptional().describe("One or several, with commas between them."),
-        before: count.exactOptional().describe("For the next page: `createdAt` of the last one."),
+        status: statuses.exactOptional().describe("A comma-separated list of statuses."),
+        before: count
+          .exactOptional()
+          .describe("Pagination cursor: the `createdAt` of the last deployment on the previous page."),
         limit: limit.exactOptional(),
       }),
       handle: async ({ query, scope }) => ({ deployments: await views.within(scope).deployments(query) }),
@@ -136,7 +141,7 @@ function beginRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/deployments",
-      summary: "Deploys an application. The answer comes at once; `GET /v1/events` tells how it goes on.",
+      summary: "Deploys an application. Returns immediately. Use `GET /v1/events` to follow the progress.",
       role: "deploy",
       scope: "body",
       body: newDeployment,
@@ -146,7 +151,7 @@ function beginRoutes(product: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/deployments/{deployment}",
-      summary: "A deployment with its steps, its instances, and what can be done with it.",
+      summary: "Returns a deployment with its steps, instances and available actions.",
       role: "read",
       scope: "deployment",
       handle: ({ params, scope }) => detailOf(product, params.deployment, scope),
@@ -154,10 +159,12 @@ function beginRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/redeploy",
-      summary: "Deploys its source once more, with today's variables.",
+      summary: "Redeploys a deployment's source with the current variables.",
       role: "deploy",
       scope: "deployment",
-      body: z.strictObject({ environment: name.exactOptional().describe("Default: the same one.") }),
+      body: z.strictObject({
+        environment: name.exactOptional().describe("Default: the environment of the original deployment."),
+      }),
       status: 202,
       handle: async (request) => {
         const { params, body, actor, scope, headers } = request;
@@ -175,7 +182,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/cancel",
-      summary: "Cancels a deployment in flight, or the rollback, promotion or restart that is starting it.",
+      summary: "Cancels an in-flight deployment, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
       scope: "deployment",
       handle: ({ params, actor }) => deployments.cancel(params.deployment, actor),
@@ -183,8 +190,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/promote",
-      summary:
-        "Leads the visitors of its environment to a deployment. If it has stopped, it is started first.",
+      summary: "Routes the environment's traffic to a deployment. A stopped deployment is started first.",
       role: "deploy",
       scope: "deployment",
       body: intent,
@@ -193,7 +199,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/stop",
-      summary: "Stops a deployment. It can be started again.",
+      summary: "Stops a deployment. You can start it again later.",
       role: "deploy",
       scope: "deployment",
       handle: ({ params, actor }) => environments.stopDeployment(params.deployment, actor),
@@ -201,7 +207,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
     route({
       method: "POST",
       path: "/v1/deployments/{deployment}/wake",
-      summary: "Starts a live deployment again that has stopped.",
+      summary: "Starts a live deployment that is stopped.",
       role: "deploy",
       scope: "deployment",
       handle: ({ params, actor }) => environments.wakeDeployment(params.deployment, { actor }),

@@ -22,11 +22,13 @@ export function eventRoutes({ events, presence }: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/events",
-      summary: "Server-sent events: every change of what there is. They go on after `Last-Event-ID`.",
+      summary: "Streams all changes as server-sent events. Send `Last-Event-ID` to resume a stream.",
       role: "read",
       scope: "list",
       query: z.strictObject({
-        after: count.exactOptional().describe("The last event that you know. Default: only what is to come."),
+        after: count
+          .exactOptional()
+          .describe("The ID of the last event that you received. Default: only new events are sent."),
       }),
       handle: async ({ query, headers, scope }) => {
         const known = Number.parseInt(headers.get("last-event-id") ?? "", 10);

@@ -42,7 +42,7 @@ export function eventStream(
         else missed += 1;
         if (missed < MISSED_MAX) return;
         finish();
-        controller.error(new Error("The reader of an event stream did not keep up."));
+        controller.error(new Error("The client is reading the event stream too slowly."));
       }, heartbeatMs).unref();
     },
     pull: async (controller) => {

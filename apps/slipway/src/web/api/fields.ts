@@ -19,7 +19,7 @@ export const limit = z.coerce.number().int().min(1).max(LIMIT_MAX);
 /** Parses a duration such as "72h" to milliseconds. */
 export const duration = z.string().transform((text, context) => {
   const ms = parseDuration(text);
-  if (ms === undefined) context.addIssue('It has to be a duration with its unit, such as "72h".');
+  if (ms === undefined) context.addIssue('Expected a duration with a unit, such as "72h".');
   return ms ?? 0;
 });
 
@@ -28,7 +28,7 @@ export const statuses = z.string().transform((text, context) => {
   const wanted = text.split(",") as DeploymentStatus[];
   const unknown = wanted.find((status) => !STATUSES.includes(status));
   if (unknown !== undefined) {
-    context.addIssue(`There is no status "${unknown}". There are: ${STATUSES.join(", ")}.`);
+    context.addIssue(`Unknown status "${unknown}". Valid statuses: ${STATUSES.join(", ")}.`);
   }
   return wanted;
 });

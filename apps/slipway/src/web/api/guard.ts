@@ -18,7 +18,7 @@ export function refuseForeignPages(headers: Headers, port: number | undefined): 
   const isFromHere =
     (origin === null || hostIn(origin) === host) &&
     ["same-origin", "none"].includes(headers.get("sec-fetch-site") ?? "none");
-  if (!isFromHere) throw new ApiError(403, "foreign_page", "Other web pages may not use this address.");
+  if (!isFromHere) throw new ApiError(403, "foreign_page", "Cross-origin requests are not allowed.");
 }
 
 /** Checks only the host name. Used for pages, because other sites may link to them. */
@@ -26,13 +26,21 @@ export function refuseForeignNames(headers: Headers, port: number | undefined): 
   if (port === undefined) return;
   const names = [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`];
   if (names.includes(headers.get("host") ?? "")) return;
-  throw new ApiError(403, "foreign_name", `This address is for this machine: http://127.0.0.1:${port}`);
+  throw new ApiError(
+    403,
+    "foreign_name",
+    `This server accepts only local host names. Use http://127.0.0.1:${port}`,
+  );
 }
 
 export function refuseOtherProcess(headers: Headers): void {
   const pid = headers.get(PID_HEADER);
   if (pid === null || pid === String(process.pid)) return;
-  throw new ApiError(STATUS_SOMEBODY_ELSE, "other_process", `This is process ${process.pid}, not ${pid}.`);
+  throw new ApiError(
+    STATUS_SOMEBODY_ELSE,
+    "other_process",
+    `The request is for Slipway process ${pid}, but this is process ${process.pid}.`,
+  );
 }
 
 function hostIn(origin: string): string | undefined {

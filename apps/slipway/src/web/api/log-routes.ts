@@ -17,7 +17,7 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
       method: "GET",
       path: "/v1/deployments/{deployment}/logs",
       summary:
-        "What its build or its instances have printed. With `follow`, server-sent events go on from there.",
+        "Returns the build log or an instance log. With `follow`, streams new lines as server-sent events.",
       role: "read",
       scope: "deployment",
       query: z.strictObject({
@@ -25,10 +25,13 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
           .string()
           .default("build")
           .describe(
-            '"build", the name of a region, or "worker.NAME", further instances "worker.NAME.2". Default: "build".',
+            '"build", a region name, or "worker.NAME" ("worker.NAME.2" for a worker\'s second instance). Default: "build".',
           ),
         lines: limit.default(LINES).describe(`Default: ${LINES}.`),
-        before: z.string().exactOptional().describe("For the page before: its `older`."),
+        before: z
+          .string()
+          .exactOptional()
+          .describe("Pagination cursor: the `older` value of the previous response."),
         follow: z.enum(["true", "false"]).default("false"),
       }),
       handle: async ({ params, query, headers }) => {
@@ -41,7 +44,7 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
         if (source.startsWith(workerLog("")) && !labels.map(workerLog).includes(source))
           throw new RefusedError(
             "not_found",
-            `${deployment} has no such process. It has: ${["web", ...labels].join(", ")}.`,
+            `${deployment} has no such process. Available processes: ${["web", ...labels].join(", ")}.`,
           );
         const after = headers.get("last-event-id");
         const first =

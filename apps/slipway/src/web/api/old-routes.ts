@@ -53,7 +53,8 @@ async function statusOf(product: Product, { scope }: Visitor): Promise<object> {
 /** Responds once the deployment is live or has failed. */
 async function deploy(product: Product, { actor }: Visitor, request: Request): Promise<object> {
   const { directory } = check(deployBody, await readJson(request));
-  if (directory === undefined) throw new ApiError(400, "invalid", 'Which one? {"directory": "/path/to/app"}');
+  if (directory === undefined)
+    throw new ApiError(400, "invalid", 'A directory is required, for example {"directory": "/path/to/app"}');
   const deployment = await product.deploy({ directory, trigger: "command", actor });
   const workflow = await product.deployments.resume(deployment.id);
   const result = await workflow.result();

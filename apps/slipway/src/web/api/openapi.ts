@@ -4,7 +4,7 @@ import { ROUTE_SCOPES } from "./route-scope.ts";
 import type { Route } from "./route.ts";
 
 const PROBLEM = {
-  description: "It was refused, or has failed.",
+  description: "The request was rejected or failed.",
   content: {
     "application/problem+json": {
       schema: {
@@ -13,10 +13,10 @@ const PROBLEM = {
         properties: {
           title: { type: "string" },
           status: { type: "integer" },
-          detail: { type: "string", description: "One sentence for people." },
-          code: { type: "string", description: "For programs." },
-          hint: { type: "string", description: "What to do about it." },
-          lines: { type: "array", items: { type: "string" }, description: "Last lines of the log." },
+          detail: { type: "string", description: "A human-readable error message." },
+          code: { type: "string", description: "A machine-readable error code." },
+          hint: { type: "string", description: "A suggested fix." },
+          lines: { type: "array", items: { type: "string" }, description: "The last lines of the log." },
         },
       },
     },
@@ -49,11 +49,11 @@ function operationOf({ method, path, summary, role, scope, query, body, status =
   return {
     operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w)?/g, (_, first = "") => String(first).toUpperCase())}`,
     summary,
-    description: `Needs the role "${role}". With a token that is limited to projects: ${ROUTE_SCOPES[scope]}.`,
+    description: `Requires the "${role}" role. Access for a token that is limited to projects: ${ROUTE_SCOPES[scope]}.`,
     security: [{}, { token: [] }],
     parameters: [...inPath, ...(query === undefined ? [] : inQuery(query))],
     ...(body === undefined ? {} : { requestBody: { content } }),
-    responses: { [status]: { description: "Done." }, default: PROBLEM },
+    responses: { [status]: { description: "Success." }, default: PROBLEM },
   };
 }
 

@@ -7,7 +7,7 @@ export function previewRoutes({ views, environments }: Product): readonly Route[
     route({
       method: "DELETE",
       path: "/v1/projects/{project}/environments/{environment}",
-      summary: "Ends a preview, and deletes everything of it.",
+      summary: "Stops a preview environment and deletes all its data.",
       role: "deploy",
       scope: "project",
       status: 202,

@@ -45,17 +45,17 @@ export class ApiError extends Error {
 
 const TITLES: Readonly<Record<number, string>> = {
   400: "Bad request",
-  401: "Not signed in",
-  403: "Not allowed",
+  401: "Unauthorized",
+  403: "Forbidden",
   404: "Not found",
-  408: "Too late",
-  409: "Not possible at present",
-  413: "Too large",
-  415: "Wrong kind of content",
-  421: "Somebody else's request",
+  408: "Request timeout",
+  409: "Conflict",
+  413: "Content too large",
+  415: "Unsupported media type",
+  421: "Misdirected request",
   422: "Failed",
-  429: "Too many attempts",
-  503: "Not available at present",
+  429: "Too many requests",
+  503: "Service unavailable",
 };
 
 const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
@@ -67,13 +67,13 @@ const REFUSALS: Readonly<Record<RefusedError["code"], number>> = {
 };
 
 const WITHOUT_DATABASE =
-  "Nothing was done. Visitors are served, and deployments under way go on by themselves when it is back.";
+  "No changes were made. Applications are still serving traffic, and in-flight deployments resume automatically when the database is available.";
 
 export function problemOf(error: unknown): Problem {
   const { message: detail, lines } = describeFailure(error);
   const { status, code, hint } = factsOf(error);
   return {
-    title: TITLES[status] ?? "Slipway itself failed",
+    title: TITLES[status] ?? "Internal server error",
     status,
     detail,
     code,

@@ -10,8 +10,10 @@ const rollBackBody = z.strictObject({
   /** The deployment that was live when the user asked. It makes repeated clicks roll back only once. */
   seen: name
     .exactOptional()
-    .describe("What was live when you looked. If something else is by now, nothing changes."),
-  to: name.exactOptional().describe("Default: what was live before."),
+    .describe(
+      "The deployment that you expect to be live. If a different one is live, the request has no effect.",
+    ),
+  to: name.exactOptional().describe("Default: the previously live deployment."),
   reason: reason.exactOptional(),
 });
 
@@ -22,7 +24,7 @@ export function projectRoutes(product: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/projects",
-      summary: "All projects with their environments, and what is live in them.",
+      summary: "Lists projects with their environments and live deployments.",
       role: "read",
       scope: "list",
       handle: async ({ scope }) => ({ projects: await views.within(scope).projects() }),
@@ -30,11 +32,12 @@ export function projectRoutes(product: Product): readonly Route[] {
     route({
       method: "DELETE",
       path: "/v1/projects/{project}",
-      summary: "Takes a project off the net at once, and deletes it later. Until then it can be restored.",
+      summary:
+        "Takes a project offline immediately and schedules its deletion. You can restore it until then.",
       role: "admin",
       scope: "project",
       query: z.strictObject({
-        after: duration.exactOptional().describe('Time in which it can be restored. Default: "72h".'),
+        after: duration.exactOptional().describe('How long the project can be restored. Default: "72h".'),
         reason: reason.exactOptional(),
       }),
       status: 202,
@@ -44,7 +47,7 @@ export function projectRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/projects/{project}/restore",
-      summary: "Takes the deletion of a project back. What was live is live again soon.",
+      summary: "Cancels the deletion of a project and restarts its live deployments.",
       role: "admin",
       scope: "project",
       handle: ({ params, actor }) => deletions.restore(params.project, actor),
@@ -60,7 +63,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/rollback",
-      summary: "Leads visitors back to an earlier deployment.",
+      summary: "Routes traffic back to an earlier deployment.",
       role: "deploy",
       scope: "project",
       body: rollBackBody,
@@ -73,7 +76,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/stop",
-      summary: "Stops what is live. Visitors are told so.",
+      summary: "Stops the live deployment. Requests receive an offline page.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) => environments.stop(await idOf(params, scope), actor),
@@ -81,7 +84,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/wake",
-      summary: "Starts again what is live.",
+      summary: "Starts the live deployment if it is stopped.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) => environments.wake(await idOf(params, scope), { actor }),
@@ -89,7 +92,8 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/unpin",
-      summary: "Ends the hold after a roll back, so that deployments that had begun before it go live again.",
+      summary:
+        "Lifts the hold that a rollback sets, so that deployments created before the rollback can go live.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) => environments.unpin(await idOf(params, scope), actor),
@@ -97,7 +101,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/projects/{project}/environments/{environment}/history",
-      summary: "What was live, newest first.",
+      summary: "Lists the environment's traffic switches, newest first.",
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({ history: await views.history(await idOf(params, scope)) }),

@@ -25,8 +25,8 @@ export function check<Value>(schema: z.ZodType<Value>, value: unknown): Value {
   const [issue] = error.issues;
   const path = issue?.path.join(".") ?? "";
   const reason = issue?.message ?? error.message;
-  throw new ApiError(400, "invalid", path === "" ? reason : `"${path}" is not right. ${reason}`, {
-    hint: "GET /v1/openapi.json describes every request.",
+  throw new ApiError(400, "invalid", path === "" ? reason : `Invalid value for "${path}". ${reason}`, {
+    hint: "GET /v1/openapi.json describes the format of each request.",
   });
 }
 
@@ -39,7 +39,7 @@ export async function readJson(request: Request): Promise<unknown> {
   try {
     return JSON.parse(text) as unknown;
   } catch {
-    throw new ApiError(400, "invalid", "The body is not valid JSON.");
+    throw new ApiError(400, "invalid", "The request body is not valid JSON.");
   }
 }
 
@@ -50,7 +50,7 @@ async function readText({ body }: Request): Promise<string> {
   for await (const chunk of body ?? []) {
     bytes += chunk.length;
     if (bytes > BODY_BYTES_MAX) {
-      throw new ApiError(413, "too_large", `The body is larger than ${BODY_BYTES_MAX} bytes.`);
+      throw new ApiError(413, "too_large", `The request body is larger than ${BODY_BYTES_MAX} bytes.`);
     }
     text += decoder.decode(chunk, { stream: true });
   }

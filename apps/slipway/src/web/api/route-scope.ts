@@ -50,7 +50,7 @@ export async function requireRouteScope(
     case "none":
       return;
     default:
-      return requireUnlimited(visitor, "This request concerns the whole server");
+      return requireUnlimited(visitor, "This request applies to the whole server");
   }
 }
 
@@ -59,7 +59,7 @@ export function requireUnlimited({ scope }: Visitor, reason: string): void {
   if (scope === undefined) return;
   throw new RefusedError(
     "project_denied",
-    `${reason}, and needs a token that is not limited to projects. This token is limited to: ${scope.join(", ")}.`,
+    `${reason}, so it requires a token that is not limited to projects. This token is limited to: ${scope.join(", ")}.`,
   );
 }
 

@@ -11,7 +11,8 @@ export function serverRoutes(product: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/machine",
-      summary: "Where visitors arrive, what runs in each region, and how much room is left.",
+      summary:
+        "Returns the server's public address, the instances in each region and the remaining capacity.",
       role: "read",
       scope: "list",
       handle: ({ scope }) => product.machine(scope),
@@ -19,7 +20,7 @@ export function serverRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/backups",
-      summary: "Makes a backup, and answers with it: a tar that holds all secrets.",
+      summary: "Creates a backup and returns it as a tar archive. The archive contains all secrets.",
       role: "admin",
       scope: "server",
       handle: async ({ actor, signal }) => {
@@ -35,11 +36,13 @@ export function serverRoutes(product: Product): readonly Route[] {
     route({
       method: "GET",
       path: "/v1/audit",
-      summary: "What people did, newest first.",
+      summary: "Lists audit log entries, newest first.",
       role: "admin",
       scope: "list",
       query: z.strictObject({
-        before: count.exactOptional().describe("For the next page: `at` of the last one."),
+        before: count
+          .exactOptional()
+          .describe("Pagination cursor: the `at` of the last entry on the previous page."),
         limit: limit.exactOptional(),
       }),
       handle: async ({ query, scope }) => ({ audit: await product.deeds({ ...query, scope }) }),
@@ -52,7 +55,7 @@ export function describingRoute(others: readonly Route[]): Route {
   const own: Route = route({
     method: "GET",
     path: "/v1/openapi.json",
-    summary: "This API, as an OpenAPI document.",
+    summary: "Returns the OpenAPI document for this API.",
     role: "read",
     scope: "none",
     handle: () => Promise.resolve(openApiOf([...others, own])),

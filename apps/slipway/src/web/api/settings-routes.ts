@@ -5,7 +5,10 @@ import type { PlaceName } from "./client.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
-const isSecret = z.boolean().default(true).describe("A secret is never shown again. Default: true.");
+const isSecret = z
+  .boolean()
+  .default(true)
+  .describe("The value of a secret cannot be read back. Default: true.");
 
 /** Routes for an environment's variables and host names. */
 export function settingsRoutes({ views, variables, domains }: Product): readonly Route[] {
@@ -15,7 +18,7 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
     route({
       method: "GET",
       path: "/v1/projects/{project}/environments/{environment}/variables",
-      summary: "The environment's variables, without the values of secrets.",
+      summary: "Lists the environment's variables. Secret values are omitted.",
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({ variables: await variables.list({ ...params, scope }) }),
@@ -23,18 +26,17 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
     route({
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/variables",
-      summary: "Takes all variables of a `.env` file, for the next deployment.",
+      summary: "Imports the variables of a `.env` file. They apply from the next deployment.",
       role: "deploy",
       scope: "project",
-      body: z.strictObject({ file: z.string().describe("The text of the file."), isSecret }),
+      body: z.strictObject({ file: z.string().describe("The contents of the file."), isSecret }),
       handle: async ({ params, body: { file, ...options }, actor }) =>
         variables.import(params, file, { ...options, actor }),
     }),
     route({
       method: "PUT",
       path: "/v1/projects/{project}/environments/{environment}/variables/{variable}",
-      summary:
-        "Sets a variable, for the next deployment. Makes the project and the environment if there are none.",
+      summary: "Sets a variable for future deployments. Creates the project and environment if needed.",
       role: "deploy",
       scope: "project",
       body: z.strictObject({ value: z.string(), isSecret }),
@@ -44,7 +46,7 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
     route({
       method: "DELETE",
       path: "/v1/projects/{project}/environments/{environment}/variables/{variable}",
-      summary: "Removes a variable, for the next deployment.",
+      summary: "Removes a variable from future deployments.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) =>
@@ -53,7 +55,7 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
     route({
       method: "GET",
       path: "/v1/projects/{project}/environments/{environment}/domains",
-      summary: "The environment's own host names, with their certificates.",
+      summary: "Lists the environment's custom domains and their certificates.",
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({ domains: await domains.list(await idOf(params, scope)) }),
@@ -61,7 +63,7 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
     route({
       method: "PUT",
       path: "/v1/projects/{project}/environments/{environment}/domains/{host}",
-      summary: "Leads a host name to the environment. Repeat it to order a missing certificate at once.",
+      summary: "Adds a custom domain. Repeat the request to order a missing certificate immediately.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) =>
@@ -70,7 +72,7 @@ export function settingsRoutes({ views, variables, domains }: Product): readonly
     route({
       method: "DELETE",
       path: "/v1/projects/{project}/environments/{environment}/domains/{host}",
-      summary: "Takes a host name away.",
+      summary: "Removes a custom domain.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) =>

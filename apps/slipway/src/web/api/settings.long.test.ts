@@ -65,7 +65,7 @@ describe("the settings API", () => {
       (await client.variables(cart)).map(({ isInherited }) => isInherited),
       [undefined, true],
     );
-    assert.match((await client.removeVariable(cart, "DB")).note, /still gets .* all previews: DB/);
+    assert.match((await client.removeVariable(cart, "DB")).note, /still inherits .* all previews: DB/);
     await assert.rejects(world.begin({ origin: "/elsewhere" }), { code: "name_taken" });
   });
 

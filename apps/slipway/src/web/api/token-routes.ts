@@ -36,7 +36,7 @@ export function tokenRoutes({ tokens }: Product, access: Access): readonly Route
     route({
       method: "POST",
       path: "/v1/tokens",
-      summary: "Makes a token. Its text is shown this once.",
+      summary: "Creates a token. The token is returned only once.",
       role: "admin",
       scope: "server",
       status: 201,
@@ -62,7 +62,7 @@ export function tokenRoutes({ tokens }: Product, access: Access): readonly Route
     route({
       method: "POST",
       path: "/v1/session",
-      summary: "Signs a browser in with a token, by a cookie.",
+      summary: "Signs a browser in with a token and sets a session cookie.",
       role: "none",
       scope: "none",
       status: 204,

@@ -6,11 +6,11 @@ import { requireHostAccess } from "./route-scope.ts";
 import { route, type Route } from "./route.ts";
 
 const newUpload = z.strictObject({
-  bytes: z.int().min(1).describe("Size of the packed source."),
+  bytes: z.int().min(1).describe("The size of the source archive in bytes."),
   sha256: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
-    .describe("Its SHA-256, in hexadecimal digits."),
+    .describe("The SHA-256 digest of the archive, in hexadecimal."),
 });
 
 /** Stores send additional fields, and first send a test event that has none of these. */
@@ -18,7 +18,7 @@ const storeEvent = z.object({
   Records: z
     .array(z.object({ eventName: z.string(), s3: z.object({ object: z.object({ key: z.string() }) }) }))
     .exactOptional()
-    .describe("As S3 sends them. Only `eventName` and `s3.object.key` are read."),
+    .describe("S3 event records. Only `eventName` and `s3.object.key` are read."),
 });
 /** Some stores URL-encode the key. Upload ids contain no characters that need encoding. */
 const UPLOAD_KEY = /(?:\/|%2f)uploads(?:\/|%2f)([\w-]+)$/i;
@@ -32,7 +32,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/uploads",
-      summary: "Announces a packed source. The answer has the address to which it is sent.",
+      summary: "Creates an upload for a source archive. The response contains the upload URL.",
       role: "deploy",
       scope: "none",
       body: newUpload,
@@ -45,13 +45,13 @@ export function uploadRoutes(product: Product): readonly Route[] {
     route({
       method: "PUT",
       path: "/v1/uploads/{upload}",
-      summary: "Takes a packed source, at the address that was given for it.",
+      summary: "Receives a source archive at its upload URL.",
       role: "none",
       scope: "none",
       query: z.strictObject({ pass: z.string() }),
       body: "bytes",
       handle: async ({ params, query, bytes }) => {
-        if (bytes === null) throw new ApiError(400, "invalid", "The body is empty.");
+        if (bytes === null) throw new ApiError(400, "invalid", "The request body is empty.");
         await product.acceptUpload(params.upload, query.pass, bytes);
         await uploads.arrived(params.upload);
       },
@@ -59,7 +59,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/uploads/{upload}/address",
-      summary: "Gives another address for an upload, if a bucket no longer takes the first.",
+      summary: "Returns a new upload URL. Use it if the bucket no longer accepts the original URL.",
       role: "deploy",
       scope: "upload",
       handle: ({ params, origin }) => uploads.renew(params.upload, origin),
@@ -67,7 +67,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
     route({
       method: "POST",
       path: "/v1/uploads/{upload}/complete",
-      summary: "Says that a source has been sent to a bucket, so that Slipway looks for it at once.",
+      summary: "Reports that an upload to a bucket is complete, so that Slipway checks for it immediately.",
       role: "deploy",
       scope: "upload",
       handle: async ({ params }) => {
@@ -79,7 +79,7 @@ export function uploadRoutes(product: Product): readonly Route[] {
       method: "POST",
       path: "/v1/store/events",
       summary:
-        "Takes the events of a bucket. Slipway looks for the uploads that they name, and believes nothing else.",
+        "Receives bucket event notifications. Slipway checks the bucket for the uploads that they name, and ignores all other fields.",
       role: "read",
       scope: "server",
       body: storeEvent,

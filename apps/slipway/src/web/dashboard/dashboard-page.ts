@@ -4,7 +4,7 @@ import { gunzipSync } from "node:zlib";
 import { DASHBOARD_FILE } from "../../platform/installation.ts";
 
 const NOT_BUILT =
-  "The dashboard is not built. `npm ci` in the checkout of Slipway builds it. The commands and the API work without it.\n";
+  "The dashboard has not been built. To build it, run `npm ci` in the Slipway repository. The CLI and the API work without the dashboard.\n";
 
 /** `policy` is the content security policy. `gzip` is the compressed HTML in base64. */
 type BuiltPage = { readonly policy: string; readonly gzip: string };

@@ -29,7 +29,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await heading(page, "Deploy your first application");
     await page.getByText("npx slipway deploy path/to/your/application").waitFor();
     first = await harness.world.deploy();
-    await heading(page, "Your project runs well");
+    await heading(page, "Your project is healthy");
     await page.getByRole("link", { name: "shop.localhost" }).waitFor();
     await page.context().close();
   });
@@ -40,14 +40,14 @@ describe("the dashboard", IN_BROWSER, () => {
     failed = await harness.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
     builder.failure = undefined;
     const page = await harness.open("/");
-    await heading(page, "1 project needs you");
-    await page.getByText("Its newest deployment failed: The application's own build failed.").waitFor();
+    await heading(page, "1 project needs attention");
+    await page.getByText("The latest deployment failed: The application's build failed.").waitFor();
     await page.getByRole("link", { name: "#1" }).first().click();
     await heading(page, "broken #1 failed");
-    await page.getByText("The build's log says why.").waitFor();
+    await page.getByText("Check the build log.").waitFor();
     assert.notEqual(await page.title(), "taken");
     await page.goBack();
-    await heading(page, "1 project needs you");
+    await heading(page, "1 project needs attention");
     await page.context().close();
   });
 
@@ -55,12 +55,12 @@ describe("the dashboard", IN_BROWSER, () => {
     const { ending } = harness.world.machine.regions[0];
     ending.add(first);
     const page = await harness.open("/");
-    await heading(page, "2 projects need you");
-    await page.getByText("It ends again and again: exit code 1.").waitFor();
-    await page.getByText("Ends again and again", { exact: true }).waitFor();
+    await heading(page, "2 projects need attention");
+    await page.getByText("The application keeps crashing: exit code 1.").waitFor();
+    await page.getByText("Keeps crashing", { exact: true }).waitFor();
     await page.getByRole("link", { name: "shop", exact: true }).click();
-    await heading(page, "shop ends again and again");
-    await page.getByText("Live, but ends again and again").waitFor();
+    await heading(page, "shop keeps crashing");
+    await page.getByText("Live, but keeps crashing").waitFor();
     ending.clear();
     await page.context().close();
   });
@@ -70,33 +70,33 @@ describe("the dashboard", IN_BROWSER, () => {
     const page = await harness.open("/projects/shop");
     await heading(page, "shop is live");
     await page.getByRole("button", { name: "Roll back…" }).click();
-    const question = page.getByRole("dialog", { name: "Lead visitors to #1?" });
+    const question = page.getByRole("dialog", { name: "Switch traffic to #1?" });
     await question.getByText("shop.localhost").waitFor();
     await question.getByLabel(/^Reason/).fill("prices were wrong");
     const yes = question.getByRole("button", { name: "Roll back" });
     await yes.evaluate((button: HTMLElement) => {
       for (let click = 0; click < 200; click++) button.click();
     });
-    await page.getByText("Deployments up to #2 do not go live by themselves any more.").waitFor();
+    await page.getByText("Deployments up to #2 are on hold and will not go live automatically.").waitFor();
     const { id, live } = await harness.world.production();
     assert.equal(live, first);
     const switches = await harness.world.views.history(id);
     assert.equal(switches.filter(({ kind }) => kind === "rollback").length, 1);
-    await page.getByRole("link", { name: "Switches" }).click();
+    await page.getByRole("link", { name: "History" }).click();
     await page.getByText("prices were wrong").last().waitFor();
-    await page.getByRole("button", { name: "Let them go live again" }).click();
-    await page.getByText("do not go live by themselves any more").waitFor({ state: "detached" });
+    await page.getByRole("button", { name: "Lift hold" }).click();
+    await page.getByText("are on hold and will not go live automatically").waitFor({ state: "detached" });
     await page.context().close();
   });
 
   test("offers a deployment's available actions, including by keyboard", async () => {
     const page = await harness.open(`/deployments/${second}`);
     await heading(page, /^shop #2/);
-    await page.getByText("Against what is live").waitFor();
+    await page.getByText("Differences from the live version").waitFor();
     const promote = page.getByRole("button", { name: "Promote…" });
     await promote.focus();
     await page.keyboard.press("Enter");
-    await page.getByRole("dialog", { name: "Lead visitors to #2?" }).waitFor();
+    await page.getByRole("dialog", { name: "Switch traffic to #2?" }).waitFor();
     await page.keyboard.press("Escape");
     assert.equal((await harness.world.production()).live, first);
     await until(
@@ -131,39 +131,39 @@ describe("the dashboard", IN_BROWSER, () => {
     const page = await harness.open("/projects/shop/production/variables");
     await page.getByLabel("Name").fill("STRIPE_KEY");
     await page.getByLabel("Value").fill("sk_live_1");
-    await page.getByRole("button", { name: "Set it" }).click();
+    await page.getByRole("button", { name: "Save" }).click();
     await page.getByRole("listitem").filter({ hasText: "STRIPE_KEY" }).getByText("secret").waitFor();
     await until(async () => (await page.getByLabel("Name").inputValue()) === "", "an empty form");
     await page.getByLabel("Value").fill("A=1\nB=two words\n");
     await page.getByRole("checkbox").uncheck();
-    await page.getByRole("button", { name: "Set it" }).click();
+    await page.getByRole("button", { name: "Save" }).click();
     await page.getByText("two words").last().waitFor();
     assert.doesNotMatch(await page.content(), /sk_live_1/);
     await page.getByRole("button", { name: "Remove A" }).click();
     await page.getByRole("button", { name: "Remove A" }).waitFor({ state: "detached" });
-    await page.getByRole("button", { name: "Show those of all previews" }).click();
-    await page.getByText("There are none.").waitFor();
+    await page.getByRole("button", { name: "Show variables for all previews" }).click();
+    await page.getByText("No variables.").waitFor();
     await page.getByLabel("Value").fill("PORT=3000\nMAIL=test");
-    await page.getByRole("button", { name: "Set it" }).click();
+    await page.getByRole("button", { name: "Save" }).click();
     await page.getByRole("button", { name: "Remove MAIL" }).waitFor();
-    await page.getByText("Left out, because Slipway sets them").waitFor();
+    await page.getByText("Skipped, because Slipway sets them").waitFor();
     await page.getByRole("link", { name: "Domains" }).click();
-    await page.getByLabel("Host name of yours").fill("http://no");
-    await page.getByRole("button", { name: "Add it" }).click();
-    await page.getByText(/is not a host name/).waitFor();
-    assert.equal(await page.getByLabel("Host name of yours").inputValue(), "http://no");
-    await page.getByLabel("Host name of yours").fill("shop.example.com");
-    await page.getByRole("button", { name: "Add it" }).click();
-    await page.getByText("Its certificate is being ordered").waitFor();
+    await page.getByLabel("Domain name").fill("http://no");
+    await page.getByRole("button", { name: "Add domain" }).click();
+    await page.getByText(/is not a valid host name/).waitFor();
+    assert.equal(await page.getByLabel("Domain name").inputValue(), "http://no");
+    await page.getByLabel("Domain name").fill("shop.example.com");
+    await page.getByRole("button", { name: "Add domain" }).click();
+    await page.getByText("Ordering a certificate", { exact: true }).waitFor();
     harness.world.machine.certificates.states.set("shop.example.com", {
       problem: HOSTILE,
       hint: "Its DNS entry has to lead here.",
       retryAt: Date.now() + 3_600_000,
     });
     await page.reload();
-    await page.getByText("No certificate: https does not work").waitFor();
-    await page.getByRole("button", { name: "Order a certificate for shop.example.com now" }).click();
-    await page.getByText("Its certificate is being ordered").waitFor();
+    await page.getByText("No certificate: HTTPS is unavailable").waitFor();
+    await page.getByRole("button", { name: "Retry now: order a certificate for shop.example.com" }).click();
+    await page.getByText("Ordering a certificate", { exact: true }).waitFor();
     harness.world.machine.certificates.states.set("shop.example.com", {
       issuer: HOSTILE,
       validUntil: Date.now() + 86_400_000,
@@ -174,9 +174,9 @@ describe("the dashboard", IN_BROWSER, () => {
 
   test("deletes a project only after its name is typed, and offers to restore it on each of its pages", async () => {
     const page = await harness.open("/projects/shop");
-    await page.getByRole("button", { name: "Delete this project…" }).click();
+    await page.getByRole("button", { name: "Delete project…" }).click();
     const question = page.getByRole("dialog", { name: "Delete shop?" });
-    const yes = question.getByRole("button", { name: "Delete it" });
+    const yes = question.getByRole("button", { name: "Delete" });
     await question.getByLabel(/^Type shop/).fill("sho");
     assert.ok(await yes.isDisabled());
     await question.getByLabel(/^Type shop/).fill("shop");
@@ -185,7 +185,7 @@ describe("the dashboard", IN_BROWSER, () => {
       await page.goto(`${harness.url}/#${path}`);
       await page.getByRole("region", { name: "Deletion of shop" }).waitFor();
     }
-    await page.getByRole("button", { name: "Keep it" }).click();
+    await page.getByRole("button", { name: "Restore" }).click();
     await page.getByRole("region", { name: "Deletion of shop" }).waitFor({ state: "detached" });
     await heading(page, "shop is live");
     await page.context().close();
@@ -193,12 +193,12 @@ describe("the dashboard", IN_BROWSER, () => {
 
   test("shows a token once, and a revoked token no longer works", async () => {
     const page = await harness.open("/tokens");
-    await page.getByText("There are none.").waitFor();
-    await page.getByLabel("Who or what it is for").fill("ci");
-    await page.getByLabel("It may").selectOption("read");
+    await page.getByText("No tokens.").waitFor();
+    await page.getByLabel("Name").fill("ci");
+    await page.getByLabel("Role").selectOption("read");
     await page.getByLabel("Limit to projects").fill("shop, blog");
-    await page.getByRole("button", { name: "Make it" }).click();
-    const made = page.getByRole("region", { name: "Token of ci" });
+    await page.getByRole("button", { name: "Create token" }).click();
+    const made = page.getByRole("region", { name: "Token for ci" });
     const token = await made.getByLabel("Token", { exact: true }).innerText();
     const client = new SlipwayClient({ url: harness.url, token });
     assert.deepEqual(await client.whoAmI(), { actor: "ci", role: "read", projects: ["blog", "shop"] });
@@ -206,32 +206,34 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByText("read, limited to blog, shop").waitFor();
     await page.getByRole("button", { name: "Revoke ci" }).click();
     assert.ok(!(await page.content()).includes(token));
-    await page.getByRole("button", { name: "Revoke it" }).click();
-    await page.getByText("There are none.").waitFor();
+    await page.getByRole("button", { name: "Revoke token" }).click();
+    await page.getByText("No tokens.").waitFor();
     await assert.rejects(client.whoAmI(), { code: "token_unknown" });
     await page.context().close();
   });
 
   test("reports a lost connection, and catches up after reconnecting", async () => {
     const page = await harness.open("/");
-    await heading(page, "1 project needs you");
+    await heading(page, "1 project needs attention");
     await harness.closeServer();
-    await page.getByText(/^No connection to Slipway since/).waitFor();
+    await page.getByText(/^Slipway has been unreachable since/).waitFor();
     await harness.world.deploy({ name: "blog", origin: "/blog" });
     await harness.openServer();
     // The button is gone if the page has already reconnected automatically.
-    await page.getByRole("button", { name: "Try now" }).evaluateAll(([button]) => button?.click());
+    await page.getByRole("button", { name: "Retry now" }).evaluateAll(([button]) => button?.click());
     await page.getByRole("link", { name: "blog", exact: true }).waitFor();
-    await page.getByText(/^No connection to Slipway since/).waitFor({ state: "detached" });
+    await page.getByText(/^Slipway has been unreachable since/).waitFor({ state: "detached" });
     await page.context().close();
   });
 
   test("reports a database outage and its end", async () => {
     const { presence } = harness.world.machine.database;
     const page = await harness.open("/");
-    await heading(page, "1 project needs you");
-    presence.lost("The database is away: it is read-only.");
-    const notice = page.getByText(/^The database is away: it is read-only\. What you see/);
+    await heading(page, "1 project needs attention");
+    presence.lost("The database is unavailable: it is read-only.");
+    const notice = page.getByText(
+      /^The database is unavailable: it is read-only\. This page may be out of date/,
+    );
     await notice.waitFor();
     presence.found();
     await notice.waitFor({ state: "detached" });

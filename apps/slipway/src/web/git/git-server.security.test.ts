@@ -25,5 +25,5 @@ test("a web page cannot push, and no project name escapes the repositories direc
   assert.equal((await push({ "content-type": type, "sec-fetch-site": "cross-site" })).status, 403);
   assert.equal((await push({ "content-type": type }, "..%2Fx")).status, 404);
   assert.equal((await push({ "content-type": type }, "--bare")).status, 404);
-  assert.throws(() => repositories.pathOf("../x"), /no name of a project/);
+  assert.throws(() => repositories.pathOf("../x"), /not a valid project name/);
 });

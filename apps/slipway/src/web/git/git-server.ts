@@ -51,7 +51,8 @@ export class GitServer {
 
   /** Handles requests under /git/. The caller must have authenticated the request. */
   async answer(request: Request, actor: string, scope: Scope): Promise<Response> {
-    if (isFromPage(request)) return new Response("This address is not for web pages.\n", { status: 403 });
+    if (isFromPage(request))
+      return new Response("This endpoint does not accept requests from web pages.\n", { status: 403 });
     const { pathname, searchParams } = new URL(request.url);
     const [, project = "", action = ""] = /^\/git\/([^/]+?)(?:\.git)?\/(.+)$/.exec(pathname) ?? [];
     // Git shows a plain-text response to the user.
@@ -73,7 +74,7 @@ export class GitServer {
       }
       return send(`application/x-${SERVICE}-result`, this.#receive({ ...wanted, project, actor, scope }));
     }
-    return new Response("This address is for git push.\n", { status: 404 });
+    return new Response("This endpoint supports only git push.\n", { status: 404 });
   }
 
   /** Returns the ref advertisement. */
@@ -82,8 +83,9 @@ export class GitServer {
     // Git shows an ERR packet to the user, unlike other responses.
     const refuse = (reason: string): Buffer => Buffer.concat([...start, packet(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
-      return refuse("Slipway takes what is pushed, and gives nothing back. Clone it from elsewhere.");
-    if (!isName(project)) return refuse(`"${project}" is no name of a project: use "${hostLabel(project)}".`);
+      return refuse("Slipway supports only git push. Clone or fetch from your original repository.");
+    if (!isName(project))
+      return refuse(`"${project}" is not a valid project name. Use "${hostLabel(project)}".`);
     try {
       return Buffer.concat([...start, writeRefs(await this.#options.target.refs(project))]);
     } catch (error) {
@@ -123,9 +125,9 @@ export class GitServer {
       const refusals = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
       return writeReport("ok", updates, refusals);
     } catch (error) {
-      if (error instanceof PackError) return refuseAll(error.message, "its files were not taken");
+      if (error instanceof PackError) return refuseAll(error.message, "the pushed objects were rejected");
       this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);
-      return refuseAll("ok", "Slipway could not take it. Its log says why");
+      return refuseAll("ok", "internal error; see the Slipway server log");
     }
   }
 }

@@ -17,7 +17,8 @@ it("reads packets and the bytes after them, however the input is chunked", async
   for (const pieceBytes of [1, 3, 100])
     assert.deepEqual(await read(bytes, pieceBytes), { lines: ["one", "", "é"], rest: "PACK0000" });
   await assert.rejects(read(bytes.subarray(0, 7), 100), /in the middle/);
-  for (const text of ["<html>", "0003"]) await assert.rejects(read(Buffer.from(text), 100), /no packets/);
+  for (const text of ["<html>", "0003"])
+    await assert.rejects(read(Buffer.from(text), 100), /not in Git's packet format/);
 });
 
 it("splits long content into several packets", async () => {

@@ -40,7 +40,7 @@ export async function readPart(
   const take = async (bytes: number): Promise<Buffer> => {
     while (unread.length < bytes) {
       const next = await chunks.next();
-      if (next.done === true) throw new Error("The request ends in the middle of its packets.");
+      if (next.done === true) throw new Error("The request ended in the middle of a Git packet.");
       unread = Buffer.concat([unread, next.value]);
     }
     const taken = unread.subarray(0, bytes);
@@ -57,9 +57,9 @@ export async function readPart(
     const head = (await take(HEAD_BYTES)).toString("latin1");
     const length = /^[\da-f]{4}$/i.test(head) ? Number.parseInt(head, 16) : -1;
     if (length === 0) return { lines, rest: rest() };
-    if (length < HEAD_BYTES) throw new Error("The request has no packets.");
+    if (length < HEAD_BYTES) throw new Error("The request is not in Git's packet format.");
     lines.push((await take(length - HEAD_BYTES)).toString("utf8").replace(/\n$/, ""));
     total += length;
   }
-  throw new Error("The request names too many branches and tags.");
+  throw new Error("The request contains too many branches and tags.");
 }

@@ -106,11 +106,11 @@ describe("git push", { skip, concurrency: true }, () => {
     await harness.push("main:master", "main", "main:a");
     await harness.commit("bad");
     const refs = ["main", "main:a", "main:b", "main:b/c"];
-    const failsFourTimes = ({ stderr }) => stderr.match(/\(the deployment has failed\)/g).length === 4;
+    const failsFourTimes = ({ stderr }) => stderr.match(/\(the deployment failed\)/g).length === 4;
     await assert.rejects(harness.push(...refs), failsFourTimes);
     await assert.rejects(harness.push(...refs), failsFourTimes);
     assert.match(await harness.push(`${good}:refs/heads/main`), /up-to-date/);
-    await assert.rejects(harness.push("--atomic", ":main", ":a"), /it is production/);
+    await assert.rejects(harness.push("--atomic", ":main", ":a"), /cannot delete the production branch/);
 
     await harness.git("reset", "--hard", good);
     await harness.commit("mended");
@@ -171,10 +171,10 @@ describe("git push", { skip, concurrency: true }, () => {
     );
     assert.match(
       await harness.send(NO_OBJECT, two, harness.pack(`${two}\n`)),
-      /ng .* files of it are missing/,
+      /ng .* some of its objects are missing/,
     );
     assert.equal(await harness.send(NO_OBJECT, two, pack), "000eunpack ok\n0017ok refs/heads/main\n0000");
-    assert.match(await harness.send(NO_OBJECT, one, pack), /ng .* somebody else has pushed/);
+    assert.match(await harness.send(NO_OBJECT, one, pack), /ng .* another push has updated/);
     assert.deepEqual(await harness.live(), { main: "two" });
   });
 });

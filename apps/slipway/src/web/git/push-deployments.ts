@@ -114,7 +114,7 @@ export class PushDeployments implements PushTarget {
     const ends = new Map<string, () => Promise<Refusal>>();
     for (const [name, begin] of begins) {
       try {
-        if (isOff) refusals.set(name, "another ref of this atomic push is refused");
+        if (isOff) refusals.set(name, "another ref in this atomic push was rejected");
         else ends.set(name, await begin());
       } catch (error) {
         refusals.set(name, reasonOf(error));
@@ -132,12 +132,12 @@ export class PushDeployments implements PushTarget {
     const { project, actor, scope, isShallow } = pushed;
     const { repositories, deployments } = this.#parts;
     const admitted = await repositories.admit(project, to, isShallow);
-    if (admitted === undefined) return "it is no commit, or files of it are missing";
+    if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
     // The client has compared its commit with `from`. The branch may have moved since.
     const at = shownCommit(tip, whole);
     const isKnown = at === NO_OBJECT || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
-      return "somebody else has pushed to this branch meanwhile";
+      return "another push has updated this branch";
     if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, pushed));
     const branch = name.slice(HEADS.length);
     return async () => {
@@ -164,12 +164,12 @@ export class PushDeployments implements PushTarget {
   #judgeDeletion(pushed: Pushed, name: string, branch: Branch | undefined): string | Begin {
     const { project, say } = pushed;
     if (branch?.environment === PRODUCTION && name === MAIN)
-      return `it is production. To end that: slipway stop ${project}`;
+      return `cannot delete the production branch. To stop production, run: slipway stop ${project}`;
     return async () => {
       if (branch === undefined) return taken;
       if (branch.environment !== PRODUCTION) return this.#remove(pushed, branch);
       await this.#parts.environments.releaseBranch(branch.environmentId);
-      say(`What is live goes on. To end it: slipway stop ${project}\n`);
+      say(`The live deployment is still running. To stop it, run: slipway stop ${project}\n`);
       return taken;
     };
   }
@@ -180,7 +180,7 @@ export class PushDeployments implements PushTarget {
       const isKept = !isShallow || update.to === NO_OBJECT;
       if (isKept) await this.#parts.repositories.store(project, update);
       if (update.to !== NO_OBJECT)
-        say(`${update.name} is ${isKept ? "stored" : "left out"}. Only branches are deployed.\n`);
+        say(`${update.name} was ${isKept ? "stored" : "skipped"}. Only branches are deployed.\n`);
       return taken;
     };
   }
@@ -201,7 +201,9 @@ export class PushDeployments implements PushTarget {
     const removal = await environments.removePreview(environmentId, actor);
     return async (): Promise<Refusal> => {
       while (!signal.aborted && !(await removal.hasEnded())) await pause(LOOK_AGAIN_MS, signal);
-      say(`The preview ${host} is removed${signal.aborted ? " at Slipway's next start" : ""}.\n`);
+      say(
+        `The preview ${host} ${signal.aborted ? "will be removed when Slipway restarts" : "was removed"}.\n`,
+      );
       return undefined;
     };
   }
@@ -221,8 +223,8 @@ export class PushDeployments implements PushTarget {
     );
     await output;
     if (ended === undefined) {
-      if (!signal.aborted) return "its environment was removed meanwhile";
-      view.print(`Slipway is being stopped. ${begun.id} goes on at its next start.`);
+      if (!signal.aborted) return "the environment was removed during the deployment";
+      view.print(`Slipway is shutting down. ${begun.id} will resume when Slipway restarts.`);
       return undefined;
     }
     // The preview may be gone by now.
@@ -232,7 +234,7 @@ export class PushDeployments implements PushTarget {
       `\n${endReport(ended, { words, url: urlOf(host), logs: undefined, above: view.recentOutput }, style)}\n`,
     );
     if (ended.status === "cancelled") return "the deployment was cancelled";
-    return ended.status === "failed" ? "the deployment has failed" : undefined;
+    return ended.status === "failed" ? "the deployment failed" : undefined;
   }
 
   /** Streams the build log. Builds can take minutes, and a silent push would appear to hang. */

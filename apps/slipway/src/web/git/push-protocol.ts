@@ -39,7 +39,7 @@ export async function readRequest(body: AsyncIterable<Uint8Array>): Promise<Push
   const updates = commands.map(([command = ""]) => {
     const [, from, to, name] = UPDATE.exec(command) ?? [];
     if (from === undefined || to === undefined || name === undefined)
-      throw new Error("The request has a line that is no update of a ref.");
+      throw new Error("The request contains a line that is not a valid ref update.");
     return { name, from, to };
   });
   const capabilities = commands[0]?.[1]?.split(" ") ?? [];

@@ -51,9 +51,14 @@ export class BlobUploads {
   begin(project: string): string {
     const { atOnce, idleMs } = this.#limits;
     if (this.#uploads.size >= atOnce)
-      throw new RegistryError(429, "TOOMANYREQUESTS", `${atOnce} uploads are under way.`, {
-        "Retry-After": "10",
-      });
+      throw new RegistryError(
+        429,
+        "TOOMANYREQUESTS",
+        `Too many concurrent uploads. The limit is ${atOnce}.`,
+        {
+          "Retry-After": "10",
+        },
+      );
     const id = randomUUID();
     const idle = setTimeout(() => {
       if (upload.isBusy) idle.refresh();
@@ -96,7 +101,11 @@ export class BlobUploads {
       try {
         const actual = `sha256:${upload.hash.digest("hex")}`;
         if (actual !== digest)
-          throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${actual}, not ${digest}.`);
+          throw new RegistryError(
+            400,
+            "DIGEST_INVALID",
+            `Digest mismatch: expected ${digest}, received ${actual}.`,
+          );
         await this.#imageStore.moveIn(digest, upload.file);
       } finally {
         await this.#drop(id);
@@ -118,7 +127,7 @@ export class BlobUploads {
           throw new RegistryError(
             413,
             "SIZE_INVALID",
-            `A layer may have up to ${Math.floor(blobBytes / MB)} MB.`,
+            `A layer must not exceed ${Math.floor(blobBytes / MB)} MB.`,
           );
         if (upload.bytes >= lookAt) {
           await requireFreeSpace(this.#directory, 0);
@@ -138,7 +147,7 @@ export class BlobUploads {
   async #alone(id: string, work: (upload: Upload) => Promise<void>): Promise<void> {
     const upload = this.#find(id);
     if (upload.isBusy)
-      throw new RegistryError(409, "BLOB_UPLOAD_INVALID", "Another request writes to this upload.");
+      throw new RegistryError(409, "BLOB_UPLOAD_INVALID", "Another request is writing to this upload.");
     upload.isBusy = true;
     try {
       await work(upload);
@@ -164,6 +173,6 @@ export class BlobUploads {
 }
 
 function unknownUpload(): RegistryError {
-  const message = "This upload is not known. Slipway may have been started again since it began: push again.";
+  const message = "Unknown upload. Slipway may have restarted since the upload began. Push the image again.";
   return new RegistryError(404, "BLOB_UPLOAD_UNKNOWN", message);
 }

@@ -190,8 +190,8 @@ describe("a push", () => {
   it("is rejected with the reason if the image cannot run", async () => {
     await using own = await open();
     for (const [image, reason] of [
-      [makeImage({ platform: "linux/mips" }), `is for linux/mips.*--platform ${PLATFORM}`],
-      [makeIndex(makeImage({ platform: "linux/mips" })), "is for linux/mips"],
+      [makeImage({ platform: "linux/mips" }), `is built for linux/mips.*--platform ${PLATFORM}`],
+      [makeIndex(makeImage({ platform: "linux/mips" })), "is built for linux/mips"],
       [makeImage({ command: [] }), "no CMD"],
       [makeImage({ label: '{ "helth": "/" }' }), 'label slipway.json: .*Did you mean "health"'],
       [{ ...one, blobs: [] }, "MANIFEST_BLOB_UNKNOWN"],
@@ -349,7 +349,7 @@ describe("a deployment of a named image", () => {
     local.keeping.add(first);
     await own.push("latest", one);
     const [{ failure }] = await views.deployments({ status: ["failed"] });
-    assert.match(`${failure.code} ${failure.message}`, /^files_left_behind .* No pod in iad/);
+    assert.match(`${failure.code} ${failure.message}`, /^files_left_behind .* Pods in iad/);
     await own.push("latest", makeImage({ label: '{ "keepsFiles": false }' }));
     assert.partialDeepStrictEqual(cluster.specs, [
       { deployment: (await own.live()).id, cluster: { place: "shop/production" } },
@@ -373,7 +373,7 @@ describe("a deployment of a named image", () => {
     const steps = [{ name: "image", status: "failed", note: "r.example answers 503." }];
     assert.equal(
       waitingReason({ ...(await own.world.views.deployment(patient)), steps }, 0),
-      "waits for its image: r.example answers 503",
+      "waiting for the image: r.example answers 503",
     );
     images.adopt = adopt;
     await own.world.advance("1m");

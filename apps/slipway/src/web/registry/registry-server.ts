@@ -82,15 +82,16 @@ export class RegistryServer {
     const method = request.method === "HEAD" ? "GET" : request.method;
     if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});
     const [, project = "", kind, item = ""] = PATH.exec(pathname.replaceAll(/%3a/gi, ":")) ?? [];
-    if (kind === undefined) throw new RegistryError(404, "UNSUPPORTED", `There is no ${pathname}.`);
+    if (kind === undefined)
+      throw new RegistryError(404, "UNSUPPORTED", `The registry does not support the path ${pathname}.`);
     // A HEAD response cannot carry a message. After a 404, the client starts its upload and gets the real error then.
     if (request.method === "HEAD" && !isInScope(scope, project))
-      throw new RegistryError(404, "NAME_UNKNOWN", `There is no ${project}.`);
+      throw new RegistryError(404, "NAME_UNKNOWN", `Repository ${project} does not exist.`);
     if (hostLabel(project) !== project)
       throw new RegistryError(
         request.method === "HEAD" ? 404 : 400,
         "NAME_INVALID",
-        `"${project}" is no name of a project: use "${hostLabel(project)}".`,
+        `"${project}" is not a valid project name. Use "${hostLabel(project)}".`,
       );
     requireInScope(scope, project);
     if (method !== "GET") requireContainers(this.#options.images);
@@ -99,7 +100,11 @@ export class RegistryServer {
       return item === "" && method === "POST" ? this.#begin(asked) : this.#goOn(asked);
     if (kind === "manifests" && method === "PUT") return this.#putManifest(asked);
     if (method !== "GET")
-      throw new RegistryError(405, "UNSUPPORTED", "Images are deleted with their deployments.");
+      throw new RegistryError(
+        405,
+        "UNSUPPORTED",
+        "The registry does not support this method. Images are deleted with their deployments.",
+      );
     if (kind === "tags") return this.#tags(asked);
     return kind === "blobs" ? this.#blob(asked) : this.#manifest(asked);
   }
@@ -153,24 +158,28 @@ export class RegistryServer {
     const { request, project, item, scope } = asked;
     const { imageStore, access } = this.#options.images;
     const bytes = await readDocument(request.body ?? []);
-    if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest may have up to 4 MB.");
+    if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest must not exceed 4 MB.");
     const manifest = parseManifest(bytes);
     if (manifest === undefined)
       throw new RegistryError(
         400,
         "MANIFEST_INVALID",
         jsonLimitFault(Buffer.from(bytes).toString()) ??
-          "This is no manifest or index of OCI, or of Docker since 1.10.",
+          "The body is not an OCI or Docker (1.10 or later) manifest or index.",
       );
     const isTag = TAG.test(item);
     if (!isTag && checkedDigest(item) !== manifest.digest)
-      throw new RegistryError(400, "DIGEST_INVALID", `What has arrived is ${manifest.digest}, not ${item}.`);
+      throw new RegistryError(
+        400,
+        "DIGEST_INVALID",
+        `Digest mismatch: expected ${item}, received ${manifest.digest}.`,
+      );
     const lacking = (await access.hiddenPart(scope, manifest)) ?? (await imageStore.lacking(manifest));
     if (lacking !== undefined)
       throw new RegistryError(
         400,
         "MANIFEST_BLOB_UNKNOWN",
-        `${lacking} is missing, or not what the manifest says: push again.`,
+        `${lacking} is missing or does not match the manifest. Push the image again.`,
       );
     await imageStore.putManifest(manifest);
     access.noteUpload(project, manifest.digest);
@@ -201,14 +210,14 @@ export class RegistryServer {
     const isHidden = TAG.test(item) ? isBeforePush(request) : !(await images.access.canRead(scope, item));
     const manifest = isHidden ? undefined : await images.manifestOf(project, item);
     if (manifest === undefined)
-      throw new RegistryError(404, "MANIFEST_UNKNOWN", `${project} has no ${item}.`);
+      throw new RegistryError(404, "MANIFEST_UNKNOWN", `Manifest ${item} does not exist in ${project}.`);
     const { bytes, digest, mediaType } = manifest;
     return send(200, bytes, { ...contentHeaders(digest, bytes.length), "Content-Type": mediaType });
   }
 
   async #blob({ request, item, scope }: Asked): Promise<Response> {
     const { imageStore, access } = this.#options.images;
-    const unknown = new RegistryError(404, "BLOB_UNKNOWN", `There is no ${item}.`);
+    const unknown = new RegistryError(404, "BLOB_UNKNOWN", `Blob ${item} does not exist.`);
     const size = (await access.canRead(scope, checkedDigest(item)))
       ? await imageStore.sizeOf(item)
       : undefined;
@@ -228,7 +237,8 @@ export class RegistryServer {
 
   async #tags({ project, query }: Asked): Promise<Response> {
     const all = [...(await this.#options.images.tagsOf(project)).keys()].toSorted();
-    if (all.length === 0) throw new RegistryError(404, "NAME_UNKNOWN", `No image was pushed to ${project}.`);
+    if (all.length === 0)
+      throw new RegistryError(404, "NAME_UNKNOWN", `No image has been pushed to ${project}.`);
     const rest = all.filter((tag) => tag > (query.get("last") ?? ""));
     const count = Number(/^\d+$/.exec(query.get("n") ?? "")?.[0] ?? rest.length);
     const tags = rest.slice(0, count);
@@ -240,7 +250,7 @@ export class RegistryServer {
     if (error instanceof RegistryError) return error;
     const message = reasonOf(error);
     if (error instanceof ApiError && error.status === 401) {
-      const way = `${message} A token is the password of docker login, with any name.`;
+      const way = `${message} Run docker login with any user name and a token as the password.`;
       return new RegistryError(401, "UNAUTHORIZED", way, { "WWW-Authenticate": 'Basic realm="Slipway"' });
     }
     if (error instanceof ApiError) return new RegistryError(error.status, "DENIED", message, error.headers);
@@ -250,9 +260,9 @@ export class RegistryServer {
     if (error instanceof RefusedError || error instanceof TerminalError)
       return new RegistryError(403, "DENIED", message);
     if (isDiskFull(error))
-      return new RegistryError(403, "DENIED", "The disk of Slipway's data directory is full.");
-    if (!request.signal.aborted) this.#options.onWarning(`A request to the registry failed: ${message}`);
-    return new RegistryError(500, "UNKNOWN", "Slipway could not do it. Its log says why.");
+      return new RegistryError(403, "DENIED", "The disk that holds Slipway's data directory is full.");
+    if (!request.signal.aborted) this.#options.onWarning(`A registry request failed: ${message}`);
+    return new RegistryError(500, "UNKNOWN", "Internal error. See the Slipway server log for details.");
   }
 }
 
@@ -267,7 +277,11 @@ function isBeforePush({ method, headers }: Request): boolean {
 
 function checkedDigest(text: string | null): string {
   if (text !== null && DIGEST.test(text)) return text;
-  throw new RegistryError(400, "DIGEST_INVALID", 'A digest is "sha256:" with 64 hexadecimal digits.');
+  throw new RegistryError(
+    400,
+    "DIGEST_INVALID",
+    'A digest must be "sha256:" followed by 64 hexadecimal digits.',
+  );
 }
 
 /** Parses the range with which a client resumes an interrupted pull. Other kinds of ranges get the whole blob. */
@@ -276,9 +290,14 @@ function rangeOf(header: string, size: number): Required<BlobRange> | undefined 
   if (from === undefined) return undefined;
   const range = { first: Number(from), last: Math.min(size - 1, to === "" ? size : Number(to)) };
   if (range.first <= range.last) return range;
-  throw new RegistryError(416, "SIZE_INVALID", `It has ${size} bytes.`, {
-    "Content-Range": `bytes */${size}`,
-  });
+  throw new RegistryError(
+    416,
+    "SIZE_INVALID",
+    `The requested range is invalid for a blob of ${size} bytes.`,
+    {
+      "Content-Range": `bytes */${size}`,
+    },
+  );
 }
 
 function contentHeaders(digest: string, bytes: number): Readonly<Record<string, string>> {

@@ -65,7 +65,7 @@ export async function command(data: TestData, ...words: readonly string[]): Prom
 
 export async function serve(data: TestData) {
   const slipway = data.start("serve");
-  const [, port] = await slipway.says(/visitors on port (\d+)/);
+  const [, port] = await slipway.says(/traffic on port (\d+)/);
   const visit = async (path = "/", host = "shop.localhost") => {
     const { status, body } = await fetchPage(Number(port), host, path);
     return status === 200 ? JSON.parse(body) : { status };

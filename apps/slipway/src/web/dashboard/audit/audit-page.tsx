@@ -14,9 +14,9 @@ export function AuditPage({ query: { before } }: { readonly query: Place["query"
   const { value: deeds, error } = useAnswer(`audit ${before}`, (api) => api.audit(page));
   const last = deeds?.at(-1);
   return (
-    <Page title="Who did what" heading="Who did what">
+    <Page title="Audit log" heading="Audit log">
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {deeds?.length === 0 && <p class="empty">Nobody has done anything yet.</p>}
+      {deeds?.length === 0 && <p class="empty">No audit log entries.</p>}
       <ol class="lines deeds">
         {deeds?.map(({ id, at, actor, action, target, detail }) => (
           <li key={id}>

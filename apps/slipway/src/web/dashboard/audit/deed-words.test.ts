@@ -8,8 +8,8 @@ it("formats audit entries, including unknown actions and details", () => {
   assert.equal(didWords("paint"), "paint");
   const rollback = { from: "shop-2", reason: "The prices were wrong" };
   const shown = (ms: number): string => `in ${ms} ms`;
-  assert.equal(detailWords(rollback, shown), "before: shop-2, The prices were wrong");
-  assert.equal(detailWords({ dueAt: 5, reason: null }, shown), "for good in 5 ms");
+  assert.equal(detailWords(rollback, shown), "previous: shop-2, The prices were wrong");
+  assert.equal(detailWords({ dueAt: 5, reason: null }, shown), "permanent deletion: in 5 ms");
   assert.equal(
     detailWords({ names: ["A", "B"], number: 2, other: { is: true } }, shown),
     'A B, #2, {"is":true}',

@@ -10,24 +10,24 @@ const DID: Readonly<Record<string, string>> = {
   stop: "stopped",
   wake: "started",
   run: "ran a command in",
-  unpin: "ended the hold of",
+  unpin: "lifted the rollback hold on",
   delete: "deleted",
   restore: "restored",
-  backup: "made a backup of",
+  backup: "created a backup of",
   postpone: "postponed the deletion of",
-  "variable set": "set variables of",
-  "variable remove": "removed variables of",
-  "domain add": "added a host name to",
-  "domain remove": "removed a host name of",
-  "token create": "made a token for",
-  "token remove": "revoked the token of",
+  "variable set": "set variables in",
+  "variable remove": "removed variables from",
+  "domain add": "added a domain to",
+  "domain remove": "removed a domain from",
+  "token create": "created a token for",
+  "token remove": "revoked the token for",
 };
 /** Formatters for details that need a label. */
 const DETAILS: Readonly<Record<string, (value: string, shownTime: (ms: number) => string) => string>> = {
   number: (number) => `#${number}`,
   trigger: (way) => `via ${way}`,
-  from: (before) => `before: ${before}`,
-  dueAt: (time, shownTime) => `for good ${shownTime(Number(time))}`,
+  from: (before) => `previous: ${before}`,
+  dueAt: (time, shownTime) => `permanent deletion: ${shownTime(Number(time))}`,
 };
 
 export function didWords(action: string): string {

@@ -21,7 +21,7 @@ export function DeleteProject({
   return (
     <section class="delete">
       <button class="final" disabled={isBusy(deed)} onClick={() => setIsAsked(true)}>
-        {isBusy(deed) ? `${deed?.words}…` : "Delete this project…"}
+        {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
       </button>
       {deed?.problem !== undefined && (
         <p class="problem" role="alert">
@@ -31,8 +31,8 @@ export function DeleteProject({
       {isAsked && (
         <Question
           title={`Delete ${name}?`}
-          yes="Delete it"
-          no="Keep it"
+          yes="Delete"
+          no="Cancel"
           isFinal
           isPossible={typed.trim() === name}
           takesReason
@@ -46,20 +46,19 @@ export function DeleteProject({
             setTyped("");
           }}
         >
-          <p>At once, visitors are told that these are gone:</p>
+          <p>These addresses go offline immediately:</p>
           <HostList hosts={hosts} />
           <p>
-            In three days its deployments
-            {previews > 0 && `, its ${previews === 1 ? "preview" : `${previews} previews`}`}, its variables,
-            its logs and the files that it has written are deleted for good. Until then, anybody here can take
-            it back.
+            In three days, the project's deployments
+            {previews > 0 && `, ${previews === 1 ? "preview" : `${previews} previews`}`}, variables, logs and
+            files are permanently deleted. You can restore the project until then.
           </p>
           <label class="why-field">
             Type{" "}
             <b>
               <Name>{name}</Name>
             </b>{" "}
-            to go on
+            to confirm
             <input
               autocomplete="off"
               autocapitalize="off"

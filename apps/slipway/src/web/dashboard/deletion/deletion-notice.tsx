@@ -20,7 +20,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
         <a href={linkTo(["projects", name])}>
           <Name>{name}</Name>
         </a>{" "}
-        is off the net, and will be deleted in <Since time={dueAt} />, <At time={dueAt} />.
+        is offline and will be permanently deleted in <Since time={dueAt} />, <At time={dueAt} />.
         <small>
           Deleted by <Name>{actor}</Name>
           {reason !== undefined && (
@@ -35,7 +35,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
         disabled={isRestoring}
         onClick={() => perform(`Restoring ${name}`, (api) => api.restoreProject(name))}
       >
-        {isRestoring ? "Restoring it…" : "Keep it"}
+        {isRestoring ? "Restoring…" : "Restore"}
       </button>
       {deed?.problem !== undefined && (
         <p class="problem" role="alert">

@@ -10,9 +10,9 @@ export function AgainstLive({ deployment }: { readonly deployment: DeploymentDet
   if (againstLive === undefined) return null;
   return (
     <>
-      <h2>Against what is live</h2>
+      <h2>Differences from the live version</h2>
       {againstLive.length === 0 ? (
-        <p class="lead">The same source, settings and variables.</p>
+        <p class="lead">The source, settings and variables are identical.</p>
       ) : (
         <ul class="lines">
           {againstLive.map((difference) => (
@@ -28,14 +28,14 @@ export function AgainstLive({ deployment }: { readonly deployment: DeploymentDet
 
 function Line({ difference }: { readonly difference: Difference }): JSX.Element {
   const { kind, name = "", change, before, after } = difference;
-  if (kind === "source") return <>Another source</>;
+  if (kind === "source") return <>Different source</>;
   return (
     <>
-      {kind === "variable" && "The variable "}
+      {kind === "variable" && "Variable "}
       <code>
         <Name>{name}</Name>
       </code>
-      {kind === "variable" && ` ${change === "changed" ? "has another value" : `is ${change}`}`}
+      {kind === "variable" && ` ${change === "changed" ? "has a different value" : `was ${change}`}`}
       {kind === "setting" && (
         <>
           : <Name>{before ?? "not set"}</Name> → <Name>{after ?? "not set"}</Name>

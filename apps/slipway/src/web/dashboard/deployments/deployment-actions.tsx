@@ -20,37 +20,39 @@ type Offer = {
 const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   cancel: {
     name: "Cancel",
-    does: () => "Cancels the request that is starting it. The live version does not change.",
-    words: "Cancelling it",
+    does: () => "Cancels the request that is starting this deployment. The live version does not change.",
+    words: "Cancelling the deployment",
   },
   promote: {
     name: "Promote…",
     does: ({ isLive, environment }) =>
       isLive
-        ? "Keeps it live, and lets newer deployments go live by themselves again."
-        : `Leads the visitors of ${environment} to it.`,
-    words: "Promoting it",
+        ? "Keeps this deployment live, and lets newer deployments go live automatically again."
+        : `Routes ${environment} traffic to this deployment.`,
+    words: "Promoting the deployment",
   },
   rollback: {
     name: "Roll back…",
-    does: ({ environment }) => `Leads the visitors of ${environment} back to an earlier version.`,
+    does: ({ environment }) => `Routes ${environment} traffic back to an earlier version.`,
     words: "Rolling back",
   },
   stop: {
     name: "Stop",
     does: ({ isLive }) =>
-      isLive ? "Ends its instances. Visitors are told so, until it is started again." : "Ends its instances.",
-    words: "Stopping it",
+      isLive
+        ? "Stops all instances. Requests receive an offline page until you start the deployment again."
+        : "Stops all instances.",
+    words: "Stopping the deployment",
   },
   wake: {
     name: "Start",
-    does: () => "Starts it again as it was built.",
-    words: "Starting it",
+    does: () => "Starts this deployment from its existing build.",
+    words: "Starting the deployment",
   },
   redeploy: {
-    name: "Deploy again",
-    does: () => "Builds the same source once more, with today's variables.",
-    words: "Deploying it again",
+    name: "Redeploy",
+    does: () => "Rebuilds the same source with the current variables.",
+    words: "Redeploying",
   },
 };
 

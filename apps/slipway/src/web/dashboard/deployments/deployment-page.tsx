@@ -31,7 +31,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
   );
   if (deployment === undefined) {
     return (
-      <Page title={id} heading={error === undefined ? <Name>{id}</Name> : "This deployment cannot be shown"}>
+      <Page title={id} heading={error === undefined ? <Name>{id}</Name> : "Could not load this deployment"}>
         <p class="lead">{error !== undefined && errorText(error)}</p>
       </Page>
     );
@@ -95,26 +95,26 @@ function Origin({ deployment }: { readonly deployment: DeploymentView }): JSX.El
         </dd>
       </div>
       <div>
-        <dt>From</dt>
+        <dt>Source</dt>
         <dd>
           <SourceText source={source} />
         </dd>
       </div>
       <div>
-        <dt>By</dt>
+        <dt>Created by</dt>
         <dd>
           <Name>{actor}</Name>, <At time={createdAt} />
         </dd>
       </div>
       <div>
-        <dt>{endedAt === undefined ? "For" : "Took"}</dt>
+        <dt>{endedAt === undefined ? "Elapsed" : "Duration"}</dt>
         <dd>
           <Took from={createdAt} to={endedAt} />
         </dd>
       </div>
       {status === "ready" && (
         <div>
-          <dt>This version alone</dt>
+          <dt>Deployment URL</dt>
           <dd>
             <HostLink host={host} />
           </dd>
@@ -129,7 +129,7 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
   if (failure === undefined) return null;
   const { meaning, message, hint, lines } = failure;
   return (
-    <section class="failure notice" aria-label="Why it ended">
+    <section class="failure notice" aria-label="Failure reason">
       <p>
         <b>{meaning}</b>
       </p>
@@ -141,7 +141,7 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
       <p class="hint">{hint}</p>
       {supersededBy !== undefined && (
         <p>
-          <a href={linkTo(["deployments", supersededBy])}>See the newer one</a>
+          <a href={linkTo(["deployments", supersededBy])}>View the newer deployment</a>
         </p>
       )}
       {lines.length > 0 && (
@@ -157,22 +157,22 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
   const forImage = waitForImage(deployment);
-  if (forImage !== undefined) return <p class="lead">It {forImage}. What is live stays live meanwhile.</p>;
+  if (forImage !== undefined)
+    return <p class="lead">The deployment is {forImage}. The live version is not affected.</p>;
   if (trouble !== undefined) {
     return (
-      <section class="notice" aria-label="Why it does not go on">
+      <section class="notice" aria-label="Internal error">
         <p>
-          <StateMark mark="retry" tone="retry" /> Slipway itself could not go on:{" "}
-          <Name>{trouble.message}</Name>
+          <StateMark mark="retry" tone="retry" /> Internal Slipway error: <Name>{trouble.message}</Name>
         </p>
         <p class="hint">
           {trouble.isPaused ? (
-            "It waits until somebody resumes its workflow in the engine."
+            "The deployment is paused until an operator resumes its workflow in the engine."
           ) : trouble.nextTryAt === undefined || trouble.nextTryAt <= Date.now() ? (
-            "It is being tried again."
+            "Retrying now."
           ) : (
             <>
-              It tries again in <Since time={trouble.nextTryAt} />.
+              Retrying in <Since time={trouble.nextTryAt} />.
             </>
           )}
         </p>
@@ -192,21 +192,21 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
     ...new Set(instances.filter((each) => each.status !== "healthy").map(({ region }) => region)),
   ];
   const words = {
-    awaiting_upload: "Its source is still on its way here. It may take an hour.",
+    awaiting_upload: "Waiting for the source upload, which times out after one hour.",
     queued:
       queuePlace === undefined || queuePlace <= 1
-        ? `It is the next to be built${behindText(deployment)}.`
-        : `Other builds come first: it has place ${queuePlace}${behindText(deployment)}.`,
+        ? `This deployment is next in the build queue${behindText(deployment)}.`
+        : `This deployment is at position ${queuePlace} in the build queue${behindText(deployment)}.`,
     building: steps.some(({ name }) => name === "end")
-      ? "It is built. The version before has ended for it, and its visitors wait."
+      ? "The build is complete and the previous version has stopped. Requests are held until this version is live."
       : steps.some(({ name }) => name === "long requests")
-        ? "It is built, and waits for the long requests, commands and workers of the version before. That serves everybody meanwhile."
-        : "It is being built. What is live stays live meanwhile.",
+        ? "The build is complete. Waiting for the previous version's long-running requests, commands and workers to finish. The previous version is still serving traffic."
+        : "The build is in progress. The live version is not affected.",
     deploying:
       unwell.length === 0
-        ? "Its instances start."
-        : `It waits until ${unwell.join(" and ")} ${unwell.length === 1 ? "answers" : "answer"}.`,
-    verifying: "It answers, and Slipway visits it before anybody else does.",
+        ? "Instances are starting."
+        : `Waiting for ${unwell.join(" and ")} to become healthy.`,
+    verifying: "The instances are healthy. Slipway is sending a test request before it switches traffic.",
   }[status as string];
   return <p class="lead">{words}</p>;
 }

@@ -10,7 +10,7 @@ import { DeploymentList } from "./deployment-list.tsx";
 const PAGE_LENGTH = 50;
 const FILTERS: ReadonlyArray<readonly [name: string, key: string, statuses: readonly DeploymentStatus[]]> = [
   ["All", "", []],
-  ["Under way", "open", UNDER_WAY],
+  ["In flight", "open", UNDER_WAY],
   ["Running", "ready", ["ready"]],
   ["Failed", "failed", ["failed"]],
 ];
@@ -62,7 +62,7 @@ export function DeploymentsPage({ query }: { readonly query: Place["query"] }): 
       </div>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {deployments !== undefined && <DeploymentList deployments={deployments} isOfMany />}
-      {deployments?.length === 0 && <p class="empty">There are none.</p>}
+      {deployments?.length === 0 && <p class="empty">No deployments.</p>}
       <p class="pages">
         {before !== undefined && (
           <a href={linkTo(["deployments"], { ...query, before: undefined })}>Newest</a>

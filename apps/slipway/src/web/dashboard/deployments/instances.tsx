@@ -8,11 +8,11 @@ import type { DeploymentDetail } from "../../../operations/views.ts";
 import { At, Since } from "../parts/times.tsx";
 
 const STATES: Readonly<Record<InstanceStatus, State>> = {
-  starting: { word: "Starts", mark: "run", tone: "run" },
+  starting: { word: "Starting", mark: "run", tone: "run" },
   healthy: { word: "Healthy", mark: "done", tone: "calm" },
   unready: { word: "Not ready", mark: "retry", tone: "retry" },
-  restarting: { word: "Starts again", mark: "retry", tone: "retry" },
-  stopping: { word: "Stops", mark: "pause", tone: "calm" },
+  restarting: { word: "Restarting", mark: "retry", tone: "retry" },
+  stopping: { word: "Stopping", mark: "pause", tone: "calm" },
 };
 
 export function Instances({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
@@ -45,10 +45,10 @@ function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
           {worker === undefined && index > 0 && ` ${index + 1}`}
         </b>
         <span class="note">
-          {worker === undefined ? word : `Worker, ${status === "healthy" ? "runs" : word.toLowerCase()}`}
+          {worker === undefined ? word : `Worker, ${status === "healthy" ? "running" : word.toLowerCase()}`}
           {startedAt !== undefined && (
             <>
-              , for <Since time={startedAt} />
+              , started <Since time={startedAt} /> ago
             </>
           )}
         </span>
@@ -61,10 +61,10 @@ function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
       {lastExit !== undefined && (
         <details open={status !== "healthy"}>
           <summary>
-            Ended <At time={lastExit.at} />: <Name>{lastExit.reason}</Name>
+            Exited <At time={lastExit.at} />: <Name>{lastExit.reason}</Name>
           </summary>
           {lastExit.lastLines.length > 0 && (
-            <pre tabIndex={0} aria-label={`Last lines of ${name}`} dir="ltr">
+            <pre tabIndex={0} aria-label={`Last log lines of ${name}`} dir="ltr">
               {lastExit.lastLines.join("\n")}
             </pre>
           )}

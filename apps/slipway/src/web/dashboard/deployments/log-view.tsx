@@ -79,7 +79,7 @@ export function LogView({ deployment, sources, source: given }: LogViewProps): J
             {shownLine(lines[index] ?? "") || " "}
           </div>
         ))}
-        {lines.length === 0 && problem === undefined && <p>Nothing has been written yet.</p>}
+        {lines.length === 0 && problem === undefined && <p>No log output yet.</p>}
       </div>
       <p class="problem" role="alert">
         {problem !== undefined && errorText(problem)}

@@ -11,13 +11,13 @@ const NAMES: Readonly<Record<string, string>> = {
   build: "Build",
   unpack: "Unpack",
   release: "Release command",
-  "long requests": "Long requests of the version before",
-  "slipway run": "Command beside the version before",
-  "end workers": "Workers of the version before end",
-  end: "Version before ends",
+  "long requests": "Drain long-running requests",
+  "slipway run": "Wait for running commands",
+  "end workers": "Stop previous workers",
+  end: "Stop previous version",
   start: "Start",
-  visit: "First visit",
-  switch: "Visitors are led to it",
+  visit: "Test request",
+  switch: "Switch traffic",
 };
 const MARKS: Readonly<Record<StepView["status"], Pick<State, "mark" | "tone">>> = {
   begun: { mark: "run", tone: "run" },
@@ -106,5 +106,5 @@ function Attempt({ name, step, isOver }: AttemptProps): JSX.Element {
 
 function shownName(name: string): string {
   const [, region] = /^healthy (.+)$/s.exec(name) ?? [];
-  return region === undefined ? (NAMES[name] ?? name) : `Healthy in ${region}`;
+  return region === undefined ? (NAMES[name] ?? name) : `Health check in ${region}`;
 }

@@ -42,10 +42,10 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
           />
         ))}
       </ul>
-      {domains?.length === 0 && <p class="empty">Only Slipway's own address leads here.</p>}
+      {domains?.length === 0 && <p class="empty">No custom domains.</p>}
       <form class="setting" onSubmit={add}>
         <label>
-          Host name of yours
+          Domain name
           <input
             name="host"
             required
@@ -57,24 +57,24 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
           />
         </label>
         <button class="main" disabled={isBusy(deed)}>
-          Add it
+          Add domain
         </button>
         <p class="soft">
-          Its DNS entry has to lead to this machine.
+          The domain's DNS record must point to this server.
           {domains?.some(({ certificate }) => certificate === undefined) === true &&
-            " Slipway serves no https: --tls-port starts that."}
+            " HTTPS is disabled. To enable it, start Slipway with --tls-port."}
         </p>
       </form>
       <Doing deed={deed} />
       {asked !== undefined && (
         <Question
           title={`Remove ${asked}?`}
-          yes="Remove it"
-          no="Keep it"
+          yes="Remove"
+          no="Cancel"
           onYes={() => perform(`Removing ${asked}`, (api) => api.removeDomain(place, asked))}
           onEnd={() => setAsked(undefined)}
         >
-          <p>Visitors who come by this name find nothing any more.</p>
+          <p>Requests to this domain will no longer reach the application.</p>
         </Question>
       )}
     </>
@@ -96,7 +96,7 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
       <HostLink host={host} />
       <span>{certificate !== undefined && <Certificate certificate={certificate} />}</span>
       <small>
-        since <At time={createdAt} />
+        added <At time={createdAt} />
       </small>
       <button disabled={isOff} aria-label={`Remove ${host}`} onClick={onRemove}>
         Remove…
@@ -108,9 +108,13 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
           </p>
           {certificate.retryAt !== undefined && (
             <p>
-              It is ordered again in <Since time={certificate.retryAt} />.{" "}
-              <button disabled={isOff} aria-label={`Order a certificate for ${host} now`} onClick={onOrder}>
-                Order it now
+              Retrying in <Since time={certificate.retryAt} />.{" "}
+              <button
+                disabled={isOff}
+                aria-label={`Retry now: order a certificate for ${host}`}
+                onClick={onOrder}
+              >
+                Retry now
               </button>
             </p>
           )}
@@ -125,18 +129,18 @@ function Certificate({ certificate }: { readonly certificate: CertificateState }
   if (issuer !== undefined && validUntil !== undefined) {
     return (
       <>
-        <StateMark {...(problem === undefined ? SAFE : EXPIRES)} /> Certificate of <Name>{issuer}</Name> until{" "}
-        <At time={validUntil} />
+        <StateMark {...(problem === undefined ? SAFE : EXPIRES)} /> Certificate issued by{" "}
+        <Name>{issuer}</Name>, valid until <At time={validUntil} />
       </>
     );
   }
   return problem === undefined ? (
     <>
-      <StateMark mark="run" tone="run" /> Its certificate is being ordered
+      <StateMark mark="run" tone="run" /> Ordering a certificate
     </>
   ) : (
     <>
-      <StateMark mark="fail" tone="stop" /> No certificate: https does not work
+      <StateMark mark="fail" tone="stop" /> No certificate: HTTPS is unavailable
     </>
   );
 }

@@ -23,7 +23,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
     if (latest === undefined) return;
     let made: string | undefined;
     perform(
-      "Deploying it again",
+      "Redeploying",
       async (api) => {
         made = (await api.redeploy(latest.id)).id;
       },
@@ -38,14 +38,16 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
           <button
             class="main"
             disabled={isOff}
-            onClick={() => perform("Starting it", (api) => api.wake({ project, environment: name }))}
+            onClick={() =>
+              perform("Starting the environment", (api) => api.wake({ project, environment: name }))
+            }
           >
             Start
           </button>
         )}
         {latest !== undefined && latest.status !== "awaiting_upload" && (
           <button disabled={isOff} onClick={redeploy}>
-            Deploy again
+            Redeploy
           </button>
         )}
         {earlier.length > 0 && (
@@ -64,14 +66,14 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       {asked === "stop" && (
         <Question
           title={`Stop ${project}${name === PRODUCTION ? "" : ` ${name}`}?`}
-          yes="Stop it"
-          no="Let it run"
-          onYes={() => perform("Stopping it", (api) => api.stop({ project, environment: name }))}
+          yes="Stop"
+          no="Cancel"
+          onYes={() => perform("Stopping the environment", (api) => api.stop({ project, environment: name }))}
           onEnd={end}
         >
           <p>
-            Its last requests end in peace. Then visitors are told that it is stopped, until somebody starts
-            it again.
+            In-flight requests get time to finish. New requests receive an offline page until you start the
+            environment again.
           </p>
         </Question>
       )}

@@ -23,7 +23,7 @@ const TABS: ReadonlyArray<readonly [name: string, key: string]> = [
   ["Deployments", ""],
   ["Variables", "variables"],
   ["Domains", "domains"],
-  ["Switches", "switches"],
+  ["History", "switches"],
 ];
 
 type EnvironmentPageProps = {
@@ -42,16 +42,12 @@ export function EnvironmentPage({ project, environment, tab = "" }: EnvironmentP
       <Page
         title={project}
         heading={
-          isMissing ? (
-            `There is no ${found === undefined ? "project" : "environment"} of this name`
-          ) : (
-            <Name>{project}</Name>
-          )
+          isMissing ? `${found === undefined ? "Project" : "Environment"} not found` : <Name>{project}</Name>
         }
       >
         <p class="lead">
           {error !== undefined && errorText(error)}
-          {isMissing && <a href={linkTo(["projects"])}>See all projects</a>}
+          {isMissing && <a href={linkTo(["projects"])}>View all projects</a>}
         </p>
       </Page>
     );
@@ -103,16 +99,15 @@ function Trouble({ environment }: { readonly environment: EnvironmentView }): JS
   if (awaited !== undefined) {
     return (
       <p>
-        <a href={linkTo(["deployments", awaited])}>See what they wait for</a>, and cancel it there if that
-        takes too long.
+        Requests are waiting for <a href={linkTo(["deployments", awaited])}>the next deployment</a>. If it
+        takes too long, you can cancel it from its page.
       </p>
     );
   }
   if (live === undefined || isStopped || instances.trouble === undefined) return null;
   return (
     <p>
-      The reason: <Name>{instances.trouble.reason}</Name>.{" "}
-      <a href={linkTo(["deployments", live])}>See its log</a>
+      Reason: <Name>{instances.trouble.reason}</Name>. <a href={linkTo(["deployments", live])}>View logs</a>
     </p>
   );
 }
@@ -162,7 +157,7 @@ function Newest({
   return (
     <>
       {deployments !== undefined && <DeploymentList deployments={deployments} />}
-      {deployments?.length === 0 && <p class="empty">Nothing has been deployed here.</p>}
+      {deployments?.length === 0 && <p class="empty">No deployments yet.</p>}
     </>
   );
 }

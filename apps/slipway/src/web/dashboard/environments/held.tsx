@@ -16,19 +16,20 @@ export function Held({ project, environment: { name, held } }: HeldProps): JSX.E
   return (
     <section class="notice" aria-label="Rolled back">
       <p>
-        <StateMark mark="pause" tone="retry" /> <Name>{actor}</Name> rolled back, <At time={at} />
+        <StateMark mark="pause" tone="retry" /> Rolled back by <Name>{actor}</Name>, <At time={at} />
         {reason !== undefined && (
           <>
             : <Name>{reason}</Name>
           </>
         )}
-        . Deployments up to #{upTo} do not go live by themselves any more. A newer one does, as always.
+        . Deployments up to #{upTo} are on hold and will not go live automatically. Newer deployments are not
+        affected.
       </p>
       <button
         disabled={isBusy(deed)}
-        onClick={() => perform("Ending that", (api) => api.unpin({ project, environment: name }))}
+        onClick={() => perform("Lifting the hold", (api) => api.unpin({ project, environment: name }))}
       >
-        Let them go live again
+        Lift hold
       </button>
     </section>
   );

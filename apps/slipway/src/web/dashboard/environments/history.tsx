@@ -17,7 +17,7 @@ export function History({
     api.history({ project, environment }),
   );
   if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
-  if (history?.length === 0) return <p class="empty">Nothing has been live here.</p>;
+  if (history?.length === 0) return <p class="empty">No deployment has gone live yet.</p>;
   return (
     <ol class="lines">
       {history?.map(({ id, kind, fromId, toId, actor, reason, at }) => (
@@ -35,7 +35,7 @@ export function History({
           <span class="more">
             {fromId !== null && fromId !== toId && (
               <>
-                Before: <Name>{fromId}</Name>.{" "}
+                Previous: <Name>{fromId}</Name>.{" "}
               </>
             )}
             {reason !== null && <Name>{reason}</Name>}

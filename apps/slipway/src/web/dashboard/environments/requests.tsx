@@ -30,7 +30,7 @@ function Request({ request }: { readonly request: RequestView }): JSX.Element {
       </p>
       <button
         disabled={isBusy(deed)}
-        onClick={() => perform("Cancelling it", (api) => api.cancel(deployment))}
+        onClick={() => perform("Cancelling the request", (api) => api.cancel(deployment))}
       >
         Cancel request
       </button>

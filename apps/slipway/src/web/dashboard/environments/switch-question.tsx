@@ -31,9 +31,7 @@ export function SwitchQuestion({ project, environment, to, onEnd }: SwitchQuesti
   const answer = (reason: string | undefined): void => {
     if (target === undefined) return;
     if (to !== undefined)
-      perform(`Leading visitors to #${to.number}`, (api) =>
-        api.promote(to.id, reason === undefined ? {} : { reason }),
-      );
+      perform(`Promoting #${to.number}`, (api) => api.promote(to.id, reason === undefined ? {} : { reason }));
     else {
       perform(`Rolling back to #${target.number}`, (api) =>
         api.rollBack(
@@ -49,9 +47,9 @@ export function SwitchQuestion({ project, environment, to, onEnd }: SwitchQuesti
   };
   return (
     <Question
-      title={target === undefined ? "Roll back?" : `Lead visitors to #${target.number}?`}
+      title={target === undefined ? "Roll back?" : `Switch traffic to #${target.number}?`}
       yes={to === undefined ? "Roll back" : "Promote"}
-      no="Leave it"
+      no="Cancel"
       isPossible={target !== undefined}
       takesReason
       onYes={answer}
@@ -60,14 +58,16 @@ export function SwitchQuestion({ project, environment, to, onEnd }: SwitchQuesti
       {to === undefined && earlier.length > 1 && (
         <VersionChoice versions={earlier} chosen={target} onChoice={setChosen} />
       )}
-      <p>These lead to {target === undefined ? "it" : `#${target.number}`} from then on:</p>
+      <p>
+        These addresses will route to {target === undefined ? "the selected version" : `#${target.number}`}:
+      </p>
       <HostList hosts={place?.hosts ?? []} />
       <p>
         {live !== undefined &&
-          `Now they lead to #${live.number}, which goes on until its last requests have ended. `}
+          `They currently route to #${live.number}, which keeps running until its in-flight requests finish. `}
         {target?.status === "stopped" &&
-          `#${target.number} is stopped, and starts first. Until it answers, visitors stay where they are, or wait if it keeps files. `}
-        {to === undefined && "What is being deployed at this moment will not go live by itself."}
+          `#${target.number} is stopped and will be started first. Until it is healthy, traffic stays on the current version. If the application has persistent files, requests are held instead. `}
+        {to === undefined && "In-flight deployments will not go live automatically."}
       </p>
     </Question>
   );
@@ -86,7 +86,7 @@ function VersionChoice({ versions, chosen, onChoice }: VersionChoiceProps): JSX.
       <select value={chosen?.id} onChange={({ currentTarget }) => onChoice(currentTarget.value)}>
         {versions.map(({ id, number, liveAt }) => (
           <option key={id} value={id}>
-            #{number}, which went live {shownMoment(liveAt ?? 0, Date.now())}
+            #{number} (went live {shownMoment(liveAt ?? 0, Date.now())})
           </option>
         ))}
       </select>

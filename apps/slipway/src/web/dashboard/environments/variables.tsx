@@ -18,10 +18,10 @@ export function Variables({ project, environment }: PlaceProps): JSX.Element {
   return (
     <>
       <p class="lead">
-        {isForPreviews && "Every preview gets these, unless it has its own. "}
-        The next deployment gets them as they are then. What runs keeps those that it has.{" "}
+        {isForPreviews && "Every preview inherits these variables unless it overrides them. "}Changes apply to
+        the next deployment. Running deployments keep their current values.{" "}
         <button onClick={() => setForPreviews(!isForPreviews)}>
-          Show those of {isForPreviews ? environment : "all previews"}
+          Show variables for {isForPreviews ? environment : "all previews"}
         </button>
       </p>
       <Editor key={shown} project={project} environment={shown} />
@@ -47,7 +47,7 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
     const value = typeof given === "string" ? given : "";
     const isSecret = fields.has("secret");
     setNote("");
-    perform(name === "" ? "Setting them" : `Setting ${name}`, (api) =>
+    perform(name === "" ? "Importing variables" : `Setting ${name}`, (api) =>
       sendFrom(
         form,
         name === ""
@@ -71,7 +71,7 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
           />
         ))}
       </ul>
-      {variables?.length === 0 && <p class="empty">There are none.</p>}
+      {variables?.length === 0 && <p class="empty">No variables.</p>}
       <form class="setting" onSubmit={set}>
         <label>
           Name
@@ -82,12 +82,12 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
           <textarea name="value" rows={2} autocomplete="off" spellcheck={false} dir="ltr" />
         </label>
         <label class="choice">
-          <input type="checkbox" name="secret" defaultChecked /> Secret: nobody can read it here again
+          <input type="checkbox" name="secret" defaultChecked /> Secret (hidden after saving)
         </label>
         <button class="main" disabled={isBusy(deed)}>
-          Set it
+          Save
         </button>
-        <p class="soft">Without a name, the value can be a whole .env file.</p>
+        <p class="soft">To import a .env file, leave the name empty and paste the file as the value.</p>
       </form>
       <Doing deed={deed} />
       {note !== "" && <p class="soft">{note}</p>}

@@ -38,8 +38,8 @@ export function Dashboard(): JSX.Element {
       setIsRefused(false);
     };
     return (
-      <SignIn heading="Slipway asks for a token" label="Token" check={checkToken} onToken={enter}>
-        Whoever runs Slipway can make one.
+      <SignIn heading="Sign in to Slipway" label="Token" check={checkToken} onToken={enter}>
+        Ask your Slipway administrator for a token.
       </SignIn>
     );
   }
@@ -98,10 +98,10 @@ function Connection(): JSX.Element {
           <StateMark mark="off" tone="stop" />
           <span>
             {live.outage === undefined
-              ? `No connection to Slipway since ${shownMoment(live.lostAt, Date.now())}. What you see is from then. Your applications may well run: visitors do not need Slipway.`
-              : `${live.outage} What you see may be old. Visitors are served, and deployments go on when it is back.`}
+              ? `Slipway has been unreachable since ${shownMoment(live.lostAt, Date.now())}. This page may be out of date. Your applications may still be serving traffic.`
+              : `${live.outage} This page may be out of date. Applications are still serving traffic, and deployments resume when the database is available.`}
           </span>
-          <button onClick={live.tryNow}>Try now</button>
+          <button onClick={live.tryNow}>Retry now</button>
         </p>
       )}
     </div>
@@ -113,9 +113,9 @@ function Shown({ place: { path, query } }: { readonly place: Place }): JSX.Eleme
   const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
   if (shown !== undefined) return shown;
   return (
-    <Sheet title="Not found · Slipway" heading="There is no such page">
+    <Sheet title="Not found · Slipway" heading="Page not found">
       <p class="lead">
-        The address may be cut off. <a href={linkTo([])}>See your projects</a>
+        Check that the URL is complete. <a href={linkTo([])}>View your projects</a>
       </p>
     </Sheet>
   );

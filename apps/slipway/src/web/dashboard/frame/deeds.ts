@@ -28,7 +28,7 @@ export class Deeds {
       this.#set(target, undefined);
       return true;
     } catch (problem) {
-      this.#set(target, { words, problem: problem ?? "It failed without a reason." });
+      this.#set(target, { words, problem: problem ?? "Unknown error." });
       return false;
     }
   }

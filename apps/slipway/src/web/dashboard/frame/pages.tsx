@@ -45,7 +45,7 @@ export const PAGES: readonly PageInfo[] = [
     show: ({ length }) => (length === 0 ? <MachinePage /> : undefined),
   },
   {
-    name: "Who did what",
+    name: "Audit log",
     section: "audit",
     show: ({ length }, query) => (length === 0 ? <AuditPage query={query} /> : undefined),
   },

@@ -24,10 +24,10 @@ export function MachinePage(): JSX.Element {
     <Page title="Machine" heading={headingOf(machine)}>
       <dl class="room">
         <Room name="Instances" used={instances.wanted} size={instances.max}>
-          {shownCount(instances.wanted)} of {shownCount(instances.max)} that may run
+          {shownCount(instances.wanted)} of {shownCount(instances.max)} in use
         </Room>
-        <Room name="Disk of the data directory" used={disk.size - disk.free} size={disk.size}>
-          {shownSize(disk.free)} of {shownSize(disk.size)} are free
+        <Room name="Disk (data directory)" used={disk.size - disk.free} size={disk.size}>
+          {shownSize(disk.free)} of {shownSize(disk.size)} free
         </Room>
       </dl>
       <h2>Regions</h2>
@@ -49,9 +49,9 @@ export function MachinePage(): JSX.Element {
 }
 
 function healthText(all: number, healthy: number): string {
-  if (all === 0) return "Nothing runs there";
-  if (healthy < all) return `${healthy} of ${all} instances are healthy`;
-  return all === 1 ? "Its instance is healthy" : `${all} instances, all healthy`;
+  if (all === 0) return "No instances";
+  if (healthy < all) return `${healthy} of ${all} ${all === 1 ? "instance" : "instances"} healthy`;
+  return all === 1 ? "1 instance, healthy" : `${all} instances, all healthy`;
 }
 
 const FINE = { mark: "done", tone: "calm" } as const;
@@ -77,9 +77,9 @@ function Room({ name, used, size, children }: RoomProps): JSX.Element {
 }
 
 function headingOf({ instances, disk }: MachineView): string {
-  if (disk.free < (1 - HIGH) * disk.size) return "The disk of this machine is nearly full";
-  if (instances.wanted >= instances.max) return "No more instances may run on this machine";
-  return "This machine has room for more";
+  if (disk.free < (1 - HIGH) * disk.size) return "This machine's disk is almost full";
+  if (instances.wanted >= instances.max) return "This machine has reached its instance limit";
+  return "This machine has capacity available";
 }
 
 function shownSize(bytes: number): string {

@@ -8,25 +8,25 @@ import type { EnvironmentView } from "../../../operations/views.ts";
 type Life = State & { readonly words: string };
 
 const NEVER: Life = {
-  word: "Nothing is live yet",
-  words: "has never been live",
+  word: "No live deployment",
+  words: "has no live deployment",
   mark: "wait",
   tone: "calm",
 };
-const STOPPED: Life = { word: "Stopped by somebody", words: "is stopped", mark: "pause", tone: "calm" };
+const STOPPED: Life = { word: "Stopped", words: "is stopped", mark: "pause", tone: "calm" };
 const AWAITED: Life = {
-  word: "Visitors wait for the next version",
-  words: "is being replaced, and its visitors wait",
+  word: "Requests are waiting for the next version",
+  words: "is being replaced, and requests are waiting",
   mark: "pause",
   tone: "retry",
 };
 const ASLEEP: Life = {
-  word: "Sleeps",
-  words: "sleeps until somebody visits it",
+  word: "Sleeping",
+  words: "is sleeping until the next request",
   mark: "pause",
   tone: "calm",
 };
-export const DELETED: Life = { word: "Off the net", words: "is off the net", mark: "off", tone: "stop" };
+export const DELETED: Life = { word: "Offline", words: "is offline", mark: "off", tone: "stop" };
 export const LIVE: Life = { word: "Live", words: "is live", mark: "done", tone: "run" };
 
 export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView): Life {
@@ -36,6 +36,6 @@ export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView)
   if (awaited !== undefined) return AWAITED;
   if (all === 0) return ASLEEP;
   if (trouble === undefined && healthy > 0) return LIVE;
-  const words = trouble === undefined ? "does not answer" : troubleWords(trouble);
+  const words = trouble === undefined ? "is not responding" : troubleWords(trouble);
   return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail", tone: "stop" };
 }

@@ -32,11 +32,11 @@ const well: EnvironmentView = {
 it("only unhealthy, failed or held environments need attention", () => {
   assert.equal(needOf(well), undefined);
   assert.equal(needOf({ ...well, isStopped: true, instances: { all: 0, healthy: 0 } }), undefined);
-  assert.match(needOf({ ...well, instances: { all: 2, healthy: 0 } })?.word ?? "", /None/);
-  assert.match(needOf({ ...well, instances: { all: 2, healthy: 1 } })?.word ?? "", /1 of its 2/);
+  assert.match(needOf({ ...well, instances: { all: 2, healthy: 0 } })?.word ?? "", /No instance/);
+  assert.match(needOf({ ...well, instances: { all: 2, healthy: 1 } })?.word ?? "", /1 of 2/);
   const trouble = { kind: "end", reason: "exit code 1" } as const;
   const crashing = { ...well, instances: { all: 1, healthy: 1, trouble } };
-  assert.equal(needOf(crashing)?.word, "It ends again and again: exit code 1.");
+  assert.equal(needOf(crashing)?.word, "The application keeps crashing: exit code 1.");
   const failure = {
     code: "build_command_failed",
     message: "",
@@ -44,6 +44,6 @@ it("only unhealthy, failed or held environments need attention", () => {
     ...FAILURES.build_command_failed,
   } as const;
   const failed = { ...latest, status: "failed", isLive: false, failure } as const;
-  assert.match(needOf({ ...well, latest: failed })?.word ?? "", /own build failed/);
+  assert.match(needOf({ ...well, latest: failed })?.word ?? "", /application's build failed/);
   assert.match(needOf({ ...well, held: { upTo: 2, actor: "ada", at: 0 } })?.word ?? "", /rolled back/);
 });

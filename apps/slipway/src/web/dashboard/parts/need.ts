@@ -9,14 +9,16 @@ export function needOf(environment: EnvironmentView): State | undefined {
   const { live, latest, instances, isStopped, held } = environment;
   const { all, healthy, trouble } = instances;
   const shouldRun = live !== undefined && !isStopped;
-  if (shouldRun && trouble !== undefined) return bad(`It ${troubleWords(trouble)}: ${trouble.reason}.`);
-  if (shouldRun && all > 0 && healthy === 0) return bad("None of its instances answers.");
+  if (shouldRun && trouble !== undefined)
+    return bad(`The application ${troubleWords(trouble)}: ${trouble.reason}.`);
+  if (shouldRun && all > 0 && healthy === 0) return bad("No instance is responding.");
   if (latest?.status === "failed")
-    return bad(`Its newest deployment failed: ${latest.failure?.meaning ?? ""}`);
+    return bad(`The latest deployment failed: ${latest.failure?.meaning ?? ""}`);
   if (shouldRun && healthy < all && latest !== undefined && !isUnderWay(latest))
-    return bad(`${all - healthy} of its ${all} instances ${all - healthy === 1 ? "does" : "do"} not answer.`);
+    return bad(`${all - healthy} of ${all} instances ${all - healthy === 1 ? "is" : "are"} not responding.`);
   if (held === undefined) return undefined;
-  const word = "It was rolled back: what was deployed before that does not go live by itself.";
+  const word =
+    "The environment was rolled back. Deployments created before the rollback will not go live automatically.";
   return { word, mark: "pause", tone: "retry" };
 }
 

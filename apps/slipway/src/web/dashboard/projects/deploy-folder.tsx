@@ -21,7 +21,7 @@ export function DeployFolder(): JSX.Element {
   };
   return (
     <form class="deploy-folder" onSubmit={deploy}>
-      <label for="directory">Deploy a folder of the machine that Slipway runs on</label>
+      <label for="directory">Deploy a directory on the Slipway server</label>
       <input
         id="directory"
         name="directory"

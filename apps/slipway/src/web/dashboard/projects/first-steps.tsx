@@ -9,14 +9,14 @@ export function FirstSteps(): JSX.Element {
   const { value: machine } = useAnswer("machine", (api) => api.machine());
   return (
     <Page title="Projects" heading="Deploy your first application">
-      <p class="lead">In another terminal, in the folder in which you started Slipway:</p>
+      <p class="lead">Open another terminal in the directory where you started Slipway, and run:</p>
       <pre tabIndex={0} aria-label="Command" dir="ltr">
         {machine?.program ?? "slipway"} deploy path/to/your/application
       </pre>
       <p class="lead">
-        Slipway finds out by itself how Node, Python, Go and plain sites are built. The application has to
-        listen on the port in the environment variable <code>PORT</code>. It appears here as soon as it is on
-        its way.
+        Slipway automatically detects how to build Node, Python and Go applications and static sites. The
+        application must listen on the port in the <code>PORT</code> environment variable. It appears here as
+        soon as the deployment starts.
       </p>
       <DeployFolder />
     </Page>

@@ -19,10 +19,7 @@ export function ProjectsPage(): JSX.Element {
   const { value: projects, error } = useAnswer("projects", (api) => api.projects());
   if (projects === undefined) {
     return (
-      <Page
-        title="Projects"
-        heading={error === undefined ? "Your projects" : "Your projects cannot be shown"}
-      >
+      <Page title="Projects" heading={error === undefined ? "Your projects" : "Could not load your projects"}>
         <p class="lead">{error !== undefined && errorText(error)}</p>
       </Page>
     );
@@ -33,12 +30,12 @@ export function ProjectsPage(): JSX.Element {
   const needy = kept.filter((project) => needsSomebody(project));
   return (
     <Page title="Projects" heading={headingOf(needy.length, kept)}>
-      <List title="Needs you" projects={needy} />
+      <List title="Needs attention" projects={needy} />
       <List
-        title={needy.length === 0 ? undefined : "The others"}
+        title={needy.length === 0 ? undefined : "Other projects"}
         projects={kept.filter((project) => !needy.includes(project))}
       />
-      {deleted.length > 0 && <h2>To be deleted</h2>}
+      {deleted.length > 0 && <h2>Scheduled for deletion</h2>}
       {deleted.map((project) => (
         <DeletionNotice key={project.id} project={project} />
       ))}
@@ -49,15 +46,15 @@ export function ProjectsPage(): JSX.Element {
 
 function headingOf(needy: number, projects: readonly ProjectView[]): string {
   const all = projects.length;
-  if (all === 0) return "All projects are to be deleted";
-  if (needy > 0) return needy === 1 ? "1 project needs you" : `${needy} projects need you`;
+  if (all === 0) return "All projects are scheduled for deletion";
+  if (needy > 0) return needy === 1 ? "1 project needs attention" : `${needy} projects need attention`;
   const running = projects.filter(({ environments }) =>
     environments.some(({ live, isStopped }) => live !== undefined && !isStopped),
   ).length;
-  if (running === all) return all === 1 ? "Your project runs well" : `Your ${all} projects run well`;
+  if (running === all) return all === 1 ? "Your project is healthy" : `All ${all} projects are healthy`;
   return running === 0
-    ? "Nothing runs"
-    : `${running} of your ${all} projects ${running === 1 ? "runs" : "run"} well`;
+    ? "No projects are running"
+    : `${running} of ${all} projects ${running === 1 ? "is" : "are"} running`;
 }
 
 function needsSomebody({ environments }: ProjectView): boolean {
@@ -96,7 +93,7 @@ function Row({ project: { name, environments } }: { readonly project: ProjectVie
           <HostLink host={production.hosts[1] ?? production.hosts[0]} />
         )}
       </div>
-      {production === undefined ? <p>no production yet</p> : <Life environment={production} />}
+      {production === undefined ? <p>No production environment</p> : <Life environment={production} />}
       {production?.latest !== undefined && <Latest deployment={production.latest} />}
       {need !== undefined && (
         <p class="need">

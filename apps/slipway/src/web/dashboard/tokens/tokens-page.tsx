@@ -12,9 +12,9 @@ import { sendFrom } from "../parts/send-from.ts";
 import { At } from "../parts/times.tsx";
 
 const ALLOWS: Readonly<Record<Role, string>> = {
-  read: "see everything",
+  read: "view only",
   deploy: "deploy, switch versions, set variables",
-  admin: "everything, also delete projects",
+  admin: "full access, including deleting projects",
 };
 
 export function TokensPage(): JSX.Element {
@@ -34,7 +34,7 @@ export function TokensPage(): JSX.Element {
     const listed = fieldOf(event, "projects");
     // Only an empty field means "all projects". The server rejects a list without names.
     const limit = listed === "" ? {} : { projects: listed.match(/[^\s,]+/g) ?? [] };
-    perform(`Making a token for ${name}`, async (api) =>
+    perform(`Creating a token for ${name}`, async (api) =>
       setMade(await sendFrom(form, api.createToken({ name, role, ...limit }))),
     );
   };
@@ -48,8 +48,8 @@ export function TokensPage(): JSX.Element {
   return (
     <Page title="Tokens" heading="Tokens">
       <p class="lead">
-        People and programs on other machines need one: to sign in here, for the commands and the API, and as
-        the password of <code>git push</code>.
+        Users and programs on other machines need a token to sign in to the dashboard, use the CLI and the
+        API, and authenticate <code>git push</code>.
       </p>
       {made !== undefined && <Made token={made} onEnd={() => setMade(undefined)} />}
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
@@ -58,19 +58,19 @@ export function TokensPage(): JSX.Element {
           <Row key={token.id} token={token} isOff={isBusy(deed)} onRevoke={() => setAsked(token)} />
         ))}
       </ul>
-      {tokens?.length === 0 && <p class="empty">There are none.</p>}
+      {tokens?.length === 0 && <p class="empty">No tokens.</p>}
       {tokens !== undefined && <NewTokenForm isOff={isBusy(deed)} onSubmit={create} />}
       <Doing deed={deed} />
       {asked !== undefined && (
         <Question
-          title={`Revoke the token of ${asked.name}?`}
-          yes="Revoke it"
-          no="Keep it"
+          title={`Revoke the token for ${asked.name}?`}
+          yes="Revoke token"
+          no="Cancel"
           isFinal
           onYes={() => remove(asked)}
           onEnd={() => setAsked(undefined)}
         >
-          <p>Whoever uses it is refused from then on. What was done with it stays.</p>
+          <p>Requests that use this token will be rejected. Changes already made with it are not affected.</p>
         </Question>
       )}
     </Page>
@@ -115,11 +115,11 @@ function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
   return (
     <form class="setting" onSubmit={onSubmit}>
       <label>
-        Who or what it is for
+        Name
         <input name="name" required placeholder="ci" autocomplete="off" spellcheck={false} />
       </label>
       <label>
-        It may
+        Role
         <select name="role">
           {ROLES.map((role) => (
             <option key={role} value={role} selected={role === "deploy"}>
@@ -133,7 +133,7 @@ function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
         <input name="projects" placeholder="shop, blog (empty: all)" autocomplete="off" spellcheck={false} />
       </label>
       <button class="main" disabled={isOff}>
-        Make it
+        Create token
       </button>
     </form>
   );
@@ -143,20 +143,20 @@ type MadeProps = { readonly token: NewToken; readonly onEnd: () => void };
 
 function Made({ token: { name, token }, onEnd }: MadeProps): JSX.Element {
   return (
-    <section class="notice" aria-label={`Token of ${name}`}>
+    <section class="notice" aria-label={`Token for ${name}`}>
       <p role="status">
-        The token of{" "}
+        Created a token for{" "}
         <b>
           <Name>{name}</Name>
         </b>
-        . Keep it: it is not shown again.
+        . Copy it now. It will not be shown again.
       </p>
       <pre tabIndex={0} aria-label="Token" dir="ltr">
         {token}
       </pre>
       <div class="actions">
         <CopyButton text={token} />
-        <button onClick={onEnd}>I have it</button>
+        <button onClick={onEnd}>Done</button>
       </div>
     </section>
   );
