@@ -2,8 +2,8 @@
 
 import { enableCompileCache } from "node:module";
 
-// The launcher (tools/launcher.mjs) stands in for this process, so `kill -9` of the launcher must crash Slipway too. The
-// applications keep running, and the data directory is free for the next start.
+// Users see the launcher (tools/launcher.mjs) as the Slipway process, so `kill -9` on the launcher must kill this process
+// too. The applications keep running. The data directory is released for the next start.
 if (process.send !== undefined) {
   const crash = (): void => void process.kill(process.pid, "SIGKILL");
   if (!process.connected) crash();
@@ -13,8 +13,8 @@ if (process.send !== undefined) {
 // Hide secrets, because every user of this machine can read a process's command line. The launcher applies the same rule.
 if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0"))) process.title = "slipway";
 
-// `npm start` has already enabled the cache. This call is for programs that run this file directly, and must precede the
-// imports below.
+// Enable the compile cache before the imports below. This matters only when the file is run directly, because `npm start`
+// has already enabled the cache.
 enableCompileCache();
 const { callerOf } = await import("./cli/caller.ts");
 const { runCommandLine } = await import("./cli/program.ts");

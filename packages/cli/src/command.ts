@@ -13,7 +13,7 @@ export type OptionSpec =
       readonly value: string;
       /** True if the option can be repeated. */
       readonly multiple?: boolean;
-      /** A second name for the option. It does not apply to a command that has another option with that name. */
+      /** An alternative name for the option. The alias is ignored if the command has another option with that name. */
       readonly alias?: string;
     };
 
@@ -49,7 +49,7 @@ export type Context<Specs extends OptionSpecs = OptionSpecs> = {
   readonly args: readonly string[];
   readonly out: Output;
   readonly environment: Environment;
-  /** Prints the help of the command with these names, or of all commands. */
+  /** Prints the help for the named command, or for all commands. */
   readonly help: (names: readonly string[]) => Promise<void>;
 };
 

@@ -1,4 +1,4 @@
-/** The parts of its process that a command may use. Tests replace them. */
+/** Defines the process resources that a command may use, so that tests can replace them. */
 import { cwd } from "node:process";
 
 export type OutputStream = {

@@ -31,8 +31,8 @@ export type Failure = {
 };
 
 /**
- * Converts an error to a `Failure` and redacts its addresses. Many messages repeat an argument, which may be a URL with a
- * password.
+ * Converts an error to a `Failure` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
+ * contains a password.
  */
 export function failureOf(error: unknown): Failure {
   const failure = ofAnything(error);
@@ -137,7 +137,7 @@ function shownCause(cause: unknown): string {
   return reason === "" ? "" : `: ${reason}`;
 }
 
-/** Converts an operating system error or a bug in the CLI. Only a bug needs its stack trace. */
+/** Converts an operating system error or a CLI bug to a `Failure`. The stack trace is included only for a bug. */
 function ofSystem(error: unknown): Failure {
   if (!(error instanceof Error)) {
     return { error: "unexpected", message: String(error), exitCode: ExitCode.failed };

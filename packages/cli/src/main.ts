@@ -7,8 +7,8 @@ module.enableCompileCache?.();
 const { processEnvironment } = await import("./environment.ts");
 const { runCommandLine } = await import("./run.ts");
 
-// The reader may close the pipe, as in `holdfast invocations list | head`, or the output disk may be full. A server keeps
-// running in both cases. It is recognized by its SIGTERM listener.
+// The reader may close the pipe, as in `holdfast invocations list | head`, or the output disk may be full. A server must
+// keep running in both cases. A SIGTERM listener indicates that this process runs a server.
 for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (process.listenerCount("SIGTERM") > 0) return;

@@ -49,7 +49,7 @@ function tokensOf(specs: OptionSpecs, words: readonly string[]) {
         { type, multiple: true, ...(short === undefined ? {} : { short }) },
       ]),
     ),
-    // We report errors ourselves, with a suggestion and in the same form as all others.
+    // Disable strict mode so that we can report errors in the CLI's usual format, with a suggestion.
     strict: false,
     allowPositionals: true,
     tokens: true,

@@ -17,8 +17,8 @@ export interface Address<Options> {
 }
 
 /**
- * Splits the arguments after the reference into key, input and options. The key is an argument only for objects and workflows
- * that do not derive it.
+ * Splits the arguments that follow the handler reference into key, input and options. A key argument is expected only for
+ * objects and workflows that do not derive their key from the input.
  */
 export function addressOf<Options>(ref: AnyHandlerRef, args: readonly unknown[]): Address<Options> {
   const { service, handler, kind } = (ref ?? {}) as Partial<AnyHandlerRef>;

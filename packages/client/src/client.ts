@@ -79,7 +79,7 @@ const URL_DEFAULT = "http://localhost:8080";
 const ADMIN_URL_DEFAULT = "http://localhost:9070";
 
 /**
- * Creates a client for a Holdfast server. The client opens no connection until the first request, and does not need to be
+ * Creates a client for a Holdfast server. The client does not connect until the first request. It does not need to be
  * closed.
  *
  * @example
@@ -130,7 +130,8 @@ export class Client {
   }
 
   /**
-   * Calls a handler without waiting for its outcome, now or after `delay`. Resolves when the call is durable.
+   * Submits a call without waiting for its outcome. The invocation starts immediately or after `delay`. Resolves when the
+   * call is durable.
    *
    * @example const handle = await holdfast.send(deploy, { app: "shop", rev: "42" }, { delay: "10m" });
    */

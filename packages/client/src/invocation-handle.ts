@@ -76,7 +76,10 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
     this.#workflow = workflow;
   }
 
-  /** Starts the workflow unless a run with this key already exists. The `status` in the response shows which case applied. */
+  /**
+   * Starts the workflow unless a run with this key already exists. The response's `status` indicates whether a new run was
+   * started.
+   */
   submit(...args: SubmitArgs<Ref>): Promise<SendResponse> {
     const { service, handler } = this.#workflow;
     return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {

@@ -12,7 +12,7 @@ import { HoldfastClientError, problemIn } from "./errors.ts";
 const LOOK_MS = 5_000;
 /** The timeout of a liveness probe, in milliseconds. */
 const ANSWER_MS_MAX = 5_000;
-/** The statuses of an unavailable server. A proxy also returns them when its upstream does not respond. */
+/** The HTTP status codes that indicate an unavailable server. A proxy also returns them when its upstream does not respond. */
 const UNAVAILABLE = new Set([502, 503, 504]);
 /** Error codes that mean the server rejected the request before starting anything. */
 const TAKES_NOTHING = new Set(["not-ready", "shutting-down"]);
@@ -25,7 +25,7 @@ export interface ServerRequest {
   readonly isRepeatable: boolean;
 }
 
-/** The liveness monitoring of a server while requests are waiting for its responses. */
+/** The state of the liveness probes for a server that has pending requests. */
 type Watch = { readonly death: AbortController; waiting: number; stop: () => void };
 
 export class Servers {
@@ -76,8 +76,8 @@ export class Servers {
   }
 
   /**
-   * Sends a request to one server. When a machine dies, nothing closes its connections. So if there are other servers, this
-   * one is probed periodically, with one probe shared by all waiting requests.
+   * Sends a request to one server. A machine that dies does not close its connections, so the server is probed periodically
+   * if there is another one to fail over to. All pending requests share one probe.
    */
   async #answerOf(url: string, { path, init }: ServerRequest): Promise<Response> {
     // Browsers throw if `fetch` is called as a method of another object.
@@ -105,7 +105,8 @@ export class Servers {
         if (watch.waiting > 0) lookLater();
       } catch {
         this.#end(url, watch);
-        // Omit the cause. A failure to connect now does not mean that the waiting requests never arrived.
+        // Omit the cause. A connection error would suggest that the pending requests never reached the server, but they may
+        // have.
         watch.death.abort(new Error("The server has stopped responding"));
       }
     };

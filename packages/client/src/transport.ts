@@ -60,19 +60,19 @@ export class Transport {
     return this.#options.servers.ask({ path, init, isRepeatable });
   }
 
-  /** Sends a request, and decodes the value in the response. */
+  /** Sends a request and decodes the value in the response. */
   async value(segments: readonly string[], request?: RequestOptions): Promise<unknown> {
     const response = await this.send(segments, request);
     return decodeValue(new Uint8Array(await response.arrayBuffer()));
   }
 
-  /** Sends a request, and parses the JSON in the response. */
+  /** Sends a request and parses the JSON response. */
   async json<Body>(segments: readonly string[], request?: RequestOptions): Promise<Body> {
     const response = await this.send(segments, request);
     return (await response.json()) as Body;
   }
 
-  /** Sends JSON, and parses the JSON in the response. */
+  /** Sends a JSON body and parses the JSON response. */
   exchange<Body>(
     method: string,
     segments: readonly string[],

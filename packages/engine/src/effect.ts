@@ -38,7 +38,7 @@ export type AckRunEffect = {
   readonly id: string;
   readonly attempt: number;
   readonly completionId: number;
-  /** The recorded completion. It confirms the result on transports that have no acknowledgements. */
+  /** The recorded completion. On transports without acknowledgements, this entry is sent to confirm the result. */
   readonly entry: JournalEntry;
   /** Set if the journal is full. The attempt should not start any more steps. */
   readonly drains?: true;

@@ -32,8 +32,8 @@ export function hashJson(bytes: Uint8Array): number {
 }
 
 /**
- * Returns true if `hash` is a hash of the value. Up to the fourth edition, the raw bytes were hashed, in either the current
- * or the original storage encoding.
+ * Returns true if `hash` is a hash of the value. Also accepts hashes from the fourth edition and earlier, which hashed the
+ * raw bytes in either the current or the original storage encoding.
  */
 export function isHashOf(hash: number, value: Uint8Array): boolean {
   return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(asFirstStored(value));

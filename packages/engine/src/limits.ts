@@ -21,8 +21,8 @@ export type FoldSettings = HandlerDurations & {
   /** The maximum number of invocations that can wait for the lock of one object key. */
   readonly inboxMax: number;
   /**
-   * The highest Restate service protocol version used for new invocations. Absent in records from servers that chose a
-   * version per attempt. Those records are applied as they were originally, with no pinned version.
+   * The highest Restate service protocol version used for new invocations. Absent in records from older servers, which chose
+   * a version per attempt. Those records are replayed with their original behavior, so no version is pinned.
    */
   readonly restateVersionMax: number;
   /**
@@ -147,8 +147,8 @@ export const defaultFoldSettings: FoldSettings = {
 };
 
 /**
- * The retention extension for an expired invocation whose awakeables are still forwarded to its restart. It is granted each
- * time the retention ends.
+ * How long to extend the retention of an expired invocation whose awakeables are still forwarded to its restart. The
+ * extension is repeated each time the retention ends.
  */
 export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
 
@@ -159,8 +159,8 @@ export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
 export const KEY_LENGTH_MAX = 65_536;
 
 /**
- * Once this much time has passed since a cancel, a handler that is only sleeping or waiting for a response no longer counts
- * as cleaning up.
+ * The cleanup period after a cancel. Once it has passed, a handler that is only sleeping or waiting for a response is no
+ * longer considered to be cleaning up.
  */
 export const CLEAN_UP_MS = 3_600_000;
 
@@ -184,7 +184,10 @@ export const DEADLOCK_SEARCH_MAX = 10_000;
 /** The maximum number of invocations named in a deadlock message. */
 export const DEADLOCK_NAMES_MAX = 8;
 
-/** The maximum numbers of releases and changes in a service's history, and of handlers whose outcomes a release counts. */
+/**
+ * Limits on the release history: releases per service, routing changes per service, and handlers with outcome counts per
+ * release.
+ */
 export const RELEASES_MAX = 50;
 export const RELEASE_CHANGES_MAX = 100;
 export const RELEASE_HANDLERS_MAX = 100;
@@ -193,7 +196,7 @@ export const OPENING_SUCCESSES = 100;
 
 /** The number of entries in a schedule's history. The keys of their rows depend on this value. */
 export const SCHEDULE_ENTRIES_MAX = 100;
-/** The maximum number of periods in a schedule's record of the occurrences that ran. */
+/** The maximum number of periods that a schedule stores to track which occurrences ran. */
 export const SCHEDULE_PERIODS_MAX = 100;
 /**
  * The maximum number of in-flight runs per schedule, and also of waiting runs. Backfills have a separate allowance of the

@@ -201,7 +201,7 @@ export type CarryOver = {
   readonly inherited: Inheritance;
 };
 
-/** Removes these invocations if their retention has passed, or (`budget`) to free space. */
+/** Removes these invocations if their retention has passed. If `budget` is set, removes them early to free space. */
 export type ExpireRecord = {
   readonly kind: "expire";
   readonly ids: readonly string[];
@@ -345,8 +345,8 @@ export type LogRecord = {
   readonly at: number;
   readonly body: RecordBody;
   /**
-   * Stored only if the record is accepted and changes something. The server's notes about a change are therefore atomic with
-   * the change itself, even if the process crashes.
+   * Documents to store with the record. They are stored only if the record is accepted and changes something, so the
+   * server's notes about a change are atomic with the change, even if the process crashes.
    */
   readonly documents?: readonly DocumentChange[] | undefined;
 };

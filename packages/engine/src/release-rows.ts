@@ -18,7 +18,10 @@ export type HandlerOutcomes = OutcomeCounts & {
   readonly handler: string;
   /** Invocations that reached their first wait. For long workflows this is the only early evidence. */
   suspended: number;
-  /** The counts as of the latest of the first `OPENING_SUCCESSES` successes. A later outage does not change them. */
+  /**
+   * A snapshot of the counts, updated at each of the first `OPENING_SUCCESSES` successes and then frozen. A later outage
+   * does not change it.
+   */
   opening: OutcomeCounts;
   /** The number of invocations that have failed or stalled since the last success. */
   streak: number;

@@ -153,7 +153,7 @@ export type InvocationExtras = CallExtras & {
   readonly stalledOn?: number;
 };
 
-/** The second queue position of an invocation that waits for both its handler and its scope. See `rules/limit-queues.ts`. */
+/** A position in a scope's queue, held by an invocation that also waits in its handler's queue. See `rules/limit-queues.ts`. */
 export type Claim = {
   /** The key of the bucket that is excluded from round-robin scheduling while the claim exists. */
   readonly parked: string;
@@ -212,8 +212,8 @@ export type Invocation = {
    */
   awaiting: AwaitingSet | undefined;
   /**
-   * The last failure, with the number of consecutive failures that had the same code. Progress clears it. Attempts that
-   * could not reach the handler do not overwrite an engine crash.
+   * The last failure, with the number of consecutive failures that had the same code. Progress clears it. A recorded engine
+   * crash is not overwritten by later attempts that could not reach the handler.
    */
   lastFailure: InvocationEvent | undefined;
   events: InvocationEvent[];
@@ -228,11 +228,11 @@ export type Invocation = {
   /** The result of the journal's last Output command, from any attempt. It is kept because a replay does not send it again. */
   output: Result | undefined;
   result: Result | undefined;
-  /** In chronological order. When there are too many, some are merged. */
+  /** The periods without an attempt, in chronological order. If there are too many, adjacent ones are merged. */
   readonly breaks: Break[];
   /**
-   * The time of the next retention removal: the end of the journal's retention or `keptUntil`, whichever is earlier. 0 until
-   * the invocation completes. `retain` in rules/completion.ts sets both fields.
+   * The next time that retention removes something: the end of the journal's retention or `keptUntil`, whichever is earlier.
+   * 0 until the invocation completes. `retain` in rules/completion.ts sets both fields.
    */
   nextRemovalAt: number;
   /** The time until which the outcome is kept for attaching and idempotency. 0 until the invocation completes. */
@@ -302,7 +302,7 @@ export type BucketRow = {
    * name, and this bucket's own inbox as "".
    */
   readonly turns: Set<string>;
-  /** Additional queues like `fresh`: one for each other priority, and one for claims. None of them is empty. */
+  /** Additional queues like `fresh`: one for each non-default priority, and one for claims. Empty queues are removed. */
   readonly lines: Map<string, Places>;
   /** The number of starts in this bucket's current round-robin turn. */
   startsInTurn: number;
@@ -314,8 +314,8 @@ export type BucketRow = {
   /** True if the bucket is excluded from round-robin scheduling because one of its invocations holds a claim. */
   isParked: boolean;
   /**
-   * The number of invocations that hold a slot here but still wait for their handler. The rate limit reserves a start for
-   * each.
+   * The number of invocations that hold a slot here but still wait for a slot in their handler's bucket. The rate limit
+   * reserves a start for each of them.
    */
   promised: number;
   debt: Debt | undefined;
@@ -328,7 +328,7 @@ export type Debt = { readonly amount: number; readonly at: number; readonly rate
 
 /** The ids of the in-flight calls in a `debounce` or `singleton` group. "" means none. */
 export type GroupRow = {
-  /** The call that is waiting out its debounce, and the arrival time of the first call in its series. */
+  /** The call that is waiting for its debounce period to end, and the arrival time of the first call in its series. */
   debounced: string;
   since: number;
   /** The current singleton, and the call that starts when it completes. */

@@ -90,9 +90,9 @@ export type ScheduleRun = DueTime & {
   readonly entry: number;
   /**
    * Absent for a run that the overlap policy treats as on time.
-   * - `backfill`: a backfill requested it.
-   * - `delayed`: an outage or a backfill held it up.
-   * - `catch-up`: it was due during an outage and `catchUp` asks for it, so the overlap policy never skips it.
+   * - `backfill`: a backfill requested the run.
+   * - `delayed`: an outage or a backfill delayed the run.
+   * - `catch-up`: the run was due during an outage and falls within `catchUp`, so the overlap policy never skips it.
    */
   kind?: "backfill" | "delayed" | "catch-up";
 };
@@ -168,7 +168,7 @@ export type ScheduleTick = {
     readonly isMore: boolean;
   };
   readonly times: readonly DueTime[];
-  /** Set if the server is reporting these occurrences late. */
+  /** Set if an outage delayed the server's report of these occurrences. */
   readonly afterOutage?: true;
   /** The next occurrence. Absent if there is none. */
   readonly next?: PlannedTime;

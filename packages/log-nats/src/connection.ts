@@ -28,7 +28,10 @@ const RECONNECT_MS = 100;
 const SILENCE_MS = 500;
 /** The connection switches to another server after this long without a response. */
 const PATIENCE_MS = 3_000;
-/** Servers elect a new leader no sooner than 4 s after they last heard from the old one. */
+/**
+ * The time without contact after which a replica counts as cut off, in nanoseconds. It is below the 4 s that servers wait
+ * before they elect a new leader.
+ */
 const CUT_OFF_NS = 3e9;
 /** Room for the headers that the client adds to a message. */
 const HEADER_BYTES = 1_024;
@@ -55,8 +58,8 @@ export class Connection {
   #answeredAt = performance.now();
 
   /**
-   * Rejects if no server accepts this client's login. `open` would retry forever, because a cluster advertises all of its
-   * servers, and the client retries those that have already rejected it.
+   * Checks the credentials once, and rejects if no server accepts them. `open` would instead retry forever, because a
+   * cluster advertises all of its servers and the client retries those that have already rejected it.
    */
   static async tryLogin(driver: Driver, { connection }: ServerAddress): Promise<void> {
     const once = { timeout: CONNECT_MS, reconnect: false, ignoreClusterUpdates: true };
@@ -67,7 +70,7 @@ export class Connection {
     const nats = await driver.connect({
       ...address.connection,
       name: "holdfast",
-      // A frozen server still accepts connections and never closes them.
+      // Use timeouts and pings, because a frozen server still accepts connections and never closes them.
       timeout: CONNECT_MS,
       pingInterval: 2_000,
       maxPingOut: 2,
@@ -129,8 +132,8 @@ export class Connection {
         stream,
         filter === undefined ? undefined : { subjects_filter: filter },
       );
-      // A partitioned leader keeps responding for minutes after the others have elected a new one, and does not know what
-      // the new leader has stored.
+      // Reject a response from a leader that has lost its majority. A partitioned leader keeps responding for minutes after
+      // the other servers have elected a new one, and its data is stale.
       const others = info.cluster?.replicas ?? [];
       const inReach = others.filter(({ active }) => active < CUT_OFF_NS).length;
       if (2 * (inReach + 1) <= others.length + 1 && others.length > 0)

@@ -20,8 +20,8 @@ import { openStreams, STREAM_NOT_FOUND, type StreamNames } from "./streams.ts";
 const FULL = new Set([10_077, 10_002, 10_023, 10_047]);
 
 /**
- * The base timeout of a write, in milliseconds. A leader change silently drops in-flight writes, so this is also the pause
- * that it causes.
+ * The base timeout of a write, in milliseconds. A leader change silently drops in-flight writes, so it stalls writes for
+ * this long.
  */
 const PUT_MS = 1_000;
 /** The minimum throughput that a log requires of the network and disks, in bytes per millisecond. */
@@ -148,7 +148,7 @@ class NatsEntries implements EntryStore {
 
   async beginAt(position: number): Promise<void> {
     const { first, last } = await this.range();
-    // An empty stream continues at the sequence up to which it was purged.
+    // Purging an empty stream up to a sequence makes that sequence the next one.
     if (last < first) await this.#cut(position);
   }
 
@@ -166,8 +166,8 @@ class NatsEntries implements EntryStore {
     } catch (error) {
       const code = codeOf(error) ?? 0;
       if (REFUSED.has(code)) {
-        // Throws if the server is partitioned from the others. Such a server rejects everything after an entry that it could
-        // not store.
+        // Before trusting the rejection, check that the server is not partitioned: `info` throws if it is. A partitioned
+        // server rejects every entry after one that it could not store.
         await this.#writer.info(this.#names.entries);
         return "refused";
       }
@@ -241,7 +241,10 @@ class NatsEntries implements EntryStore {
       if (position < kept) await this.#pieces.remove(`entry.${position}`);
   }
 
-  /** The oldest message on the subject wins, so the first caller's value is the agreed one. */
+  /**
+   * Agrees on a value among all callers. The oldest message on the subject wins, so every caller gets the first caller's
+   * value.
+   */
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
     const found = await this.recall(name);
     if (found !== undefined) return found;

@@ -10,7 +10,7 @@ import type { StreamNames } from "./streams.ts";
 
 const PIECE_BYTES = 1_000_000;
 const WRITE_TRIES = 3;
-/** Every request goes to a random replica, which may be damaged or lag by a few milliseconds. */
+/** The number of read attempts. Every request goes to a random replica, which may be damaged or lag by a few milliseconds. */
 const READ_TRIES = 8;
 
 export class Pieces {

@@ -23,7 +23,8 @@ const OPTIONS = ["replicas", "bytes-max", "allow-old-servers", "ca", "cert", "ke
 /** Parses an address. Errors describe the problem without revealing the password. */
 export function readAddress(text: string): ServerAddress {
   const [, scheme = "", login, hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
-  // Otherwise part of the password could be parsed as a host or name, and then be resolved or displayed.
+  // Reject malformed addresses early. Otherwise part of the password could be parsed as a host or log name, and then be
+  // looked up or displayed.
   if (!HOSTS.test(hosts) || /@/.test(path + query.replaceAll(/=[^&]*/g, ""))) throw malformed();
   const name = path === "" ? DEFAULT_NAME : path;
   if (!NAME.test(name)) throw new Error(`Invalid log name "${name}": use only letters, digits, "-" and "_"`);
@@ -41,7 +42,7 @@ export function readAddress(text: string): ServerAddress {
     connection: {
       servers: hosts.split(","),
       ...loginOf(login),
-      // Without this, the connection is encrypted if the server offers it.
+      // Require TLS if the address asks for it. Otherwise the connection is encrypted only if the server offers TLS.
       ...(scheme.toLowerCase() === "tls" || Object.keys(files).length > 0 ? { tls: files } : {}),
     },
     name,

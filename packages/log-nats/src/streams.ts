@@ -20,10 +20,16 @@ const NO_PEERS = 10_005;
 const DISABLED = new Set([10_039, 10_076]);
 const REPLICAS = 3;
 const TRIES = 3;
-/** Servers that have just started have not discovered all of their peers yet. */
+/**
+ * How long to retry creating a stream, in milliseconds. Servers that have just started have not discovered all of their
+ * peers yet.
+ */
 const START_MS = 5_000;
 const PAUSE_MS = 50;
-/** NATS drops messages to a stream that has no leader yet, so a longer wait would never get a response. */
+/**
+ * The probe timeout, in milliseconds. It is short because NATS drops messages to a stream that has no leader yet, so waiting
+ * longer would not help.
+ */
 const ANSWER_MS = 200;
 
 export type StreamNames = {

@@ -1,12 +1,12 @@
 /**
- * A connection to the writable database. It is opened on demand, and reopened after a failure. Every request times out
- * within a few seconds, because a frozen server never closes its connections.
+ * A connection to the writable database. It is opened on demand and reopened after a failure. Every request times out within
+ * a few seconds, because a frozen server never closes its connections.
  *
- * A write statement returns once the synchronous standby has it and everything before it. If that wait is cancelled,
- * PostgreSQL reports success with a warning. This class rejects such a statement, as it does one that gets no response.
+ * A write statement returns once the synchronous standby has received it and all earlier writes. If that wait is cancelled,
+ * PostgreSQL reports success with a warning. This class treats such a statement as failed, like one that gets no response.
  *
  * Behind a pooler, other programs use the same session between transactions, so no state may outlive a transaction. In that
- * case each statement carries its own settings, and none is prepared.
+ * case each statement carries its own settings and is not prepared.
  */
 
 import { hash } from "node:crypto";
@@ -20,11 +20,11 @@ const CONNECT_MS = 2_000;
 const REQUEST_MS = 5_000;
 /** The length of prepared statement names. PostgreSQL allows up to 63 characters. */
 const NAME_LENGTH = 32;
-/** The application name. It is set after login, because PgBouncer leaves a name from the login in its pooled sessions. */
+/** The application name. It is set after login, because PgBouncer would keep a name passed at login on its pooled sessions. */
 const APPLICATION = "holdfast";
 /**
- * The primary key arbitrates between writers. Stricter levels only add serialization failures, and locks that make other
- * transactions fail.
+ * The isolation level. The primary key already resolves conflicts between writers. Stricter levels would only add
+ * serialization failures and locks that make other transactions fail.
  */
 const ISOLATION = "read committed";
 /** The settings that every statement needs, regardless of the defaults of the database, the user and the address. */
@@ -51,7 +51,10 @@ const SESSION_SETTINGS = [...SETTINGS, ...KEEPALIVE, `default_transaction_isolat
     `SELECT set_config('application_name', '${APPLICATION}', false) WHERE current_setting('application_name') = ''`,
   )
   .join("; ");
-/** The statements of one simple query form one transaction, which commits or rolls back without another round trip. */
+/**
+ * The settings prefix for pooled connections. The statements of a simple query form one transaction, which commits or rolls
+ * back without another round trip.
+ */
 const TRANSACTION_SETTINGS = [
   `transaction_isolation = '${ISOLATION}'`,
   `application_name = '${APPLICATION}'`,
@@ -62,14 +65,13 @@ const TRANSACTION_SETTINGS = [
 /** The clients that have a dedicated session. All others are treated as pooled. */
 const directClients = new WeakSet<Client>();
 /**
- * An empty write transaction. It commits only if the database can make entries durable, which a primary cannot once its
- * standby was promoted.
+ * An empty write transaction. It commits only if the database can make entries durable, so it detects an old primary whose
+ * standby has been promoted.
  */
 const CONFIRM = "SELECT pg_logical_emit_message(true, 'holdfast', '')";
 /**
- * Checks whether sessions of any Holdfast server are stuck. A session that waits for the standby or the disk survives the
- * closing of its connection. Each further attempt would therefore use up another connection slot, until no program could log
- * in.
+ * Checks whether any Holdfast server has stuck sessions. A session that waits for the standby or the disk stays alive after
+ * its connection closes. Each further attempt would therefore use up another connection slot, until no program could log in.
  */
 const IS_STUCK = `SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') > 0
     OR count(*) FILTER (WHERE state = 'active' AND query_start < now() - interval '5s') > 3
@@ -82,8 +84,8 @@ const WRITES_NOTHING = "PostgreSQL writes are blocked: its synchronous standby o
 const TAKES_NO_WRITES =
   "The PostgreSQL server does not accept writes: it is a standby or is set to read-only";
 /**
- * The routines in which PostgreSQL warns that it needs a vacuum. These warnings occur in every transaction and are unrelated
- * to the commit.
+ * The PostgreSQL routines that warn that a vacuum is needed. Their warnings are ignored, because they occur in every
+ * transaction and are unrelated to the commit.
  */
 const VACUUM_WARNERS = new Set(["GetNewTransactionId", "GetNewMultiXactId"]);
 
@@ -231,8 +233,9 @@ async function queryDirect(client: Client, text: string, values: readonly Value[
 }
 
 /**
- * Runs a statement as a simple query, which takes no parameters, so the values become literals. The alternative is BEGIN and
- * COMMIT around a parameterized statement, but a client that froze in between would keep its locks.
+ * Runs a statement as a simple query. A simple query takes no parameters, so the values are inlined as literals. Wrapping a
+ * parameterized statement in BEGIN and COMMIT would be unsafe, because a client that froze before COMMIT would keep its
+ * locks.
  */
 async function queryPooled(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
   const literals = values.map((value) =>
@@ -245,10 +248,7 @@ async function queryPooled(client: Client, text: string, values: readonly Value[
   return (results as ReadonlyArray<{ readonly rows: readonly Row[] }>).at(-1)?.rows ?? [];
 }
 
-/**
- * Returns true if there is no pooler. A pooler cannot know which backend a client will get, so it reports its own process id
- * at login.
- */
+/** Returns true if there is no pooler. A pooler reports its own process id at login, so that id differs from the backend's. */
 async function isDirect(client: Client): Promise<boolean> {
   const [row] = await queryPooled(client, "SELECT pg_backend_pid()", []);
   return row?.[0] === (client as unknown as { readonly processID: number }).processID;

@@ -1,6 +1,7 @@
 /**
- * Parses addresses such as postgres://user:password@one:5432,two:5432/database?schema=name. PostgreSQL's own clients accept
- * several hosts, of which one is writable. The driver accepts only one at a time.
+ * Parses addresses such as postgres://user:password@one:5432,two:5432/database?schema=name. As with PostgreSQL's own
+ * clients, an address can list several hosts, of which one is writable. The driver accepts only one host, so the address is
+ * split into one URL per host.
  */
 
 import { readFileSync } from "node:fs";
@@ -31,7 +32,8 @@ export function readAddress(text: string): DatabaseAddress {
   const [, scheme = "", user = "", hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   if (scheme === "")
     throw new Error("The PostgreSQL URL must have the form postgres://user:password@host:5432/database");
-  // Otherwise part of the password would be parsed as the host, which is resolved and displayed.
+  // Reject unescaped special characters. Otherwise part of the password would be parsed as the host name, and then be looked
+  // up and displayed.
   if (/[?#]/.test(user) || /[@#]/.test(hosts + path))
     throw new Error(
       "Special characters in the user name and password must be percent-encoded: @ is %40, / is %2F",

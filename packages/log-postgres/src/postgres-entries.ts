@@ -1,12 +1,12 @@
 /**
- * Stores the entries of a shared log as rows. The primary key arbitrates between writers. An insert requires the previous
- * row to exist, so no position can be skipped.
+ * Stores the entries of a shared log as rows. The primary key resolves conflicts between writers. An insert requires the
+ * previous row to exist, so no position can be skipped.
  *
- * A visible row is not necessarily durable. PostgreSQL exposes rows that its synchronous standby lacks after a crash, or
- * after the session that waited for the standby was cancelled or terminated. A failover would lose those rows. Each read
- * that finds something therefore also locks a row. The lock counts as a write, so the statement returns only once the
- * standby has everything that it saw. A separate statement could not prove this, because it might reach a different
- * database.
+ * A visible row is not necessarily durable. After a crash, or after a session that waited for the synchronous standby was
+ * cancelled or terminated, PostgreSQL exposes rows that the standby does not have. A failover would lose those rows. Each
+ * read that returns rows therefore also locks a row. The lock counts as a write, so the statement returns only once the
+ * standby has every row that the statement saw. A separate statement could not prove this, because it might reach a
+ * different database.
  */
 
 import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
@@ -20,7 +20,7 @@ const FULL = new Set(["53100", "53200", "54000"]);
 
 /** The name of the value that holds the position of the first entry. */
 const FIRST = "first position";
-/** The name of the value that readers lock. These locks do not block anything. */
+/** The name of the row that readers lock to prove durability. These locks do not block anything. */
 const PROOF = "proof";
 const TABLES = ["entry", "value", "file_part", "file"];
 
@@ -69,7 +69,10 @@ async function loadDriver(): Promise<Driver> {
   }
 }
 
-/** Returns a warning if a setting is off that protects confirmed writes from a crash of the database's machine. */
+/**
+ * Returns a warning if `fsync` or `full_page_writes` is off. Without them, a crash of the database machine can lose
+ * committed writes.
+ */
 async function cautionOf(connection: Connection): Promise<string | undefined> {
   const off = await connection.query(
     "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off' ORDER BY name",
@@ -89,7 +92,8 @@ async function createTables(connection: Connection, name: string, schema: string
      AND relname IN ('${TABLES.join("', '")}') ORDER BY relname`,
   );
   if (found.length === TABLES.length) return;
-  // The log's tables are created together, so these belong to another program. The log would delete rows from them.
+  // The log's tables are always created together, so a partial set belongs to another program. Reject the schema, because
+  // the log would delete rows from those tables.
   if (found.length > 0) {
     throw new Error(
       `The schema ${schema} already contains tables whose names conflict with the log's tables (${found.join(", ")}). ` +
@@ -214,7 +218,8 @@ class PostgresEntries implements EntryStore {
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
     for (;;) {
       await this.#insert(name, value);
-      // A failover between the two statements may have lost the conflicting value.
+      // Read the value back, and retry if it is missing. A failover between the two statements may have lost the row that
+      // the insert conflicted with.
       const agreed = await this.recall(name);
       if (agreed !== undefined) return agreed;
     }

@@ -11,7 +11,7 @@ export type AuditEntry = {
   readonly at: string;
   /** The name of the token. Absent for `admin.token`, and if no token is required. */
   readonly name?: string;
-  /** "unknown" in the placeholder for an unreadable entry, whose action is "unreadable". */
+  /** The role of the token. It is "unknown" if the entry could not be read, in which case `action` is "unreadable". */
   readonly role: Role | "unknown";
   /** Address of the client. Absent for the server's own process. */
   readonly from?: string;
@@ -19,7 +19,7 @@ export type AuditEntry = {
   readonly action: string;
   /** The target of the action, such as "deploy/shop@42/run", "cart/ada", or the address of a deployment. */
   readonly target: string;
-  /** What was set, without payloads: "concurrency 5, was concurrency 2". */
+  /** A summary of the change without payloads, such as "concurrency 5, was concurrency 2". */
   readonly detail?: string;
   /** The beginning of the value that was supplied for a state, a promise or a step. Hidden from viewers. */
   readonly value?: string;

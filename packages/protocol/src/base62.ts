@@ -17,7 +17,10 @@ for (let index = 0; index < 62; index++) {
   values[code] = index;
 }
 
-/** Least significant limb first; four are enough for 128 bits. Shared by all calls, because they are synchronous. */
+/**
+ * Scratch space for the 32-bit limbs, least significant first. Four are enough for 128 bits. All calls share it, which is
+ * safe because they are synchronous.
+ */
 const limbs = new Float64Array(4);
 
 /** Encodes `length` bytes (8 or 16) of `raw`, starting at `start`, as `width` characters into `output` at `at`. */
@@ -59,7 +62,7 @@ export function readBase62(
   length: number,
 ): boolean {
   const count = length >> 2;
-  /** Limbs above this one are still zero, which halves the work. */
+  /** The number of limbs in use. Higher limbs are still zero, and skipping them halves the work. */
   let used = 0;
   let position = at;
   const end = at + width;

@@ -13,8 +13,8 @@ import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 export type Baseline = Outlook | "incompatible" | "unreachable";
 
 /**
- * The guard must be at the start of the handler. Placed next to the error, `ctx.since` would return true for an invocation
- * that is still waiting before that point.
+ * The suggested fix for a new error. The `ctx.since` guard must be at the start of the handler. If it were next to the
+ * `throw`, it would return true for an old invocation that is still waiting before that point.
  */
 export const GUARD_ERROR: string =
   'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
@@ -55,11 +55,14 @@ export function conclude(
   return "kind" in values ? { ...kept, ...values } : { ...concluded, ...values };
 }
 
-/** `before` is undefined if the current code is not available. */
+/**
+ * Returns an objection if the new code enters a catch or finally block, or repeats a step, where the current code does not.
+ * `before` is undefined if the current code is not available.
+ */
 function detourObjection({ kind, at }: Detour, before: Outlook | undefined): Objection | undefined {
   if (kind !== "repeat" && before?.unlocatedWork === at) return undefined;
   const isExpected = {
-    // A new block that handles an error of the current code is an improvement.
+    // A new catch or finally block is expected if it handles an error that the current code throws.
     catch: before?.detour?.kind === "catch" || before?.end === "error",
     finally: before?.detour?.kind === "finally" || before?.end === "error" || before?.end === "return",
     repeat: before?.end !== "wait",
@@ -103,7 +106,9 @@ function compareLookAhead(
   const objection = thrown?.kind === "stops" ? thrown : (waits ?? thrown);
   if (objection !== undefined) return { ...objection, ...kept };
   const failsAlready = failure !== undefined && !(failure.isTerminal && failure.followsTimeout);
-  // The change under test may already be deployed. Without a baseline, only a cancelled invocation is compatible despite an error.
+  // If the baseline code replaced earlier code at the same address, it may already contain the change under test, so failing
+  // in the same way proves nothing. Only a cancelled invocation is compatible despite the error, as when there is no
+  // baseline.
   if (failsAlready && before?.isReplacement === true && verdict.kind !== "goes-on")
     return verdict.kind === "stops" ? verdict : { ...failsSinceReplacement(failure), ...kept };
   if (outlook.doubt !== undefined) return { ...outlook.doubt, ...kept };
@@ -121,7 +126,10 @@ function failsSinceReplacement({ name, message = "", place }: OutlookFailure): O
   };
 }
 
-/** `before` is undefined if the current code cannot replay the journal. */
+/**
+ * Returns an objection if the new code fails differently from the current code. `before` is undefined if the current code
+ * cannot replay the journal.
+ */
 function failureObjection(
   verdict: Verdict,
   now: OutlookFailure,
@@ -140,12 +148,13 @@ function failureObjection(
     detail: now.message ?? "",
   });
   if (now.isTerminal && now.followsTimeout) {
-    // The new code fails only if the input never arrives, and by then the current code has failed too.
+    // The new code fails only if the awaited input never arrives. That is acceptable if the current code would already have
+    // failed by then.
     if (old !== undefined && (!old.isTerminal || old.timers < now.timers)) return undefined;
     if (before?.end === "wait")
       return thrown("cannot-tell", " after a timeout, where the current code keeps waiting");
   }
-  // The look-ahead of the current code ended inside the block, which may rethrow the same error.
+  // The current code's look-ahead stopped inside a catch or finally block, which may rethrow the same error.
   if (now.isTerminal && before?.detour !== undefined && before.detour.kind !== "repeat")
     return thrown("cannot-tell", `, and the current code enters a ${before.detour.kind} block`);
   const failsToo = old !== undefined && old.timers <= now.timers && (now.isTerminal || !old.isTerminal);
@@ -159,7 +168,7 @@ const TIME = /\d{4}-\d\d-\d\d|\d\d?:\d\d:\d\d(?:\.\d+)?|\b1\d{9}(?:\d{3})?\b/g;
 
 function isSameFailure(now: OutlookFailure, old: OutlookFailure): boolean {
   if (now.name !== old.name || now.isTerminal !== old.isTerminal) return false;
-  // External input could still have prevented the old error.
+  // The old error occurs only after a timeout, so external input could still prevent it. The new error is unconditional.
   if (old.followsTimeout && !now.followsTimeout) return false;
   if (now.message === undefined || old.message === undefined) return now.timers === old.timers;
   return now.message.replace(TIME, "") === old.message.replace(TIME, "");
@@ -170,7 +179,10 @@ type Waits = Pick<Outlook, "current" | "waits" | "untaken">;
 const KEEP_WAITS =
   'Keep the old wait for in-flight invocations, and guard the new one: if (ctx.since("…")) { new } else { old }';
 
-/** Waits for signals and awakeables are not commands, so a replay does not detect that one has changed. */
+/**
+ * Returns an objection if the new code no longer waits for a signal or awakeable that the current code waits for. These
+ * waits are not commands, so a replay does not detect the change.
+ */
 export function waitObjection(now: Outlook, before: Waits): Objection | undefined {
   const isLost = (wait: string): boolean => !now.waits.includes(wait);
   const gained = now.waits.find((wait) => !before.waits.includes(wait));

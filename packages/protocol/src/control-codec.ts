@@ -119,8 +119,8 @@ export function writeRestateStart(writer: ProtobufWriter, start: StartMessage, v
     throw new RangeError(`Start cannot be encoded: ${start.invocationId} is not an invocation id`);
   writer.presentBytes(1, id);
   writer.presentString(2, start.invocationId);
-  // An SDK without replay checks would execute steps. It rejects a Start without entries, so a replay check sends the count
-  // in a different field.
+  // Send the entry count of a replay check in a different field. An SDK that does not support replay checks then sees a
+  // Start without entries and rejects it, instead of executing steps.
   writer.uint32(start.isTrial === true ? TRIAL_ENTRIES : 3, start.knownEntries);
   for (const [key, value] of start.state) {
     const mark = writer.begin(4);

@@ -1,6 +1,6 @@
 /** Formats numbers for use in sentences. */
 
-/** "1,200" */
+/** Formats a number with thousands separators, such as "1,200". */
 export function numberText(count: number): string {
   if (!Number.isSafeInteger(count) || count < 1_000) return String(count);
   return `${numberText(Math.floor(count / 1_000))},${String(count % 1_000).padStart(3, "0")}`;

@@ -60,18 +60,21 @@ export interface LogEntry {
 
 export type LogSink = (entry: LogEntry) => void;
 
-/** What an embedded server provides to its handlers. */
+/** The facilities that an embedded server provides to its handlers. */
 export interface EndpointHost {
   /** The clock for step retries and similar timing. Defaults to the system clock. Tests set a virtual one. */
   readonly clock?: EndpointClock;
   /** Receives log entries. Defaults to the console. */
   readonly log?: LogSink;
   /**
-   * The endpoint adds whatever it awaits outside of steps, such as asynchronous schemas, so that a virtual clock can wait
-   * for it.
+   * The endpoint adds the promises that it awaits outside of steps, such as asynchronous schema validations, so that a
+   * virtual clock can wait for them.
    */
   readonly awaitedSchemas?: Set<unknown>;
-  /** Set together with `clock` if the host calls `callingAttempt`, which then also returns undefined inside a schema. */
+  /**
+   * Set together with `clock` if the host uses `callingAttempt`. When it is set, `callingAttempt` also returns undefined
+   * inside schema validation.
+   */
   readonly isWatched?: boolean;
 }
 

@@ -44,7 +44,7 @@ export function causesOf(message: string, error: object): string | undefined {
 function innerOf(error: unknown): readonly unknown[] {
   if (typeof error !== "object" || error === null) return [];
   const { cause, errors } = error as { readonly cause?: unknown; readonly errors?: unknown };
-  // Validators put plain objects in `errors`, which contain the rejected values, so those are skipped.
+  // Skip plain objects in `errors`. Validators put them there, and they contain the rejected values.
   const listed = Array.isArray(errors) ? (errors as readonly unknown[]).slice(0, CAUSES_MAX) : [];
   const all = error instanceof AggregateError ? listed : listed.filter((each) => each instanceof Error);
   return [...all, cause].filter((each) => each !== undefined && each !== null);
@@ -59,7 +59,7 @@ function textOf(cause: unknown): string {
   const { message, code, status } = cause as Readonly<Record<string, unknown>>;
   if (typeof message !== "string") {
     const json = JSON.stringify(cause);
-    // A Response has no own properties.
+    // A `Response` serializes as "{}" because it has no own properties, so show its status instead.
     return json === "{}" && typeof status === "number" ? `status ${status}` : json;
   }
   const isCodeNew = typeof code === "string" && message !== "" && !message.includes(code);

@@ -9,9 +9,12 @@ const READ_LENGTH = 1_000;
 const COMPARED_LENGTH = 200;
 const PREFIX_LENGTH_MAX = 10_000;
 
-/** The step name and error name before an error's own message. The optional part is the wording of released SDKs. */
+/**
+ * Matches the step name and error name that precede an error's own message. The optional middle part is the wording that
+ * older SDKs use.
+ */
 const PREFIX = /^(?:step "(?:[^"\\]|\\.)*"(?: failed [^,]{1,30}, at last with)?: )?(?:Error: )?/;
-/** The same for a `StepExhaustedError`. Matches any text between the step name and the next colon. */
+/** Like `PREFIX`, for a `StepExhaustedError`. Matches any text between the step name and the next colon. */
 const EXHAUSTED_PREFIX = /^step "(?:[^"\\]|\\.)*"[^:]*: (?:Error: )?/i;
 
 /** Matches quoted values. A truncated message may lack the closing quote, and the apostrophe in "can't" is not a quote. */
@@ -19,7 +22,7 @@ const QUOTED = /"(?:[^"\\]|\\.)*(?:"|$)|(?<!\w)'[^']*'(?!\w)|`[^`]*`/g;
 const UNKNOWN_HOST = /\b(ENOTFOUND|EAI_AGAIN) \S+/g;
 const WORD = /\S+/g;
 const NAME = /[\w-]+/g;
-/** Matches a run of placeholders, as lists and addresses produce. */
+/** Matches consecutive placeholders, which result from lists and addresses. */
 const ROW = /#(?:[\s,.:;/-]*#)+/g;
 
 /** Returns the same string for messages that differ only in ids, numbers, addresses and quoted values. */
@@ -62,6 +65,6 @@ export function bareFailureMessage({ message, metadata = [] }: Failure): string 
 }
 
 function withoutPrefix(message: string, prefix: RegExp): string {
-  // The pattern uses stack space for each character of the step name.
+  // Limit the input length, because the pattern uses stack space for each character of the step name.
   return message.slice(prefix.exec(message.slice(0, PREFIX_LENGTH_MAX))?.[0].length);
 }

@@ -45,10 +45,10 @@ export const FrameType = {
   /** Session 0: no new sessions on this connection; running ones continue. Body `{1: reason}`. */
   GoAway: 0xfc04,
   /**
-   * Session 0, from the SDK. Lists the invocations whose step functions its process is executing, because those may outlive
-   * their attempts. Body `{1: raw invocation id, repeated; 2: true if the list continues in the next frame}`. Sent only if
-   * the engine requested the instance id (`INSTANCE_HEADER`). The first list, which may be empty, precedes all other frames.
-   * Later lists are sent when necessary.
+   * Session 0, from the SDK. Lists the invocations whose step functions the SDK's process is executing, because a step
+   * function can outlive its attempt. Body `{1: raw invocation id, repeated; 2: true if the list continues in the next
+   * frame}`. Sent only if the engine requested the instance id (`INSTANCE_HEADER`). The first list, which may be empty,
+   * precedes all other frames. Later lists are sent when necessary.
    */
   AtWork: 0xfc05,
 } as const;
@@ -76,8 +76,9 @@ const COPIED_BYTES_MAX = 16 * 1024;
 const AT_WORK_IDS_MAX = 32;
 
 /**
- * Computes the word that lets the decoder detect that it has lost frame alignment. Without it, any four bytes would be
- * accepted as a length. It is not a checksum of the content, which the underlying transport provides.
+ * Computes the header's check word, which lets the decoder detect that it has lost frame alignment. Without it, any four
+ * bytes would be accepted as a length. It is not a checksum of the body, because the underlying transport already provides
+ * one.
  */
 export function checkWord(length: number, typeAndFlags: number, session: number): number {
   return (
@@ -258,14 +259,14 @@ export class FrameWriter {
     return this.#pieceBytes + this.#writer.length;
   }
 
-  /** Appends a frame with an encoded body. Returns the length of the body, which is what credit counts. */
+  /** Appends a frame with an encoded body. Returns the body length, which counts against the session's credit. */
   append(type: number, session: number, body: Uint8Array = EMPTY): number {
     const start = this.#begin();
     this.#writer.raw(body);
     return this.#end(start, type, session);
   }
 
-  /** Appends a message, encoded in place. Returns the length of its body, which is what credit counts. */
+  /** Appends a message, encoded in place. Returns the body length, which counts against the session's credit. */
   appendMessage(session: number, message: Message): number {
     const start = this.#begin();
     try {

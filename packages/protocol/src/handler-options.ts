@@ -81,15 +81,15 @@ export type RetryPolicy = {
 export type HandlerOptions = Partial<HandlerDurations & HandlerFlags> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
   /**
-   * Defaults to "pinned". The state machine does not read it. The server moves the invocations that the new code reports as
-   * compatible.
+   * The versioning policy. Defaults to "pinned". The state machine does not read it. With "newest", the server moves the
+   * invocations that the new code reports as compatible.
    */
   readonly versioning?: Versioning;
 };
 
 /**
- * Where in-flight invocations continue when a newer deployment is registered: on their own deployment, or on the newest one
- * if they are compatible.
+ * Determines where in-flight invocations continue when a newer deployment is registered: on their own deployment ("pinned"),
+ * or on the newest one if they are compatible ("newest").
  */
 export type Versioning = "pinned" | "newest";
 

@@ -1,6 +1,7 @@
 /**
  * Callers identify a handler by a reference taken from its definition, never by a string. The SDK creates references, and
- * both the SDK's context and the client accept them, so those two do not depend on each other.
+ * both the SDK's context and the client accept them. The type is defined here so that the SDK and the client do not depend
+ * on each other.
  *
  * A reference carries the service, the handler and the kind at run time, and the handler's types at compile time. A program
  * in another repository can write one by hand:

@@ -31,7 +31,7 @@ const AWAKEABLE_PADDING = "==";
 
 const invocationText = new Uint8Array(WIDTH_64 + WIDTH_128);
 const deploymentText = new Uint8Array(WIDTH_128);
-/** Shared, because allocating a buffer for every key would take longer than hashing it. */
+/** A shared buffer for hashing keys, because allocating one for every key would take longer than the hashing. */
 const keyBuffer = new Uint8Array(1024);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -120,7 +120,7 @@ export function parseDeploymentId(text: string): Uint8Array | undefined {
   return readBase62(text, DEPLOYMENT_PREFIX.length, WIDTH_128, raw, 0, 16) ? raw : undefined;
 }
 
-/** Returns the partition key of everything that `key` addresses: the big-endian XXH3 of the key's UTF-8 followed by 0xff. */
+/** Returns the partition key for `key`: the big-endian XXH3 hash of its UTF-8 bytes followed by 0xff. */
 export function partitionKeyOf(key: string): Uint8Array {
   const bytesMax = key.length * 3 + 1;
   const buffer = bytesMax <= keyBuffer.length ? keyBuffer : new Uint8Array(bytesMax);
@@ -130,8 +130,9 @@ export function partitionKeyOf(key: string): Uint8Array {
 }
 
 /**
- * The uuid of an invocation that is identified by its call: the first 16 bytes of the SHA-256 over the parts, joined by commas.
- * For an idempotent call they are `["ik", service, key, handler, idempotencyKey]`, without `key` for plain services.
+ * Derives an invocation's uuid from the parts that identify its call: the first 16 bytes of the SHA-256 of the parts, joined
+ * by commas. For an idempotent call, the parts are `["ik", service, key, handler, idempotencyKey]`. `key` is omitted for
+ * plain services.
  */
 export function deterministicUuid(
   parts: readonly string[],

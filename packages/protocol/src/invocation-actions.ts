@@ -18,7 +18,10 @@ export type ActionInfo = {
   readonly past: string;
   /** The text that follows an id if there was nothing to do, such as "is already paused". */
   readonly unchanged: string;
-  /** The statuses that a filter without a status selects. The state machine decides which invocations it rejects. */
+  /**
+   * The statuses that are selected if a filter specifies none. This is only a default: the state machine decides whether the
+   * action is allowed.
+   */
   readonly appliesTo: readonly InvocationStatus[];
   /** The role that the action requires. Viewers cannot perform any action. */
   readonly role: Exclude<Role, "viewer">;
@@ -375,7 +378,7 @@ const INVOCATION_ACTIONS = {
       {
         name: "Set step result…",
         statuses: ["paused"],
-        // The page loads only the beginning of a long journal.
+        // Also offer the action if the journal is only partly loaded, because an open step may be in the unloaded part.
         when: ({ journal, journalEntries }) =>
           journal.length < journalEntries ||
           journal.some(({ type, completed }) => type === "Run" && completed === false),

@@ -1,4 +1,4 @@
-/** The settings of a limit rule: as users write them, as they are stored, and as display text. */
+/** Defines the settings of a limit rule in three forms: user input, stored form and display text. */
 import { formatDuration, parseDuration } from "./duration.ts";
 import { HANDLER_RULE } from "./flow-control.ts";
 import { queueOptionsOf, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
@@ -61,7 +61,8 @@ export function readRuleLimits(pattern: string, given: Given): RuleLimits | stri
   if (weight !== undefined && isOfHandler && /^[^/]*\/\*$/.test(pattern))
     return "a service-wide rule cannot have a weight: set the weight on a scope or a single handler";
   const isPause = concurrency === 0 || rate?.limit === 0;
-  if (given.refuse === true && !isPause) return "refuse requires a limit of 0";
+  if (given.refuse === true && !isPause)
+    return 'the "refuse" option requires a concurrency limit or rate limit of 0';
   if (given.unlimited === true && (concurrency ?? rate) !== undefined)
     return "unlimited cannot be combined with concurrency or rate";
   const limits = {
@@ -113,7 +114,7 @@ export function rateText({ limit, periodMs }: Rate): string {
   return `${limit}/${formatDuration(periodMs).replaceAll(" ", "")}`;
 }
 
-/** "20 concurrent, 100/1s with bursts of 20" */
+/** Describes a rule, for example "20 concurrent, 100/1s with bursts of 20". */
 export function ruleText(rule: LimitRuleOptions): string {
   const {
     concurrency,

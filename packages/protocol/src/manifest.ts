@@ -37,13 +37,13 @@ export type ServiceKind = "service" | "object" | "workflow";
  */
 export type HandlerKind = "plain" | "exclusive" | "shared" | "run";
 
-/** The requirements of a Restate SDK handler for requests. An absent field imposes no requirement. */
+/** The requirements that a Restate SDK handler places on requests. An absent field imposes no requirement. */
 export type InputRule = {
   /** True if a request must have a body. */
   readonly isRequired?: boolean;
   /** Media type that a request's body must have; wildcards as in "application/*". */
   readonly contentType?: string;
-  /** For documentation and generators; requests are not checked against it. */
+  /** The JSON Schema of the input, for documentation and code generators. Requests are not validated against it. */
   readonly jsonSchema?: unknown;
 };
 
@@ -56,8 +56,8 @@ export type OutputRule = {
 };
 
 /**
- * A conservative approximation of a handler's schema: the handler is certain to reject any value that this rejects. The
- * engine rejects such values before it starts anything. The handler may still reject other values.
+ * A conservative approximation of a handler's schema: any value that it rejects is certain to be rejected by the handler
+ * too. The engine rejects such values before it starts an invocation. The handler may still reject other values.
  */
 export type CertainSchema = {
   /** JSON Schema, 2020-12. */
@@ -66,7 +66,7 @@ export type CertainSchema = {
   readonly isRequired: boolean;
 };
 
-/** If a part is absent, the engine rejects no values for it. */
+/** The conservative schemas of a handler's input and promises. If a schema is absent, the engine accepts any value. */
 export type CertainSchemas = {
   readonly input?: CertainSchema;
   /** Keyed by promise name. */
@@ -84,8 +84,8 @@ export type HandlerManifest = HandlerOptions & {
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   /**
-   * JSON Schema of the input, if the definition has a schema that can be converted. For documentation and generators: the
-   * handler's own schema may convert its input, and so accept more.
+   * The JSON Schema of the input, if the handler's schema can be converted to one. It is only for documentation and code
+   * generators, because the handler's own schema may coerce its input and therefore accept more values.
    */
   readonly inputSchema?: unknown;
   readonly outputSchema?: unknown;

@@ -2,9 +2,9 @@
  * The messages of a session, which the engine and the SDK exchange during one attempt.
  *
  * All transports share one message model. The in-process transport passes these objects unchanged. The native and Restate
- * transports encode them with `message-codec.ts`. Type codes and field meanings are those of the Restate service protocol
- * V5-V7, so that the same engine can serve every Restate SDK. Codes marked as Holdfast extensions are in ranges that this
- * protocol leaves free, and are sent only on the native and in-process transports.
+ * transports encode them with `message-codec.ts`. Type codes and field meanings follow the Restate service protocol V5-V7,
+ * so that the same engine can serve every Restate SDK. Holdfast extensions use code ranges that the Restate protocol leaves
+ * free. They are sent only on the native and in-process transports.
  *
  * A command or notification is stored in the journal as its type code and its encoded body, byte for byte as it arrived.
  */
@@ -77,7 +77,7 @@ export const MessageType = {
 
 /** Signal index that means "cancel". Indexes 1-16 are reserved; awakeables count from `FIRST_AWAKEABLE_SIGNAL`. */
 export const CANCEL_SIGNAL = 1;
-/** Holdfast extension: the index of signals that carry a `SchemaNote`. Older SDKs never wait for it, and ignore them. */
+/** Holdfast extension: the signal index for a `SchemaNote`. Older SDKs never wait for it and ignore such signals. */
 export const SCHEMA_SIGNAL = 16;
 export const FIRST_AWAKEABLE_SIGNAL = 17;
 
@@ -106,7 +106,7 @@ export type CommandMeta = {
   readonly name?: string;
   /** Where in the user's code the command was issued, e.g. "deploy.ts:14:9". Never part of the replay comparison. */
   readonly callSite?: string;
-  /** 32-bit hash of what the user passed in (input of a call, value of a state write), for survival checks. */
+  /** A 32-bit hash of the user's value (a call's input or a state value). Never part of the replay comparison. */
   readonly inputHash?: number;
   /**
    * Set if the handler received no notification between the previous command and this one. The command therefore cannot be a
@@ -118,13 +118,13 @@ export type CommandMeta = {
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
   /**
-   * Number of cancellations that the SDK had delivered before this command. A zero is omitted if `isAlongside` or `afterResult` is
-   * set, so the first command always has this field. Older SDKs do not set it. Never part of the replay comparison.
+   * The number of cancellations delivered before this command. Always set on the first command; later ones omit a zero if
+   * `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
    */
   readonly cancelsBefore?: number;
   /**
-   * The number of waits without a command (signals and awakeables) that the handler had started before the last of those
-   * cancellations. Omitted if zero. Never part of the replay comparison.
+   * The number of signal and awakeable waits that the handler had started before the last cancellation counted in
+   * `cancelsBefore`. Omitted if zero. Never part of the replay comparison.
    */
   readonly waitsBeforeCancel?: number;
   /**
@@ -150,7 +150,7 @@ export type StartMessage = FlowControl & {
   readonly invocationId: string;
   /** Number of journal messages (commands and notifications, in stored order) that follow. At least 1. */
   readonly knownEntries: number;
-  /** State of the object or workflow at the time of this attempt; all of it unless `partialState`. */
+  /** The state of the object or workflow at the start of this attempt. It is complete unless `partialState` is true. */
   readonly state: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
   /** True when `state` may be incomplete and unknown keys must be fetched with lazy reads. */
   readonly partialState: boolean;
@@ -160,7 +160,7 @@ export type StartMessage = FlowControl & {
   readonly retryCount: number;
   /** Milliseconds since the last stored journal entry. */
   readonly sinceLastEntryMs: number;
-  /** Constant over all attempts of an invocation. Unsigned 64 bit. */
+  /** The unsigned 64-bit seed for the handler's random numbers. It is the same in every attempt. */
   readonly randomSeed: bigint;
   /** Holdfast extensions (fields 100-105): */
   readonly service: string;
@@ -175,7 +175,7 @@ export type StartMessage = FlowControl & {
   keptKeys?: KeptKeys;
   /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_SIGNAL`. */
   firstAwakeable?: number;
-  /** Deployment on which the earlier entries were recorded; "" if it is the one of this attempt. For mismatch reports. */
+  /** The deployment that recorded the earlier entries, or "" if it is the current one. Used in mismatch reports. */
   readonly recordedOn: string;
   /** Deployment of this attempt. */
   readonly deployment: string;
@@ -194,7 +194,7 @@ export type StartMessage = FlowControl & {
   passedEntries?: number;
   /** The number of entries sent to the attempt that recorded the last command. It may not have received all of them. */
   givenEntries?: number;
-  /** Set if a rate limit counts the attempts. Steps are then not retried within this attempt, which ends when a retry is due. */
+  /** Set if a rate limit applies. The SDK then ends the attempt when a step retry is due, instead of retrying. */
   isMetered?: true;
   /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
@@ -224,7 +224,7 @@ export type SchemaFingerprints = { readonly input: string; readonly promises: st
 export type SchemaNote = {
   /** Identifies the value, such as "input". The newest note for a subject wins. */
   readonly subject: string;
-  /** Fingerprint of the schema. In a note of `ctx.since`, whose result is void: a `SinceState`. */
+  /** The fingerprint of the schema. A `ctx.since` note has a void result and stores its `SinceState` here instead. */
   readonly schema: string;
   /** Set if the schema returned a promise. */
   readonly isAsync?: true;
@@ -251,12 +251,12 @@ export type SinceState = "known" | "true" | "false";
 
 const SINCE_PREFIX = "since ";
 
-/** Subject of the notes of `ctx.since(name)`. */
+/** Returns the note subject for `ctx.since(name)`. */
 export function sinceSubject(name: string): string {
   return SINCE_PREFIX + name;
 }
 
-/** The name in the subject of a note of `ctx.since`; undefined for other notes. */
+/** Returns the name from the subject of a `ctx.since` note, or undefined for other notes. */
 export function sinceNameOf({ subject }: SchemaNote): string | undefined {
   return subject.startsWith(SINCE_PREFIX) ? subject.slice(SINCE_PREFIX.length) : undefined;
 }
@@ -269,7 +269,7 @@ export type AwaitingSet = {
   readonly namedSignals: ReadonlyArray<readonly [name: string, consumed: number]>;
 };
 
-/** Ends an attempt without a result: the handler waits for at least one of these. */
+/** Ends an attempt without a result. The invocation resumes when any listed notification arrives. */
 export type SuspensionMessage = AwaitingSet & { readonly type: typeof MessageType.Suspension };
 
 /** What the engine does after an attempt that ended with an error. */
@@ -290,8 +290,8 @@ export type ErrorMessage = {
   readonly nextRetryDelayMs?: number;
   readonly behavior: ErrorBehavior;
   /**
-   * Holdfast extension: the other notifications that the handler waits for. If one arrives, the next attempt starts even if
-   * the retry is not due yet.
+   * Holdfast extension: the notifications that the handler waits for besides the failed step's result. If one arrives, the
+   * next attempt starts even if the retry is not due yet.
    */
   readonly awaiting?: AwaitingSet;
   /** Holdfast extension: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
@@ -312,8 +312,8 @@ export type ProposeRunCompletionMessage = {
 export type RunAckMessage = { readonly type: typeof MessageType.RunAck; readonly completionId: number };
 
 /**
- * The function of a `Run` failed, and the SDK will retry it after `nextDelayMs`. Recorded so that the count survives a crash, and
- * for operators.
+ * Reports that the function of a `Run` failed and that the SDK will retry it after `nextDelayMs`. This message is recorded
+ * so that the failure count survives a crash and operators can see the failure.
  */
 export type RunAttemptFailedMessage = {
   readonly type: typeof MessageType.RunAttemptFailed;
@@ -507,7 +507,7 @@ export type Command =
 
 // -- notifications -------------------------------------------------------------------------------------------------
 
-/** What a completion or signal carries. `invocation-id` and `state-keys` occur only for the commands they are named after. */
+/** The payload of a completion or signal. `invocation-id` and `state-keys` occur only in their own completion types. */
 export type NotificationResult =
   | Result
   | { readonly kind: "invocation-id"; readonly id: string }
@@ -555,7 +555,7 @@ export type Notification = CompletionNotification | SignalNotification;
 /** A message that is stored in a journal. */
 export type JournalMessage = Command | Notification;
 
-/** What the engine sends to the SDK. */
+/** A message from the engine to the SDK. */
 export type EngineMessage =
   | StartMessage
   | JournalMessage
@@ -563,7 +563,7 @@ export type EngineMessage =
   | SuspendRequestMessage
   | AwaitingRequestMessage;
 
-/** What the SDK sends to the engine. */
+/** A message from the SDK to the engine. */
 export type SdkMessage =
   | Exclude<Command, InputCommand>
   | ProposeRunCompletionMessage

@@ -1,8 +1,8 @@
-/** Valid names of services and handlers. They are parts of addresses. */
+/** The patterns for valid service and handler names. These names appear in URL paths. */
 export const SERVICE_NAME: RegExp = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9._-]{0,199}$/;
 export const HANDLER_NAME: RegExp = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9_]{0,199}$/;
 
-/** First segments of ingress paths that are not services. */
+/** The ingress path prefixes that cannot be used as service names. */
 const RESERVED: ReadonlySet<string> = new Set(["restate", "holdfast", "openapi"]);
 
 export function isReservedName(service: string): boolean {

@@ -112,7 +112,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
   throw new ProtocolError("field-missing", "The signal has neither an index nor a name");
 }
 
-/** A proposed note has the fields of the signal that will hold it. */
+/** Encodes a note proposal. It uses the same fields as the signal that will store the note. */
 export function writeNoteProposal(writer: ProtobufWriter, { note, result }: ProposeSchemaNoteMessage): void {
   writeNote(writer, note);
   writeResult(writer, SIGNAL_RESULT, result);

@@ -1,4 +1,4 @@
-/** What code does after the end of a journal, in a form in which two versions of the code can be compared. */
+/** Describes how a handler behaves beyond the end of its journal, in a form that allows two code versions to be compared. */
 
 /** The result of a look-ahead. A wait for external input is written as "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
 export type Outlook = {
@@ -9,13 +9,13 @@ export type Outlook = {
    * - `step`: at a step, the result of a call, or the limit of the simulation. Further waits may follow.
    */
   readonly end: "return" | "error" | "wait" | "step";
-  /** The code that follows a wait was not examined, because the value of the wait is unknown or the simulation has reached its limit. */
+  /** True if the code after a wait was not examined, because the wait's value is unknown or the simulation reached its limit. */
   readonly isPartial: boolean;
-  /** The verdict depends on what the current code of the invocation does. */
+  /** True if the verdict depends on the behavior of the invocation's current code. */
   readonly needsBaseline: boolean;
   /** The handler was waiting for something at least once. */
   readonly hasWaited: boolean;
-  /** The waits before any timer has fired. Empty for an invocation that has not started. */
+  /** The waits that are pending before any simulated timer fires. Empty for an invocation that has not started. */
   readonly current: readonly string[];
   /** All waits of the look-ahead. */
   readonly waits: readonly string[];
@@ -25,13 +25,16 @@ export type Outlook = {
   readonly untaken: ReadonlyArray<readonly [wait: string, count: number]>;
   readonly failure?: OutlookFailure;
   readonly detour?: Detour;
-  /** The next step or call, in the form of `Detour.at`, if the SDK cannot find it in a source file. It may be in any block. */
+  /**
+   * The next step or call, formatted like `Detour.at`. Set only if the SDK cannot locate it in a source file, so it is
+   * unknown whether it is in a catch or finally block.
+   */
   readonly unlocatedWork?: string;
   /** The values that completed steps capture from the handler's variables. Absent if they capture none. */
   readonly stepValues?: readonly StepValues[] | "unreadable";
   /** `stepValues` lacks some completed steps, because a limit was reached or a value could not be read. */
   readonly hasUnreadSteps?: true;
-  /** The verdict if nothing else is found, such as an order of random values that cannot be confirmed. */
+  /** The verdict to use if no other problem is found, for example because the order of random values cannot be confirmed. */
   readonly doubt?: Doubt;
   /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */
   readonly isReplacement?: true;
@@ -40,8 +43,8 @@ export type Outlook = {
 /** A next step or call that suggests a problem, unless the current code does the same. */
 export type Detour = {
   /**
-   * `catch`, `finally`: the step or call is in such a block. `repeat`: it has the name of a recorded step, and follows
-   * without a wait.
+   * `catch`, `finally`: the step or call is inside such a block. `repeat`: it has the same name as a recorded step and
+   * follows it without a wait in between.
    */
   readonly kind: "catch" | "finally" | "repeat";
   /** The step or call, such as "`refund`". */

@@ -15,8 +15,8 @@ const FIXED_32 = 5;
 const SHORT_TEXT = 24;
 const RECENT_TEXTS = 1024;
 /**
- * The maximum number of fields in a message, including its sub-messages. Two bytes of input can take a hundred bytes of
- * memory.
+ * The maximum number of fields in a message, including its sub-messages. It bounds memory use, because two bytes of input
+ * can decode to a hundred bytes.
  */
 const FIELDS_MAX = 1 << 20;
 

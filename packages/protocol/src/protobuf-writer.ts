@@ -36,12 +36,15 @@ export class ProtobufWriter {
   readonly #bufferSize: number;
   readonly #copiedBytesMax: number;
   #reference: Reference | undefined = undefined;
-  /** Number of open sub-messages. Their lengths are written at their end, so everything inside is copied. */
+  /**
+   * The number of open sub-messages. Byte fields inside a sub-message are always copied, because its length is written when
+   * it is closed.
+   */
   #nesting = 0;
 
   /**
-   * @param copiedBytesMax A longer byte field is not copied and becomes the `reference`. There is at most one until
-   * `takeReference`.
+   * @param copiedBytesMax The maximum length of a byte field that is copied. A longer field becomes the `reference` instead.
+   * The writer holds at most one reference, until `takeReference` is called.
    */
   constructor(bufferSize: number = SHARED_BYTES, copiedBytesMax = Number.POSITIVE_INFINITY) {
     this.#bufferSize = bufferSize;
@@ -208,7 +211,7 @@ export class ProtobufWriter {
   /** Opens a sub-message; what is written until `end(mark)` is its content. */
   begin(field: number): number {
     this.#tag(field, LENGTH_DELIMITED, 0);
-    // One byte for the length, which is nearly always enough; otherwise `end` moves the content.
+    // Reserve one byte for the length, which is nearly always enough. Otherwise `end` moves the content.
     this.#position++;
     this.#nesting++;
     return this.length;

@@ -15,8 +15,8 @@ export function* csvOf({ columns, rows }: QueryResponse): Generator<string, void
 }
 
 /**
- * The start of a formula, also in full-width characters. Depending on its locale, a spreadsheet also starts a cell after a semicolon,
- * a tab or a line break, and then ignores the quotes around the field.
+ * Matches the start of a spreadsheet formula, including full-width operators. Depending on its locale, a spreadsheet also
+ * starts a new cell after a semicolon, a tab or a line break, even inside a quoted field.
  */
 const FORMULA = /(^|[;\t\n])(?=[ \u00a0\u3000"]*[=+\-@\uff1d\uff0b\uff0d\uff20])/g;
 /** Integers that are too large for JSON arrive as strings. */

@@ -4,8 +4,8 @@ import { durationAmbiguity, formatDuration, parseDuration, type Duration } from 
 /** Queueing options for calls and sends. They are not part of the replay comparison, so a release may change them. */
 export type QueueOptions = {
   /**
-   * From -10 to 10, and 0 by default. In the queue of its scope and limit key, the call is treated as that many minutes
-   * older. A low-priority call can therefore be overtaken only for a limited time.
+   * The priority, from -10 to 10. Defaults to 0. In the queue of its scope and limit key, the call is treated as if it had
+   * arrived that many minutes earlier. A low-priority call can therefore be overtaken only for a limited time.
    */
   readonly priority?: number;
   /**

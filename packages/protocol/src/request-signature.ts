@@ -13,13 +13,16 @@
 import { decodeBase64Url, encodeBase64Url } from "./base64url.ts";
 
 export const SIGNATURE_HEADER = "holdfast-signature";
-/** In the response to an upgrade: the endpoint's share. If it is missing, the endpoint expects no tags. */
+/**
+ * The upgrade response header that carries the endpoint's X25519 key share. If it is missing, the endpoint does not expect
+ * authentication tags.
+ */
 export const CHANNEL_HEADER = "holdfast-channel";
 /** Time for which a signature is valid. */
 export const SIGNATURE_LIFETIME_MS = 60_000;
 /** Largest difference between the clocks of engine and endpoint. */
 export const CLOCK_SKEW_MS_MAX = 60_000;
-/** SHA-256 of an empty body: neither discovery nor an upgrade has one. */
+/** The SHA-256 of an empty body, used for discovery and upgrade requests. */
 export const EMPTY_BODY_HASH = "47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU";
 
 const VERSION = "v1";
@@ -46,7 +49,7 @@ export type SignedRequest = {
 export type SignatureClaims = {
   /** The engine's public key as a string, which also serves as the key's id. */
   readonly key: string;
-  /** "" if there is none yet: discovery comes before registration. */
+  /** The deployment id, or "" for a discovery request, which precedes registration. */
   readonly deployment: string;
   /** Milliseconds since the Unix epoch. */
   readonly issuedAt: number;
@@ -149,15 +152,16 @@ function bytesOf(text: string, length: number): Uint8Array | undefined {
 }
 
 /**
- * A record of the channel: length of the payload (4 bytes, big-endian), tag, payload. The tag is the first 16 bytes of
- * HMAC-SHA256 over the record's number on this connection (8 bytes), the length and the payload.
+ * The size of a channel record's authentication tag. A record consists of the payload length (4 bytes, big-endian), the tag
+ * and the payload. The tag is the first 16 bytes of HMAC-SHA256 over the record's sequence number on this connection (8
+ * bytes), the length and the payload.
  */
 export const RECORD_TAG_BYTES = 16;
 export const RECORD_HEADER_BYTES: number = 4 + RECORD_TAG_BYTES;
 /** Larger writes are split, so that a receiver never buffers more than this before it has checked the tag. */
 export const RECORD_PAYLOAD_BYTES_MAX: number = 256 * 1024;
 
-/** HKDF's info for the key of the channel. The salt is the SHA-256 of the signed text. */
+/** Returns the HKDF `info` string for deriving the channel key. The salt is the SHA-256 of the signed text. */
 export function channelInfo(endpointShare: string): string {
   return `holdfast channel v1 engine to endpoint ${endpointShare}`;
 }

@@ -1,7 +1,7 @@
 /**
- * Decodes what a handler waits for, as Restate's SDKs report it since protocol version 7. The report is a tree whose leaves
- * are completions and signals, and whose nodes specify how their children are combined. Only the leaves are used, because
- * nothing else can settle the tree.
+ * Decodes the set of notifications that a handler waits for, in the format of Restate protocol version 7 and later. The
+ * format is a tree whose leaves are completions and signals, and whose inner nodes specify how their children are combined.
+ * Only the leaves are used, because nothing else can settle the tree.
  */
 import { MessageType, type AwaitingSet, type SuspensionMessage } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";

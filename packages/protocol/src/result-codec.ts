@@ -25,8 +25,8 @@ const POSITIONS_FIELD = 108;
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
 
 /**
- * Writes a result. If the message has no field for void, void is the absence of the others: Restate has no void there, and its
- * SDKs always send one of the others.
+ * Writes a result. If the message has no field for void, a void result is encoded by writing no field. This is unambiguous,
+ * because Restate's SDKs always send a value or a failure in such messages.
  */
 export function writeResult(writer: ProtobufWriter, fields: ResultFields, result: Result): void {
   switch (result.kind) {
@@ -145,7 +145,7 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
   }
 }
 
-/** Completion ids start at 1, so 0 means that the field was not sent. */
+/** Throws if a message has no completion id. Completion ids start at 1, so 0 means that the field was not sent. */
 export function requireCompletionId(id: number, message: string): void {
   if (id === 0) throw new ProtocolError("field-missing", `${message} has no completion id`);
 }

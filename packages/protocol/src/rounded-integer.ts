@@ -30,7 +30,7 @@ export function roundedInteger(json: Uint8Array): string | undefined {
   return undefined;
 }
 
-/** `subject` names the JSON, such as "The input". */
+/** Returns the error message for a rounded integer. `subject` names the JSON value, such as "The input". */
 export function roundedIntegerMessage(subject: string, integer: string): string {
   const shown = integer.length > 40 ? `${integer.slice(0, 40)}...` : integer;
   return `${subject} contains the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${shown}"}.`;

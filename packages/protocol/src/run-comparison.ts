@@ -35,7 +35,7 @@ export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
   return aligned(left.map(keyOf), right.map(keyOf)).map(([a, b]) => stepOf(left[a ?? -1], right[b ?? -1]));
 }
 
-/** Describes a step's differences, such as "other result". */
+/** Describes a step's differences, such as "different result". */
 export function differenceText({ sides: [one, other], differences }: ComparedStep): string {
   const words = differences.map((difference) => {
     switch (difference) {

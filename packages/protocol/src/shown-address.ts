@@ -2,8 +2,8 @@
 
 const HIDDEN = "***";
 /**
- * An HTTP path may contain "@". For other schemes the credentials end at the last "@", even if their special characters are
- * not encoded.
+ * Matches the credentials in an address. In HTTP URLs they end before the path, which may contain "@". For other schemes
+ * they end at the last "@", even if their special characters are not encoded.
  */
 const LOGIN = /^(https?:\/\/)([^/]*)@|^(?!https?:)([a-z][a-z0-9+.:-]{0,30}:\/\/)(.*)@/is;
 const SECRET_OPTION = /([?&][\w-]{0,30}(?:password|secret|token|signature)=)[^&]*/gi;

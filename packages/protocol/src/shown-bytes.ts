@@ -1,6 +1,6 @@
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"] as const;
 
-/** "1.5 MiB" */
+/** Formats a size, such as "1.5 MiB". */
 export function shownBytes(bytes: number): string {
   let value = bytes;
   let unit = 0;

@@ -3,7 +3,7 @@
  * when it plans a restart. docs/concepts/idempotency.md describes the rules.
  */
 
-/** As the last completion id of a base, matches all steps. */
+/** The `lastCompletionId` value that makes a base apply to all steps. */
 export const ALL_STEPS = 0xffff_ffff;
 
 /** Step keys that do not start with the invocation's own id. */

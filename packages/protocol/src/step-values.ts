@@ -16,11 +16,11 @@ const NO_BASELINE: Objection = {
 type Notes = Pick<Verdict, "valuesNotCompared" | "valuesDiffer">;
 
 /**
- * Returns the fields to add to a verdict that is compatible so far.
+ * Compares step values and returns the fields to add to a verdict that is compatible so far.
  *
- * @param repeated A second replay check of the new code. Only the values that it confirms are compared. A value that differs
- * comes from a clock or a random source, such as the id of a span. A missing value is in an object that both checks used,
- * such as a client.
+ * @param repeated A second replay check of the new code. Only values that are equal in both checks are compared with the
+ * baseline. A value that differs between the checks comes from a clock or a random source, such as a span id. A value that
+ * is missing from the second check belongs to an object that both checks share, such as a client.
  */
 export function compareStepValues(
   now: Outlook,
@@ -43,7 +43,10 @@ export function compareStepValues(
   return (now.hasUnreadSteps ?? baseline.hasUnreadSteps) ? notCompared : {};
 }
 
-/** The verdict is unknown, not incompatible: the difference is harmless if nothing after the step depends on the value. */
+/**
+ * Returns an objection if a completed step would use a different value. The verdict is unknown instead of incompatible,
+ * because the difference is harmless if no later code depends on the value.
+ */
 function objectionTo(
   now: readonly StepValues[],
   before: readonly StepValues[],
@@ -74,7 +77,10 @@ function objectionTo(
 
 type Hashes = ReadonlyMap<string, number>;
 
-/** A value that only one version uses is not a change, unless its variable replaces one of the other version, as after a rename. */
+/**
+ * Returns the path of a value that changed. A value that only one version uses does not count, unless its variable replaces
+ * a variable of the other version, as after a rename.
+ */
 function changedPath(now: Hashes, before: Hashes): string | undefined {
   for (const [path, hash] of now) {
     const old = before.get(path) ?? hash;
@@ -83,7 +89,10 @@ function changedPath(now: Hashes, before: Hashes): string | undefined {
   return unmatchedPath(before, now) === undefined ? undefined : unmatchedPath(now, before);
 }
 
-/** True if `path` has a minified name, and `hashes` has the value in the same field of another such name. */
+/**
+ * Returns true if `path` starts with a minified variable name, and `hashes` has the same hash in the same field of a
+ * minified variable.
+ */
 function hasMinified(hashes: Hashes, path: string, hash: number): boolean {
   const fieldsOf = (each: string): string | undefined => {
     const { length } = variableOf(each);

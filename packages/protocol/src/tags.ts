@@ -111,7 +111,7 @@ export type TagPath = {
   readonly path: string;
 };
 
-/** `GET /tags`: where a tag of new invocations comes from. */
+/** An item of `GET /tags`. It describes where new invocations get a tag from. */
 export type TagInfo = Omit<TagPath, "path"> & {
   /** Absent if the handler computes the tag. An invocation then gets the tag at its first attempt. */
   readonly path?: string;

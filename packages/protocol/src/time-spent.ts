@@ -33,7 +33,7 @@ export const TIME_WORDS: Readonly<Record<TimeKind, string>> = {
   unread: "not analyzed",
 };
 
-/** The maximum number of journal entries to read. The time after them is reported as "not read". */
+/** The maximum number of journal entries to read. The time after them is reported as "not analyzed". */
 export const TIMED_ENTRIES_MAX = 20_000;
 
 export type TimeSpent = {
@@ -81,8 +81,8 @@ const TENTH = 100;
 const TENTHS_BELOW = 10 * SECOND;
 
 /**
- * `entries` is the prefix of the journal that was read. `now` is the end time for anything still in progress, in epoch
- * milliseconds.
+ * Computes the time breakdown. `entries` is the prefix of the journal that was read. `now` is the end time for anything
+ * still in progress, in epoch milliseconds.
  */
 export function timeSpent(detail: Timed, entries: readonly JournalEntryInfo[], now: number): TimeSpent {
   const from = Date.parse(detail.createdAt);
@@ -142,7 +142,8 @@ function kindOf(open: ReadonlyMap<Cover, number>): TimeKind {
   const [first, ...others] = covers;
   if (first === undefined) return "other";
   if (first !== "suspended") return first;
-  // No step runs without an attempt. A wait that has no command in the journal is for an awakeable or a signal.
+  // The invocation is suspended, so ignore open steps, which cannot be running. If no other command is open, it is waiting
+  // for an awakeable or a signal.
   const waits = others.find((cover) => cover !== "steps");
   return waits === undefined || waits === "suspended" ? "decision" : waits;
 }

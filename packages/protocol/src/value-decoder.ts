@@ -20,7 +20,8 @@ export function decodeValue(bytes: Uint8Array): unknown {
   let isTagged: boolean;
   try {
     const text = textDecoder.decode(bytes);
-    // Searching for one character is several times faster than searching for two, and usually settles the question.
+    // Search for "$" first. A one-character search is several times faster than a two-character one, and usually finds
+    // nothing.
     isTagged = text.includes("$") && text.includes('"$');
     parsed = JSON.parse(isTagged ? text.replaceAll(BUFFER_MARK, `${BYTES}${BUFFER_ESCAPE}`) : text);
   } catch (cause) {

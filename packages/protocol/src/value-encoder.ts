@@ -205,8 +205,8 @@ class ValueWriter {
   }
 
   /**
-   * Errors are stored to report a failure, and some libraries attach sockets and requests to them. A property that cannot be
-   * stored is therefore omitted instead of rejected.
+   * Encodes an error. A property that cannot be stored is omitted instead of rejected, because some libraries attach sockets
+   * and requests to errors, and the failure must still be reported.
    */
   #writeError(value: object): string {
     const error = value as Error;

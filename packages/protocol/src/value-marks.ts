@@ -1,6 +1,7 @@
 /**
- * Two marks that were added to the stored form of values after the first release. That release ignores them when it reads a
- * value, so newer handlers can call its handlers. Replaying the values that it recorded must also ignore them.
+ * Two marks that were added to the stored form of values after the first Holdfast release. That release ignores the marks
+ * when it reads a value, so newer handlers can call handlers that still use it. A replay must also ignore the marks when it
+ * compares values that the first release recorded.
  */
 
 /**

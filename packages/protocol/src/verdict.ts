@@ -18,7 +18,10 @@ import { isOutlook, type Outlook } from "./outlook.ts";
 export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   /** The results of `ctx.since` during the replay, by name. */
   readonly since?: ReadonlyArray<readonly [name: string, answer: boolean]>;
-  /** What the code does after the journal. Absent if the verdict does not depend on a baseline, and from older SDKs. */
+  /**
+   * The result of the look-ahead beyond the end of the journal. Absent if the verdict does not depend on a baseline. Older
+   * SDKs do not send it.
+   */
   readonly outlook?: Outlook;
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
@@ -52,7 +55,7 @@ export type Objection = {
   readonly place?: string;
   /** The reason, such as "the new code calls `backup` first". It contains none of the invocation's data. */
   readonly reason: string;
-  /** The change that would make the invocation compatible, or its verdict known. */
+  /** The suggested change that would make the invocation compatible or allow a definite verdict. */
   readonly edit?: string;
   /** The specific difference in this invocation. It may contain the invocation's data. */
   readonly detail?: string;
@@ -144,7 +147,10 @@ function fieldsOf(json: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** True for an unknown verdict, which `--unchecked` overrides in a rollback. If the target did not respond, the check is repeated instead. */
+/**
+ * Returns true for an unknown verdict that `--unchecked` can override in a rollback. This excludes a target that did not
+ * respond, in which case the check is repeated instead.
+ */
 export function isUncheckable({ kind, cause }: Objection): boolean {
   return kind === "cannot-tell" && cause !== "unreachable";
 }

@@ -26,10 +26,7 @@ export interface Context {
   readonly key: string;
   /** The headers that the caller sent, keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
-  /**
-   * The name of the schedule that started this invocation, if any, and the time at which the run was due, even if it started
-   * late.
-   */
+  /** The schedule that started this invocation, if any. `due` is the scheduled time of the run, even if the run started late. */
   readonly schedule: { readonly name: string; readonly due: Date } | undefined;
   /** Idempotency key of this call, if the caller sent one. */
   readonly idempotencyKey: string | undefined;
@@ -105,7 +102,8 @@ export interface Context {
   ): CallPromise<OutputOfRef<Ref>>;
 
   /**
-   * Calls another handler without waiting for its outcome, now or after `delay`. Resolves when the call is recorded.
+   * Submits a call to another handler without waiting for its outcome. The invocation starts immediately or after `delay`.
+   * Resolves when the call is recorded.
    *
    * @param args The key (for objects and workflows), the input, and options.
    * @example await ctx.send(cleanup.remove, { app, revision }, { delay: "3d", id: `cleanup:${app}@${revision}` });
@@ -242,12 +240,15 @@ export interface StepContext {
    */
   readonly signal: AbortSignal;
   /**
-   * The number of this execution of the step, starting at 1. It counts the executions that the step's own `retry` has
-   * retried, including those in earlier attempts. It does not count executions that ended their attempt or were interrupted
-   * by a crash. Without `retry` it is always 1, and `ctx.attempt` counts the attempts.
+   * The execution number of this step, starting at 1. It increases with each retry under the step's own `retry` policy,
+   * including retries in earlier attempts. Executions that ended their attempt or were interrupted by a crash are not
+   * counted. Without `retry` it is always 1. Use `ctx.attempt` for the handler's attempt number.
    */
   readonly attempt: number;
-  /** The same in every execution of this step. Pass it to services that accept such a key, so that they do the work once. */
+  /**
+   * A key that is the same in every execution of this step. Pass it to services that accept idempotency keys, so that they
+   * do the work only once.
+   */
   readonly idempotencyKey: string;
   /**
    * A number that increases with every execution of this step, of later steps, and of later calls for the same key. Store it
@@ -274,8 +275,8 @@ export interface RunOptions<Output> {
    */
   readonly timeout?: Duration;
   /**
-   * How long the function may keep running after its signal aborts. Until it finishes, the step is neither undone nor
-   * executed again. An undo that has to wait longer than this pauses the invocation. Defaults to "10s", or "30s" with
+   * How long the function may keep running after its signal aborts. The step is neither undone nor executed again until the
+   * function finishes. If an undo has to wait longer than this, the invocation pauses. Defaults to "10s", or "30s" with
    * `undo`.
    */
   readonly stopTimeout?: Duration;
@@ -335,7 +336,7 @@ export interface SendHandle<Output = unknown> {
   cancel(): void;
   /** Moves a delayed start to `delay` from now. Resolves with false if the invocation has already started. */
   reschedule(delay: Duration): Promise<boolean>;
-  /** Types only. */
+  /** Carries the output type. It is never present at run time. */
   readonly "~output"?: Output | undefined;
 }
 

@@ -167,7 +167,7 @@ export function terminalErrorOf(error: unknown): TerminalError | undefined {
   });
 }
 
-/** Causes can form a cycle. */
+/** The maximum depth of a `cause` chain to follow, because causes can form a cycle. */
 const CAUSES_MAX = 16;
 
 /** Returns `wanted` if it is `error` or one of its causes. Node's AbortError has the signal's reason as its cause. */
@@ -200,7 +200,10 @@ export function readable(thrown: unknown): unknown {
   }
 }
 
-/** Errors from an installed copy of the first SDK release have no marker. They are recognized by their fields and class name. */
+/**
+ * Recognizes a TerminalError from an installed copy of the first SDK release. Those errors have no marker, so this checks
+ * their fields and class name.
+ */
 function isOfFirstRelease(error: unknown): boolean {
   if (!isError(error) || !["code", "status", "data"].every((field) => Object.hasOwn(error, field)))
     return false;

@@ -4,8 +4,8 @@ import type { ValueCodec } from "./replay/environment.ts";
 
 export * from "./portable-exports.ts";
 
-// On Node, package.json resolves to another entry point, which implements these functions. Compilers with
-// "moduleResolution": "bundler" read the types of this entry point, regardless of the target runtime.
+// On Node, package.json resolves to another entry point, which implements the functions below. They are also declared here,
+// because with "moduleResolution": "bundler" TypeScript reads this entry point's types regardless of the target runtime.
 
 /** Serves handlers to a Holdfast server. Node only. On other runtimes, use `fetchHandler`. */
 export declare function serve(options: ServeOptions): Promise<ServedEndpoint>;

@@ -1,6 +1,6 @@
 /**
- * Server internals, for programs that assemble them differently, such as with a simulated clock, disk and network, or one
- * decoder at a time. This is not a public API: the names here may change at any time.
+ * Exports server internals for programs that need individual components, for example to run the server with a simulated
+ * clock, disk and network, or to test a single decoder. This is not a public API and may change at any time.
  */
 export {
   type AppendOutcome,

@@ -1,6 +1,7 @@
 /**
  * Markers that are detected in the durable records. They cover situations that depend on faults and timing, and show that
- * each kind of operator action took effect. The seeded bugs show that runs reach the state machine's other rules.
+ * each kind of operator action took effect. Coverage of the state machine's other rules is verified with seeded bugs
+ * instead.
  */
 
 import { ACTION_KINDS, timerDue, type Tables } from "@holdfast/engine";

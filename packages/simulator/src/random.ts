@@ -26,7 +26,7 @@ export function createRandom(seed: string | bigint): Random {
 }
 
 const WORD_VALUES = 2 ** 32;
-/** The first outputs are discarded because they still correlate with the hashed seed. */
+/** The number of initial outputs that are discarded because they still correlate with the hashed seed. */
 const WARM_UP_ROUNDS = 15;
 
 class Sfc32 implements Random {

@@ -33,13 +33,19 @@ const LOOKS_MS: readonly number[] = [
 ];
 /** All expired data is removed within this time. */
 const RETENTION_LOOK_MS = 2 * HOUR;
-/** Connections are reset before any longer interval. Stuck attempts are checked first, so that a reset cannot hide them. */
+/**
+ * Connections are reset before any check interval longer than this. Stuck attempts are detected first, so that a reset
+ * cannot hide them.
+ */
 const UNBROKEN_LOOK_MS = 2 * HOUR;
-/** Longer than any attempt may be inactive: the longest inactivity and abort timeouts of any run, plus a margin. */
+/**
+ * The inactivity after which an attempt counts as stuck: the longest inactivity and abort timeouts of any run, plus a
+ * margin.
+ */
 const STUCK_MS = 20 * MINUTE;
 /** The time within which a cluster agrees on a leader and detects entries that its log has lost. */
 const AGREED_MS = 30 * SECOND;
-/** Far more events than a normal run needs. Reaching this limit indicates a livelock. */
+/** The event limit for one check interval. It is far above what a normal run needs, so reaching it indicates a livelock. */
 const EVENTS_MAX = 3_000_000;
 /** The event budget of a whole run, which bounds the time per seed. A run that exceeds it is judged on the events so far. */
 const EVENTS_TOTAL_MAX = 5_000_000;
@@ -144,7 +150,8 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     const tables = world.engine?.engine?.tables;
     if (tables === undefined) continue;
     const unfinished = unfinishedIn(tables);
-    // A full journal does not accept signals either, so the invocation could wait forever.
+    // Cancel invocations that can never finish: those that always fail, and those whose journal is too full to accept a
+    // signal.
     for (const id of [...unfinished.full, ...unfinished.broken]) world.clients.act(id, "cancel");
     for (const id of unfinished.paused) {
       const count = (resumes.get(id) ?? 0) + 1;

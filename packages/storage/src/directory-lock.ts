@@ -69,7 +69,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     throw error;
   }
   const owner: Owner = { pid: process.pid, host: hostname(), since: new Date().toISOString() };
-  // For error messages only. The lock itself is the transaction.
+  // The owner file is used only for error messages. The lock itself is the open transaction.
   writeFileSync(join(directory, OWNER_FILE), JSON.stringify(owner), { mode: FILE_MODE });
   giveToOwner(join(directory, OWNER_FILE), directory);
   let isReleased = false;
@@ -97,8 +97,8 @@ function makeFile(path: string): void {
 }
 
 /**
- * When running as root, gives a file to the directory's owner. A server that runs as another user must still be able to
- * start after root has created files in its directory, for example with `holdfast doctor`.
+ * When running as root, changes a file's owner to the directory's owner. A server that runs as another user must still be
+ * able to start after root has created files in its directory, for example with `holdfast doctor`.
  */
 export function giveToOwner(path: string, directory: string): void {
   if (process.getuid?.() !== 0) return;

@@ -1,4 +1,4 @@
-/** The ports for a partition's log and checkpoint store, with in-memory implementations. Importing this opens no files. */
+/** The interfaces of a partition's log and checkpoint store, with in-memory implementations. Importing this opens no files. */
 export {
   type AppendOutcome,
   type LogBatch,

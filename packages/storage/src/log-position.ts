@@ -78,7 +78,7 @@ export class LogPositionWriter {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: FILE_MODE };
-    // A failure, such as a full disk, leaves the previous position.
+    // Ignore a failure, such as a full disk. The file then keeps the previous position.
     this.#writing = this.#writing
       .then(() => writeFile(this.#file, lineOf(this.#position), options))
       .catch(() => undefined);

@@ -1,6 +1,6 @@
 /**
- * Marks a data directory whose work continues elsewhere, because it was moved into a shared log or is only a copy of one. A
- * server that ran on it alone would execute everything twice.
+ * Marks a data directory whose invocations now run elsewhere, because its data was moved into a shared log or is only a copy
+ * of one. A standalone server started on such a directory would execute everything twice.
  */
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -14,7 +14,7 @@ export type ChildOptions = {
   readonly logFile?: string;
   /** Closes the reading end of the child's stdout, as `| head` does. */
   readonly closeOutput?: boolean;
-  /** Opens an IPC channel, for one of our Node programs that exchanges messages. */
+  /** Opens an IPC channel to the child, which must be a Node program. */
   readonly hasChannel?: boolean;
 };
 
@@ -24,12 +24,12 @@ export type Ended = Exit & { readonly stdout: string; readonly stderr: string };
 /** The timeout for expected output. It is shorter than test timeouts, whose errors do not show what the process printed. */
 const WORD_MS_MAX = 180_000;
 const STOP_MS_MAX = 5_000;
-/** Node's timers fire immediately for longer delays. */
+/** The maximum timer delay. Node's timers fire immediately for longer delays. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** The number of output characters included in an error. */
 const SHOWN_CHARACTERS = 4_000;
 
-/** A child process that is killed, along with its descendants, when this process exits at the latest. */
+/** A child process. If it is still running when this process exits, it is killed along with its descendants. */
 export class Child implements AsyncDisposable {
   /** Resolves when the process has exited. Its descendants may still hold its output open. */
   readonly exited: Promise<Exit>;

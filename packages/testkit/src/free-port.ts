@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 
 /**
- * Operating systems assign ephemeral ports from 32768 (Linux) or 49152 (others). Our ports and their claims are below that
- * range.
+ * The start of the port range. Operating systems assign ephemeral ports from 32768 (Linux) or 49152 (others). Both the
+ * reserved TCP ports and the UDP ports that claim them are below that.
  */
 const FIRST_PORT = 12_000;
 const PORTS = 10_000;

@@ -1,4 +1,4 @@
-// Restricts a test process to connections to this machine. The tests of blocked addresses name real hosts, and must not
+// Prevents a test process from connecting to other machines. The tests of blocked addresses name real hosts, and must not
 // reach them if the guard under test is broken. `npm test` preloads this module. Those tests also import it, to cover runs
 // with `node --test`.
 

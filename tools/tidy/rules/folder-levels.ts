@@ -84,7 +84,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["errors.ts", "Errors that handlers throw and catch"],
   ],
   "packages/client": [
-    ["client.ts", "`connect`, which provides calls, sends and handles"],
+    ["client.ts", "`connect`, which creates the client"],
     ["invocation-handle.ts", "Handles for invocations and workflows"],
     ["admin", "Admin requests for deployments, invocations, state, limits and SQL"],
     ["promise-handle.ts", "Reads and settles the promises of a workflow"],

@@ -8,8 +8,8 @@ export type Procfile = ReadonlyMap<string, string>;
 
 const PROCESS = /^([\w-]+)\s*:\s*(\S.*)$/s;
 /**
- * Malformed lines that match are errors, because skipping them would change what runs. Other malformed lines are skipped
- * with a warning.
+ * Matches lines that appear to define a process that should run. Such a line is an error if it is malformed, because
+ * skipping it would change what runs. Other malformed lines are skipped with a warning.
  */
 const MEANT_TO_RUN = /^["']?((web|release|clock|scheduler)(?![\w-])|[\w-]*worker|--?\w)/i;
 

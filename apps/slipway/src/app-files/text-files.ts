@@ -66,13 +66,16 @@ function megabytesMaxOf(path: string): number {
   return LOCK_FILE.test(path) ? LOCK_FILE_MB_MAX : TEXT_MB_MAX;
 }
 
-/** Rewrites the files that tools would misread as plain UTF-8, in the build's own copy of the source. Returns their names. */
+/**
+ * Converts to plain UTF-8 the files that build tools would otherwise misread. `directory` is the build's own copy of the
+ * source. Returns the names of the converted files.
+ */
 export function recodeForTools(directory: string): readonly string[] {
   const recoded: string[] = [];
   for (const name of globSync(READ_BY_TOOLS, { cwd: directory })) {
     const path = join(directory, name);
     const text = isTooLarge(path) ? undefined : decodeFile(path);
-    // The file's own tool may be able to read what Slipway cannot.
+    // Leave a file unchanged if Slipway cannot decode it. The tool that uses the file may still be able to read it.
     if (text === undefined || text.includes("\0")) continue;
     // All tools accept Windows line endings.
     if (text === readFileSync(path, "utf8").replaceAll(/(?<!\r)\r\n/g, "\n")) continue;
@@ -84,7 +87,10 @@ export function recodeForTools(directory: string): readonly string[] {
   return recoded;
 }
 
-/** Returns whether the path is a file. `.env` may be a Python virtual environment, and a parent in the path may be a file. */
+/**
+ * Returns whether the path is a regular file. For example, `.env` may be a directory that holds a Python virtual
+ * environment. Also returns false if a parent component of the path is not a directory.
+ */
 function isFile(path: string): boolean {
   try {
     return statSync(path).isFile();

@@ -46,8 +46,8 @@ export function findWorkers(
 }
 
 /**
- * Rejects an application that has only workers. `web` is the auto-detected start command. If it is really a worker's
- * program, it would do the worker's job until the deployment failed its health check.
+ * Rejects an application that has only workers. `web` is the auto-detected start command. If that command actually starts a
+ * worker, the web process would run as a duplicate worker until the deployment failed its health check.
  *
  * @throws TerminalError "build_detect_failed" if there are workers and no web process.
  */

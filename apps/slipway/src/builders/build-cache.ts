@@ -29,7 +29,7 @@ export class BuildCache {
   readonly #store: TreeStore;
   readonly #edition: number | string;
 
-  /** `usesDockerfiles` is part of the cache key, because it can change what the same source builds to. */
+  /** `usesDockerfiles` is part of the cache key, because it can change the build output for the same source. */
   constructor(directory: string, store: TreeStore, usesDockerfiles = false) {
     this.#edition = usesDockerfiles ? `${EDITION} with images` : EDITION;
     this.#directory = directory;

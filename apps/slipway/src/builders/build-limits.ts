@@ -11,7 +11,10 @@ const MB = 1024 * 1024;
 const MINUTE_MS = 60_000;
 /** The interval between free-space checks. It is short because a build can fill a disk within seconds. */
 const FREE_SPACE_INTERVAL_MS = 200;
-/** Expensive measurements run less often, so that they take at most a tenth of the time. */
+/**
+ * Memory and directory size are expensive to measure, so they are checked less often. Measuring takes at most a tenth of the
+ * elapsed time.
+ */
 const MEASURE_INTERVAL_MS = 1_000;
 const MEASURE_PAUSE = 10;
 const BYTES_PER_BLOCK = 512;
@@ -30,7 +33,7 @@ export interface BuildLimits {
   readonly atMost: number;
   /** How long a build may block the builds of other projects. */
   readonly turnMs: number;
-  /** How long to retry a registry that does not accept the built image. */
+  /** How long to keep retrying when the registry does not accept the built image. */
   readonly registryMs: number;
 }
 

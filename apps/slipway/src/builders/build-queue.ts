@@ -20,16 +20,16 @@ export interface BuildQueueOptions extends Pick<BuildLimits, "atOnce" | "atMost"
 interface Waiting extends Wanted {
   readonly begin: () => void;
   readonly superseded: AbortController;
-  /** The build that gets this build's slot. */
+  /** The waiting build that takes over this build's slot when this build ends. */
   successor?: Waiting | undefined;
   /** True if this build's `supersede` returned false, so the build waits for a free slot. */
   hasDeclined?: boolean;
 }
 
 /**
- * Limits the number of concurrent builds. After `turnMs`, a build no longer counts against other projects, and a preview
- * build no longer counts against production. A slow build is indistinguishable from a hung one, so a build is stopped only
- * in favor of a later build of the same environment.
+ * Limits the number of concurrent builds. Once a build has run for `turnMs`, it no longer counts toward the limit for other
+ * projects. A preview build then also stops counting toward the limit for production builds. A slow build is
+ * indistinguishable from a hung one, so the queue stops a build only to make room for a later build of the same environment.
  */
 export class BuildQueue {
   readonly #options: Required<BuildQueueOptions>;
@@ -106,7 +106,7 @@ export class BuildQueue {
 
   /**
    * Stops the newest running build of the entry's environment if every build that blocks the entry has exceeded `turnMs`.
-   * Older builds continue, so that frequent deployments do not prevent every build from finishing.
+   * Older builds keep running, so that some build finishes even when deployments arrive frequently.
    */
   async #takeOver(entry: Waiting): Promise<void> {
     const { succession } = entry;
@@ -120,7 +120,7 @@ export class BuildQueue {
     if (newest === undefined || newest.successor !== undefined || numberOf(newest) >= succession.number)
       return;
     newest.successor = entry;
-    // After an error, the next check of the queue retries.
+    // If `supersede` fails, the next queue check retries it.
     const isSuperseded = await succession.supersede(newest.deployment).catch(() => undefined);
     if (isSuperseded === true) {
       const message = `The build was stopped because ${entry.deployment} needed its slot.`;

@@ -11,7 +11,7 @@ const BYTES_MAX = 10 * 1024 ** 3;
 const DISK_SHARE = 0.1;
 /** The directory for caches that are pending deletion. After a crash, the next call to `limit` deletes them. */
 const CLEARED = "cleared";
-/** Never evicted. Running applications use the Python installations, and the build index is small. */
+/** Directories that are never evicted. Running applications use the Python installations, and the build index is small. */
 const KEPT = new Set(["python", "builds", CLEARED]);
 
 /** Stores build caches in a directory, with one subdirectory per owner. */

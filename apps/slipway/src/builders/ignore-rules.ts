@@ -13,12 +13,15 @@ const IGNORE_FILES = [".gitignore", OWN_IGNORE_FILE];
 /** Matching ignores case on systems with case-insensitive file names, as Git does. */
 const hasLetterCase = process.platform !== "win32" && process.platform !== "darwin";
 const MATCH_MS_MAX = 1_000;
-/** Matching within these limits is fast, so it runs without the overhead of a timeout. */
+/** Within these limits, matching is fast enough to run without the overhead of a timeout. */
 const SIMPLE = { lines: 2_000, wildcards: 2, pathLength: 256 };
 
 type Matcher = Ignore["test"];
 
-/** Shared, because matching is synchronous and a context is expensive. */
+/**
+ * The `vm` context for matching with a timeout. Contexts are expensive to create and matching is synchronous, so all
+ * matchers share one.
+ */
 let timedContext: Context | undefined;
 
 /**
@@ -78,7 +81,10 @@ export class IgnoreRules {
   }
 }
 
-/** Patterns become regular expressions, and one with many wildcards can backtrack for hours. Only a `vm` timeout interrupts that. */
+/**
+ * Creates a matcher for the patterns. Each pattern is compiled to a regular expression, which can backtrack for hours if it
+ * has many wildcards. Only a `vm` timeout can interrupt such a match.
+ */
 function matcherOf(lines: readonly string[]): Matcher {
   const rules = ignore({ ignorecase: !hasLetterCase }).add(lines.join("\n"));
   const isSimple = (line: string): boolean => line.split(/\*+/).length - 1 <= SIMPLE.wildcards;

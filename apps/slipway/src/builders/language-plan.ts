@@ -33,7 +33,10 @@ export interface LanguagePlan {
   readonly files?: Readonly<Record<string, string>>;
   /** Complete sentences that describe where the build deviates from the application's files. */
   readonly warnings?: readonly string[];
-  /** True if this language definitely provides the server. Other languages in the directory then only support it. */
+  /**
+   * True if this language definitely provides the server. Any other language in the directory is then used only for build
+   * steps.
+   */
   readonly isServer: boolean;
   /** Finds the start command. Called after all steps have run. */
   readonly findStart: () => Start | undefined;

@@ -36,7 +36,7 @@ export interface LocalBuilderOptions {
   readonly store: TreeStore;
   /** The working directory for builds. Slipway clears it at startup. */
   readonly workDirectory: string;
-  /** The caches kept between builds. Their directory also holds the index from build inputs to artifacts. */
+  /** The caches kept between builds. The cache directory also holds the index that maps build inputs to artifacts. */
   readonly caches: FolderCaches;
   readonly logPath: (deployment: string) => string;
   /** Called with every line of a build's log. */
@@ -57,7 +57,7 @@ export class LocalBuilder implements Builder {
   readonly #limits: BuildLimits;
   readonly #queue: BuildQueue;
   readonly #cache: BuildCache;
-  /** The limit watches of the running builds. */
+  /** The resource limit monitors of the running builds. */
   readonly #watches = new Set<LimitWatch>();
   #imageBuilds: ImageBuilds | undefined = undefined;
   #builds = 0;
@@ -193,7 +193,8 @@ export class LocalBuilder implements Builder {
   async #runSteps(build: Build, plan: Plan): Promise<void> {
     const { environment, caches, workDirectory } = this.#options;
     const machine = environment["PATH"] ?? "";
-    // Tools are installed with the project's variables, which can select another package registry.
+    // Use a project-specific tool directory, because the project's variables can select a different package registry for the
+    // installation.
     const toolbox = new Toolbox(join(caches.directory, cacheScope(build.request), "tools"), workDirectory);
     const tools = await toolbox.prepare(plan.tools, machine, (command, directory) =>
       this.#run(build, { command, folder: "", isInstall: true }, [], directory),

@@ -5,8 +5,8 @@ import { detectFailed } from "../app-files/manifest.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 
 /**
- * Matches files that Node requires to start: "--env-file=.env" and "node dist/main.js". Many other programs tolerate missing
- * files.
+ * Matches command-line references to files that Node cannot start without, as in "--env-file=.env" and "node dist/main.js".
+ * Only Node is checked, because many other programs tolerate missing files.
  */
 const NEEDED_FILES = [/--env-file=([\w./-]+)/g, /\bnode (?:-\S+ )*([\w./-]+\.[cm]?[jt]s)(?=\s|$)/g];
 

@@ -41,7 +41,7 @@ export function planNode(place: Place): LanguagePlan | undefined {
   const warnings = otherNodeWarnings([directory, root], manifest?.engines["node"]);
   if (manifest === undefined) {
     if (entryOf(directory, undefined) === undefined) return undefined;
-    // Without a package.json, the one in a parent directory would decide whether `.js` files are CommonJS.
+    // Add a package.json. Otherwise, a package.json in a parent directory would determine whether `.js` files are CommonJS.
     const files = { "package.json": '{ "private": true }\n' };
     return { install: [], build: [], files, warnings, isServer: true, findStart };
   }
@@ -69,7 +69,7 @@ export function planNode(place: Place): LanguagePlan | undefined {
 
 function startScript({ scripts, dependencies }: Manifest): string | undefined {
   const { start } = scripts;
-  // The start script that `react-scripts eject` generates.
+  // Ignore the start script that `react-scripts eject` generates, which runs a development server.
   if (start?.endsWith("node scripts/start.js") === true && dependencies.includes("react-dev-utils"))
     return undefined;
   return start === undefined || isForDevelopment(start, scripts) ? undefined : start;
@@ -89,7 +89,8 @@ export function callsUnusedStart(directory: string, line: string): boolean {
 function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
   const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
   const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
-  // If the program has a real server, the preceding commands may be a migration, which must not be skipped.
+  // These programs also have a production server. Keep the script in that case, because the preceding commands may run a
+  // migration that must not be skipped.
   if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn) /.test(last)) return false;
   if (/[&|]/.test(line.replaceAll("&&", ""))) return false;
   const [, name = ""] = /^(?:npm|pnpm|yarn)(?: run)? ([\w:-]+)/.exec(last) ?? [];
@@ -126,8 +127,8 @@ function isExported(directory: string): boolean {
 }
 
 /**
- * Finds the entry point. If the directory has HTML pages, a script may be browser code, so it counts only if it listens on a
- * port.
+ * Finds the server's entry point. If the directory has HTML pages, a script may be browser code, so the script is accepted
+ * only if it listens on a port.
  */
 function entryOf(directory: string, manifest: Manifest | undefined): string | undefined {
   const names = manifest?.main === undefined ? ENTRIES : [manifest.main, ...ENTRIES];

@@ -1,4 +1,4 @@
-/** Parses the YAML of a patch. The limits keep the time and memory that parsing takes small, whatever the file contains. */
+/** Parses the YAML of a Kubernetes patch. The limits below bound the parsing time and memory for any input. */
 
 import {
   isAlias,
@@ -19,7 +19,10 @@ const TOKENS_MAX = 120_000;
 const ALIASES_MAX = 500;
 /** The maximum number of characters and nodes in all documents, with aliases expanded. */
 const EXPANDED_MAX = 1_000_000;
-/** kubectl reads YAML 1.1, in which `yes` and `off` are booleans. In other fields, Slipway has always read them as strings. */
+/**
+ * The fields in which `yes` and `off` are read as booleans, as in kubectl, which uses YAML 1.1. In all other fields, Slipway
+ * reads them as strings.
+ */
 const BOOLEAN_FIELD =
   /^(readOnly(RootFilesystem)?|optional|runAsNonRoot|privileged|allowPrivilegeEscalation|automountServiceAccountToken|enableServiceLinks|shareProcessNamespace|host(Users|Network|PID|IPC)|stdin|tty|paused)$/;
 const STRING_MAP = /^(labels|annotations|nodeSelector|matchLabels)$/;
@@ -27,7 +30,7 @@ const STRING_MAP = /^(labels|annotations|nodeSelector|matchLabels)$/;
 /** @throws TerminalError "settings_invalid". The message quotes nothing from the file, which may contain secrets. */
 export function parsePatchYaml(text: string): readonly unknown[] {
   checkLimits(text);
-  // The library's own check for duplicate keys takes quadratic time.
+  // Disable the library's duplicate key check, which takes quadratic time. `prepare` checks for duplicates instead.
   const documents = parseAllDocuments(text, {
     merge: true,
     uniqueKeys: false,
@@ -51,7 +54,7 @@ export function parsePatchYaml(text: string): readonly unknown[] {
   return documents.map(valueOf).filter((document) => document !== null);
 }
 
-/** Reads the text token by token, without recursion. */
+/** Enforces the token, alias and nesting limits. Reads the text token by token, without recursion. */
 function checkLimits(text: string): void {
   const parser = new Parser();
   let [tokens, aliases] = [0, 0];

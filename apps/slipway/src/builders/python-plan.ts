@@ -27,7 +27,7 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
   const server = serverOf(directory);
   if (!isPython && server === undefined) return undefined;
 
-  // A custom install command may call pip.
+  // Seed the environment with pip if there is a custom install command, which may call it.
   const setup = [`${CREATE}${settings.install === undefined ? "" : " --seed"} ${ENVIRONMENT}`];
   // Install the server before the application's packages, which may pin another version.
   if (server?.needs !== undefined) setup.push(`uv pip install ${server.needs}`);
@@ -56,7 +56,8 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
     install: steps(install),
     build,
     path: [`${ENVIRONMENT}/bin`],
-    // Files that an application writes are preserved for its next version, and bytecode must not be among them.
+    // Do not write bytecode. Files that an application writes are carried over to its next version, and bytecode must not
+    // be.
     environment: { PYTHONDONTWRITEBYTECODE: "1" },
     isServer: server !== undefined,
     findStart: () => server,

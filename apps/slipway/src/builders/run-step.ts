@@ -15,8 +15,8 @@ const NOT_FOUND = 127;
 const KILLED = 137;
 const UNPROCESSABLE = 422;
 /**
- * Gives builds lower priority than applications: they get less CPU time, and the OOM killer picks them first. The build
- * continues if the system or container does not allow this.
+ * A shell prefix that gives builds lower priority than applications. Builds get less CPU time, and the OOM killer picks them
+ * first. The build continues if the system or container does not allow the change.
  */
 const GIVE_WAY = "{ renice -n 5 -p $$; echo 700 > /proc/self/oom_score_adj; } > /dev/null 2>&1; ";
 
@@ -32,7 +32,8 @@ export interface RunOptions {
 }
 
 /**
- * Runs one build command. Kills every process that the command started once it exits or is stopped by the signal or a limit.
+ * Runs one build command. When the command exits, or is stopped by the signal or a limit, kills every process that it
+ * started.
  *
  * @throws TerminalError "build_command_failed" or "build_oom", with the relevant log lines in `data`, or the signal's
  * reason.

@@ -103,14 +103,14 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   const [path = "/", query] = (request.url ?? "/").split("?", 2);
   const found = find(path);
   if (found === "folder" || found === "page") {
-    // Relative links need the trailing slash on a directory's index page, and break with it on other pages. Collapse leading
-    // slashes, which would redirect to another host.
+    // Relative links work only if a directory's index page has a trailing slash and other pages do not, so redirect to the
+    // correct form. Collapse leading slashes, which would redirect to another host.
     const plain = path.replace(/^[/\\]+/, "/").replace(/\/+$/, "");
     const target = `${plain}${found === "folder" ? "/" : ""}${query === undefined ? "" : `?${query}`}`;
     response.writeHead(308, { location: target }).end();
     return;
   }
-  // "/users/jane.doe" may be a page, but a missing script or image is not.
+  // Use the fallback only for paths that may be pages, such as "/users/jane.doe". A missing script or image gets a 404.
   const isPage = (TYPES[extname(path).toLowerCase()] ?? HTML) === HTML;
   const file = found ?? (isPage ? fallback : undefined);
   if (file !== undefined) await send(request, response, { path: file, status: 200 });
@@ -157,8 +157,8 @@ function fileAt(path: string): string | undefined {
 }
 
 /**
- * Returns the fallback page declared as on other hosting services: with a catch-all line in `_redirects`, or with a
- * `200.html`.
+ * Returns the site's declared fallback page. As on other hosting services, a site declares it with a catch-all line in
+ * `_redirects` or with a `200.html` file.
  */
 function namedFallback(): string | undefined {
   const [, page = "200.html"] = /^\s*\/\*\s+\/(\S*)\s+200\b/m.exec(textOf("_redirects")) ?? [];
@@ -167,7 +167,8 @@ function namedFallback(): string | undefined {
 
 function isApplication(): boolean {
   const page = textOf("index.html");
-  // The front page of a multi-page site links to its other pages.
+  // A front page with scripts but no links indicates a single-page application. A multi-page site would link to its other
+  // pages.
   const isOnlyScript = /<script[^<>]* src=/i.test(page) && !/<a\s/i.test(page);
   return EMPTY_MOUNT.test(page) || isOnlyScript || hasOnePage(root);
 }
@@ -202,7 +203,8 @@ async function send(request: IncomingMessage, response: ServerResponse, page: Pa
   const { size } = statSync(page.path);
   const isCompressible = COMPRESSIBLE.test(type) && size >= COMPRESSED_BYTES_MIN && size <= SMALL_BYTES_MAX;
   const small = size <= SMALL_BYTES_MAX ? await readSmall(page.path) : undefined;
-  // All instances of a deployment have the same files.
+  // Large files are not hashed. All instances of a deployment have the same files, so the deployment, path and size identify
+  // the content.
   const etag = small?.etag ?? hashOf(`${DEPLOYMENT} ${page.path} ${size}`);
   response.setHeader("content-type", type);
   response.setHeader("cache-control", "public, max-age=0, must-revalidate");

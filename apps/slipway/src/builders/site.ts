@@ -8,7 +8,10 @@ import type { Start } from "./language-plan.ts";
 /** The directory in an artifact for files that Slipway adds. */
 export const OWN_FOLDER = ".slipway";
 const SERVER = new URL("site-server.ts", import.meta.url);
-/** Uses `.mts`, because the application's package.json would decide whether a `.ts` file is CommonJS. */
+/**
+ * The server's path in the artifact. The extension is `.mts`, because the application's package.json could make Node treat a
+ * `.ts` file as CommonJS.
+ */
 const SERVER_PATH = `${OWN_FOLDER}/site-server.mts`;
 /** Common output directories, in search order. The application's own directory is last, because it may contain the templates. */
 const OUTPUTS = ["dist", "build", "out", "_site", ".output/public", "public", "."];

@@ -29,7 +29,10 @@ export interface Source {
   /** The application's directory relative to `root`. Undefined if it is the root. */
   readonly folder: string | undefined;
   readonly leaveOut: LeaveOut;
-  /** Complete sentences about behavior that may surprise the user. Complete only after the files have been packed. */
+  /**
+   * Notices, as full sentences, about behavior that may surprise the user. Read them only after the source archive has been
+   * created.
+   */
   readonly notices: readonly string[];
 }
 
@@ -66,7 +69,8 @@ export function findSource(directory: string, ownData: string, options: SourceOp
     dockerfile === undefined || !buildsImages
       ? undefined
       : new DockerfileUpload(root, posix.join(folder ?? "", dockerfile));
-  // A generated directory is entered if the Dockerfile may need something in it. Its other contents are still omitted.
+  // Traverse a generated directory if the Dockerfile may need a file in it. The directory's other contents are still
+  // omitted.
   const generated = new Set<string>();
   const leaveOut: LeaveOut = (path, isFolder) => {
     if (path === own) return true;
@@ -100,7 +104,10 @@ export function requirePlan(directory: string): void {
   planBuild({ root: directory, folder: "", settings: build });
 }
 
-/** See `settingsOfImage`. Only the parsed settings reach the server, so the caller has to show the warnings. */
+/**
+ * Returns a directory's settings, as `settingsOfImage` does. The server receives only the parsed settings, so the caller
+ * must display the warnings.
+ */
 export async function settingsOfFolder(
   directory: string,
   onWarning: (warning: string) => void,

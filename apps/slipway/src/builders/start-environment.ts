@@ -7,8 +7,8 @@ import { OWN_FOLDER, quote } from "./site.ts";
 const FILE = `${OWN_FOLDER}/environment.sh`;
 
 /**
- * Adds the files that an application needs to start. Returns a prefix for its command lines, which sets its variables and
- * adds its programs to `PATH` wherever it is unpacked.
+ * Adds the files that an application needs to start. Returns a prefix for the application's command lines. The prefix sets
+ * the variables and extends `PATH`, wherever the artifact is unpacked.
  */
 export function addStartFiles(
   directory: string,

@@ -70,7 +70,7 @@ export function neededPackages(root: string, folder: string): readonly LocalPack
     for (const name of manifest?.dependencies ?? []) {
       const local = byName.get(name);
       if (local === undefined || seen.has(name)) continue;
-      seen.add(name); // Mark it before recursing, because dependencies may be circular.
+      seen.add(name); // Mark it as seen first, because dependencies may be circular.
       visit(local.manifest);
       needed.add(local);
     }

@@ -40,7 +40,8 @@ export function askAtInterrupt({ context, view, deployment, leave }: InterruptOp
     }
     isAsking = true;
     ask()
-      // Either the deployment has finished in the meantime, which is shown elsewhere, or Slipway has stopped.
+      // The prompt is aborted if the deployment finishes first, which is reported elsewhere. Any other error means that
+      // Slipway has stopped.
       .catch((error: unknown) => asking.signal.aborted || view.print(`  Failed to cancel: ${String(error)}`))
       .finally(() => (isAsking = false));
   };

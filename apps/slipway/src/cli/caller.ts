@@ -10,7 +10,7 @@ export interface Caller {
   readonly environment: Environment;
   /** The working directory of the user's shell. */
   readonly folder: string;
-  /** What the user typed before the command, such as "npx slipway". */
+  /** The program name as the user typed it, such as "npx slipway". */
   readonly program: string;
   readonly terminal: Terminal;
   readonly input: NodeJS.ReadStream;

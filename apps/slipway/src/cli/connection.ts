@@ -96,7 +96,10 @@ export function isConnectionLost(error: unknown): boolean {
   return code === "UND_ERR_SOCKET" || code === "ECONNRESET";
 }
 
-/** Whether a request failed because no Slipway responded. Unless `isConnectionLost`, it has had no effect. */
+/**
+ * Returns whether a request failed because no Slipway server responded. The request had no effect, unless `isConnectionLost`
+ * is also true for the error.
+ */
 export function isNotRunning(error: unknown): boolean {
   if (error instanceof NotRunningError) return true;
   if (error instanceof SlipwayError) return error.status === STATUS_SOMEBODY_ELSE;

@@ -49,7 +49,8 @@ export async function explainFailure(error: unknown, context: CommandContext): P
     say(message, error.code, lines);
     return ExitCode.failed;
   }
-  // An error about a directory that this command read locally. Matched by name, because most commands do not load the SDK.
+  // This error comes from reading a local application directory. Match it by name, because most commands do not load the SDK
+  // that defines the class.
   if (error instanceof Error && error.name === "TerminalError" && "code" in error) {
     say(error.message, String(error.code));
     return ExitCode.failed;

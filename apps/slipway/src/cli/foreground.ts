@@ -34,8 +34,8 @@ const FOLLOWED_MAX = 20;
 
 export interface StartCommand {
   /**
-   * What to deploy at startup. "sample" deploys the sample unless something is already live. "nothing" is for service
-   * managers.
+   * The application to deploy at startup. "sample" deploys the sample application unless a deployment is already live.
+   * "nothing" is intended for running under a service manager.
    */
   readonly deploy: "sample" | "nothing" | { readonly directory: string };
   /** Whether to exit when the deployment finishes. */
@@ -183,8 +183,8 @@ export class Foreground {
   }
 
   /**
-   * Deploys a directory. Resolves with whether the deployment went live. `run` arranges its display, as for every
-   * deployment.
+   * Deploys a directory. Resolves with whether the deployment went live. Progress is displayed by the listener that `run`
+   * registers for all deployments.
    */
   async #deploy(directory: string): Promise<boolean> {
     const { platform } = this.#parts;

@@ -27,7 +27,8 @@ const KEY_AS_OPTION =
 
 /** Runs a command line and prints any errors. Resolves with the exit code. */
 export async function runCommandLine(words: readonly string[], own: Caller): Promise<number> {
-  // Not an option of the program: `rollback --version 3` would then print the version and exit with 0.
+  // Handle `--version` here instead of as a global option. Otherwise, `rollback --version 3` would print the version and
+  // exit with 0.
   if (words.length === 1 && words[0] === "--version") {
     own.terminal.screen.write(`${installedVersion()}\n`);
     return ExitCode.ok;

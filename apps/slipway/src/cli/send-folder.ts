@@ -16,8 +16,8 @@ const TRIES_WHILE_AWAY_MAX = 65;
 const PAUSE_S_MAX = 30;
 
 /**
- * Uploads an application's source to a remote Slipway. Calls `deploy` before the upload, so that the deployment shows what
- * it is waiting for. `onNotice` receives notices for the user.
+ * Uploads an application's source to a remote Slipway. Calls `deploy` before uploading, so that the deployment is already
+ * visible as waiting for its source. `onNotice` receives notices for the user.
  */
 export async function sendFolder<Result>(
   directory: string,
@@ -59,8 +59,8 @@ async function sendToSlipway(client: SlipwayClient, upload: NewUpload, file: str
 }
 
 /**
- * Uploads to the bucket, retrying while the store is unavailable. After a rejection, a new URL signed with Slipway's latest
- * credentials may succeed.
+ * Uploads to the bucket, retrying while the object store is unavailable. Also retries a rejected upload, because a new URL
+ * signed with Slipway's latest credentials may be accepted.
  */
 async function sendToBucket(
   client: SlipwayClient,

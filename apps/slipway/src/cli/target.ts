@@ -52,8 +52,8 @@ export async function findPlace(
 }
 
 /**
- * If a deployment is replacing a version that keeps files, prints its ID and the command that cancels it. A switch has to
- * wait until that deployment's release command and instances have stopped.
+ * If another deployment is currently replacing a version that keeps files, prints that deployment's ID and the command to
+ * cancel it. A traffic switch must wait until that deployment's release command and instances have stopped.
  */
 export async function sayWhatComesFirst(context: CommandContext, target: Target): Promise<void> {
   const { client, caller, options } = context;

@@ -21,7 +21,7 @@ export function openTerminal(
 ): Terminal {
   const { input, output } = streams;
   const isTerminal = output.isTTY && environment["TERM"] !== "dumb";
-  // The reader of the output may close it (`npm start | head`). The deployment continues.
+  // Ignore write errors, so that the deployment continues if the reader closes the pipe, as in `npm start | head`.
   output.on("error", () => undefined);
   return {
     screen: {

@@ -17,7 +17,7 @@ import {
 import { transition } from "./transition.ts";
 
 export interface ActivationRequest {
-  /** The idempotency key. Requests with the same ID are the same switch. */
+  /** The idempotency key. Requests with the same ID cause only one traffic switch. */
   readonly id: string;
   readonly kind: ActivationKind;
   readonly deployment: string;
@@ -26,8 +26,8 @@ export interface ActivationRequest {
   /** See `ActivationFacts`. */
   readonly seen?: string;
   /**
-   * True if the request has a row in the `request` table. Automatic restarts have no row, nor do requests that an earlier
-   * Slipway version accepted. Such requests count as earlier than all others, and do not resume after yielding.
+   * True if the request has a row in the `request` table. Automatic restarts and requests accepted by an earlier Slipway
+   * version have no row. A request without a row is ordered before all others, and does not resume after yielding.
    */
   readonly isRecorded?: boolean;
 }
@@ -93,7 +93,8 @@ export async function standingOf(
   if (request.isRecorded === true && own === undefined) return { state: "over" };
   if (await isObsolete(reader, environment, request)) return { state: "over" };
   const others = pending.filter((row) => own === undefined || isLater(row, own));
-  // A restart does not change which version is live, so it only yields to requests that need the exclusive handler.
+  // A restart does not change which version is live, so it yields only to requests that need the environment's exclusive
+  // handler.
   const times = others.map((row) =>
     row.isQueued === 1 ? now : request.kind === "wake" ? Infinity : (row.claimsAt ?? Infinity),
   );
@@ -144,7 +145,8 @@ export async function conclude(
   }
   const { liveId, routeVersion } = await environmentRow(change, environment);
   const result = { to: deployment, routeVersion, ...(liveId === null ? {} : { from: liveId }) };
-  // The target of a restart is still the live version after a stop.
+  // Stopping an environment does not clear its live deployment. A restart that a stop has superseded must therefore not be
+  // reported as "unchanged".
   const isOverruled = kind === "wake" && endedAs === "superseded";
   if (liveId === deployment && !isOverruled) return { ...result, outcome: "unchanged" };
   if (kind !== "deploy") return { outcome: "superseded", to: liveId ?? deployment, routeVersion };
@@ -206,7 +208,7 @@ export async function activate(
     await noteHold(change, environment, request, position.afterNumber, at);
     await record(change, environment, request, { ...result, outcome }, at);
   } else if (request.isRecorded === true) {
-    // A restart can reach the exclusive handler before an earlier stop does.
+    // A restart can reach the exclusive handler before a stop that was requested earlier. Supersede that stop.
     await supersedeEarlier(change, environment, position, ["stop"]);
   }
   await appendEvent(change, {
@@ -217,7 +219,8 @@ export async function activate(
     kind: "activation",
     detail: { kind, outcome, from: row.liveId, actor },
   });
-  // Deployments are audited when they start. Restarts caused by traffic or by restoring a project are not user actions.
+  // Audit only user actions. A deployment was already audited when it started. A restart caused by traffic or by restoring a
+  // project is not a user action.
   const isDeed = kind === "wake" ? row.isStopped === 1 : kind !== "deploy" && outcome !== "unchanged";
   if (isDeed) {
     const { reason } = request;

@@ -15,8 +15,8 @@ export interface Deed {
 }
 
 /**
- * Writes an audit entry for a user's action, in the transaction that performs it. Every committed action therefore has
- * exactly one entry, and there are no other entries.
+ * Writes an audit entry for a user's action, in the transaction that performs the action. A committed action therefore has
+ * exactly one entry, and a rolled-back action has none.
  */
 export async function recordDeed(change: Change, { detail = {}, ...deed }: Deed): Promise<void> {
   const id = `audit_${randomBytes(ID_BYTES).toString("hex")}`;

@@ -1,4 +1,4 @@
-/** Copies all rows between two databases that have this version's schema. The databases may be of different kinds. */
+/** Copies all rows between two databases that have the current schema. The databases may use different engines. */
 
 import { sql, type Kysely } from "kysely";
 
@@ -47,7 +47,10 @@ export async function findDifference(one: Reader, other: Reader): Promise<string
   return undefined;
 }
 
-/** Lists the tables by running the migrations. No table can be missed, and each comes after the tables that it references. */
+/**
+ * Lists the tables by running the migrations on an empty in-memory database. This finds every table and orders each one
+ * after the tables that it references.
+ */
 async function allTables(): Promise<readonly Table[]> {
   await using empty = await Database.open(sqliteDialect(":memory:"));
   const { rows } = await sql<{ name: string; column: string }>`

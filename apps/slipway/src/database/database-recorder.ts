@@ -10,8 +10,8 @@ export interface DatabaseRecorderOptions {
 }
 
 /**
- * Records each execution of a step as a row, with its result. The row shows that a step finished just before a crash, even
- * if the engine did not record it. The rows also show users how often a step was attempted.
+ * Records each step execution and its result in the database. After a crash, the row shows that the step finished even if
+ * the engine had not yet recorded it. The rows also show users how many times a step was attempted.
  */
 export class DatabaseRecorder implements StepRecorder {
   readonly #options: DatabaseRecorderOptions;

@@ -6,8 +6,8 @@ import type { Reader } from "./database.ts";
 const EARLIER_VERSIONS = 2;
 
 /**
- * Returns the images that a container engine must keep: those of deployments that are running, in flight, live or most
- * recently live.
+ * Returns the images that a container engine must keep. An image is kept if its deployment is running, in flight, live, or
+ * among the most recent versions that were live.
  */
 export async function imagesToKeep(reader: Reader): Promise<ReadonlySet<string>> {
   const rows = await reader

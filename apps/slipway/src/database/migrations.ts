@@ -13,8 +13,8 @@ import type { Migration } from "kysely/migration";
 
 const ID = "varchar(80)";
 /**
- * SQLite ignores lengths. This length holds any name, including composite names, and fits in a MySQL key together with an
- * `ID`.
+ * The column type for names. It is long enough for any name, including composite names, and short enough to share a MySQL
+ * key with an `ID`. SQLite ignores the length.
  */
 const NAME = "varchar(600)";
 const HOST = "varchar(253)";
@@ -157,8 +157,8 @@ const requests: Migration = {
 };
 
 /**
- * A null scope means unrestricted. An older Slipway rejects a database with this migration, so it never treats a restricted
- * token as unrestricted.
+ * Adds token scopes. A null scope means unrestricted. Older Slipway versions reject a database that has this migration, so
+ * they cannot mistake a project-scoped token for an unrestricted one.
  */
 const tokenScopes: Migration = {
   async up({ schema }: Kysely<unknown>): Promise<void> {

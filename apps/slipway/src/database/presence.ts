@@ -64,7 +64,7 @@ export class Presence {
     });
   }
 
-  /** Like `unlessAway`, but resolves with undefined during an outage. For callers that give up rather than wait. */
+  /** Like `unlessAway`, but resolves with undefined during an outage. Use it when the caller can proceed without the result. */
   async ifThere<Result>(work: Promise<Result>): Promise<Result | undefined> {
     try {
       return await this.unlessAway(work);

@@ -1,6 +1,6 @@
 /**
- * Queries the tags and images of Slipway's own registry. They are derived from rows: each deployment records the image that
- * was pushed or built for it.
+ * Queries the tags and images of Slipway's own registry. This information comes from the database, where each deployment
+ * records the image that was pushed or built for it.
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -9,7 +9,7 @@ import { parsePlan } from "../model/plan.ts";
 import type { Change, Reader } from "./database.ts";
 import type { Tables } from "./tables.ts";
 
-/** The maximum number of stored tags per project. Nothing else expires tags that have no deployment. */
+/** The maximum number of stored tags per project. This limit is the only way in which undeployed tags expire. */
 const STORED_TAGS_MAX = 100;
 
 /** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */

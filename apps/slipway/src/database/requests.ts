@@ -96,7 +96,10 @@ export async function acceptRequest(change: Change, wanted: NewRequest, at: numb
   return wanted.id;
 }
 
-/** Records a deployment that is ready to start. Its position is its number, which it got when it was accepted. */
+/**
+ * Adds a request row for a deployment that is ready to start. The request is ordered by the deployment number, which was
+ * assigned when the deployment was accepted.
+ */
 export async function enterDeployment(change: Change, id: string): Promise<void> {
   if ((await findRequest(change, id)) !== undefined) return;
   const row = await change
@@ -117,7 +120,10 @@ export async function updateRequest(
   await change.updateTable("request").set(values).where("id", "=", id).execute();
 }
 
-/** Records that a deployment is starting, which fixes when earlier requests yield to it. Other requests get that time when accepted. */
+/**
+ * Records that a deployment is starting, and sets the time from which earlier requests yield to it. For other kinds of
+ * request, that time is set on acceptance.
+ */
 export async function noteStart(change: Change, id: string, now: number, needsRoom = false): Promise<void> {
   const row = await findRequest(change, id);
   if (row?.kind !== "deploy") return;
@@ -149,7 +155,10 @@ export async function deleteRequest(change: Change, id: string, at: number): Pro
   if (row.kind !== "deploy") await announce(change, row.environmentId, at);
 }
 
-/** Ends the operator requests before `position`. Earlier deployments detect this from their numbers; see `decideActivation`. */
+/**
+ * Ends the operator requests before `position`. Earlier deployments need no update, because `decideActivation` detects from
+ * their numbers that they are superseded.
+ */
 export async function supersedeEarlier(
   change: Change,
   environment: string,
@@ -187,7 +196,7 @@ export async function suspendStart(
   await transition(change, { deployment, from: ["deploying", "verifying"], to, at });
 }
 
-/** Returns the starts of other deployments that are in progress for requests before `id`. */
+/** Returns the requests that precede request `id` and are currently starting a different deployment. */
 export async function earlierStarts(reader: Reader, id: string) {
   const own = await findRequest(reader, id);
   if (own === undefined) return [];

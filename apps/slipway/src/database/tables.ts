@@ -21,8 +21,8 @@ export interface Tables {
   readonly environment: EnvironmentTable;
   readonly variable: VariableTable;
   /**
-   * Variables that all previews of a project inherit unless they override them. Stored under the production environment,
-   * which is deleted last.
+   * Variables that all previews of a project inherit unless they override them. The rows reference the production
+   * environment, because it is the last environment to be deleted.
    */
   readonly previewVariable: VariableTable;
   readonly domain: DomainTable;
@@ -60,7 +60,10 @@ export interface EnvironmentTable {
   readonly id: string;
   readonly projectId: string;
   readonly name: string;
-  /** The tag or `--env` value that owns this preview, as originally spelled. `name` is derived from it. Null until known. */
+  /**
+   * The tag or `--env` value that this preview was created for, in its original spelling. `name` is derived from it. Null
+   * until known.
+   */
   givenName: Generated<string | null>;
   /** The first label of the environment's host name. */
   readonly label: string;
@@ -73,13 +76,16 @@ export interface EnvironmentTable {
   routeVersion: Generated<number>;
   /** Number of the newest deployment. */
   latestNumber: Generated<number>;
-  /** Set if a user stopped the environment. Traffic does not restart it. */
+  /** Set if a user stopped the environment. Incoming traffic then does not restart it. */
   isStopped: Generated<Flag>;
-  /** The deployment that is replacing a version that keeps files. Requests are held while this is set. */
+  /**
+   * The deployment that is replacing the live version, if the live version keeps files. HTTP requests are held while this is
+   * set.
+   */
   replacingId: string | null;
   /**
-   * Set while the live version, which keeps files, is about to be replaced. Its workers must stop, but it still serves
-   * requests.
+   * Set while a live version that keeps files is about to be replaced. The version's workers must stop, but it still serves
+   * HTTP requests.
    */
   isHandingOver: Generated<Flag>;
   /** See `heldUpTo` in `model/activation.ts`. The following columns record who rolled back, why and when. */
@@ -132,9 +138,9 @@ export interface DeploymentTable {
   readonly trigger: string;
   readonly actor: string;
   supersededBy: string | null;
-  /** `Scope` of the token that supplied the source. It limits the images that the deployment may name. */
+  /** The `Scope` of the token that supplied the source. It limits which images the deployment may reference. */
   readonly scope: Generated<Json | null>;
-  /** The caller's idempotency key. Requests with the same key are the same deployment. */
+  /** The caller's idempotency key. Requests with the same key create only one deployment. */
   readonly clientKey: string | null;
   readonly createdAt: Time;
   /** The time at which the deployment first finished, successfully or not. */
@@ -142,25 +148,28 @@ export interface DeploymentTable {
   /** The time at which the deployment last went live. */
   liveAt: Time | null;
   /**
-   * The time at which the deployment will be deleted, unless it goes live again first. If null, its age decides; see
-   * `operations/retention.ts`.
+   * The time at which the deployment will be deleted, unless it goes live again first. If null, the deployment is deleted
+   * based on its age. See `operations/retention.ts`.
    */
   removeAt: Generated<Time | null>;
   /** The invocation of the deployment's workflow. Cleared once the workflow is known to have completed. */
   invocationId: string | null;
 }
 
-/** A request in flight: see `requests.ts`. Its workflow deletes the row, so the row can briefly outlive its environment. */
+/**
+ * A request in flight. See `requests.ts`. The request's workflow deletes the row, so the row can briefly outlive its
+ * environment.
+ */
 export interface RequestTable {
-  /** For a deployment, the deployment's id. */
+  /** The request ID. For a deploy request, this is the deployment ID. */
   readonly id: string;
   readonly environmentId: string;
   readonly kind: ActivationKind | "stop" | "remove";
   /** The deployment that the request makes live. */
   readonly deploymentId: string | null;
   /**
-   * The request's position: the number of the newest deployment at acceptance, then `sequence`, which is 0 for that
-   * deployment itself.
+   * The number of the newest deployment when the request was accepted. Requests are ordered by `afterNumber`, then by
+   * `sequence`. The deploy request for that deployment has sequence 0.
    */
   readonly afterNumber: number;
   readonly sequence: number;
@@ -176,7 +185,7 @@ export interface RequestTable {
   /** Set while the request's release command may be running. At most one request per environment has it set. */
   releasingSince: Time | null;
   endedAs: "succeeded" | "failed" | "cancelled" | "superseded" | null;
-  /** Null for a deployment, whose own row names its workflow. */
+  /** The invocation of the request's workflow. Null for a deploy request, because the deployment row stores that ID. */
   invocationId: string | null;
 }
 
@@ -197,7 +206,7 @@ export interface StepTable {
 
 /** A switch of an environment's traffic. */
 export interface ActivationTable {
-  /** The caller's idempotency key. Requests with the same ID are the same switch. */
+  /** The caller's idempotency key. Requests with the same ID cause only one traffic switch. */
   readonly id: string;
   readonly environmentId: string;
   readonly routeVersion: number;
@@ -258,12 +267,12 @@ export interface AuditTable {
   readonly detail: Json;
 }
 
-/** A source upload announced by another machine. The object store tracks whether it has arrived. */
+/** A source upload that a remote client has requested. The object store tracks whether the data has arrived. */
 export interface UploadTable {
   readonly id: string;
   readonly bytes: number;
   readonly sha256: string;
-  /** The token that announced the upload, if any. */
+  /** The token that requested the upload, if any. */
   readonly tokenId: string | null;
   readonly createdAt: Time;
   readonly expiresAt: Time;

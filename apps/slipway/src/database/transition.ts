@@ -46,7 +46,8 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
   const isReleased =
     isFinal(to) &&
     parsePlan(row.plan)?.release !== undefined &&
-    // A deployment that has yielded to a later request is "building" again.
+    // A deployment that has yielded to a later request returns to "building", so its status alone does not show whether the
+    // release command has run.
     (RUNNING.includes(row.status) || (await hasReleased(change, deployment)));
   const reason = wanted.supersededBy === undefined ? wanted.failure : replacedBy(wanted.supersededBy);
   const failure = isReleased ? afterRelease(reason) : reason;
@@ -77,7 +78,10 @@ export async function transition(change: Change, wanted: Transition): Promise<bo
   return true;
 }
 
-/** Traffic restarts a stopped deployment once per status version. A restart that ended before it changed the status needs a new one. */
+/**
+ * Allows incoming traffic to restart a stopped deployment again. Traffic triggers only one restart per status version, so
+ * the version must be incremented if a restart ends without changing the status.
+ */
 export async function allowWake(change: Change, deployment: string): Promise<void> {
   await change
     .updateTable("deployment")

@@ -1,4 +1,4 @@
-/** Decides which images a token that is limited to projects may read and deploy. */
+/** Controls which images a project-scoped token can read and deploy. */
 
 import { TerminalError } from "@holdfast/sdk";
 
@@ -17,10 +17,11 @@ export interface ImageAccessOptions {
 }
 
 /**
- * Slipway's registry stores each blob once for all projects, so knowing a digest must not be enough to read it. A project has a blob if
- * one of its deployments uses it, or if its content was recently uploaded to the project.
+ * Slipway's registry stores each blob once for all projects, so knowing a digest must not be enough to read the blob. A
+ * project can access a blob if one of its deployments uses the blob, or if the content was recently uploaded to the project.
  *
- * Crash argument: recent uploads are only in memory. After a restart, a client is told that the blob is missing and uploads it again.
+ * Crash safety: recent uploads are tracked only in memory. After a restart, the registry reports such a blob as missing, and
+ * the client uploads it again.
  */
 export class ImageAccess {
   readonly #options: ImageAccessOptions;
@@ -33,7 +34,7 @@ export class ImageAccess {
     this.#options = options;
   }
 
-  /** Call only after the sender has proved that it has the content. */
+  /** Records that a blob was uploaded to a project. Call this only after the client has proved that it has the content. */
   noteUpload(project: string, digest: string): void {
     const now = this.#options.now();
     const key = `${project} ${digest}`;
@@ -46,8 +47,8 @@ export class ImageAccess {
   }
 
   /**
-   * Returns a part of the manifest that no project in the scope has. Checks nested manifests too, because a client can
-   * upload a blob whose content is a manifest with another project's layers.
+   * Returns the digest of a manifest part that no project in the scope can access, if there is one. Checks nested manifests
+   * too, because a client can upload a blob that is itself a manifest and references another project's layers.
    */
   async hiddenPart(scope: Scope, manifest: Manifest): Promise<string | undefined> {
     if (scope === undefined) return undefined;

@@ -22,8 +22,8 @@ const names = z.record(z.string(), z.unknown()).nullish();
 const amount = z.number().nullish();
 
 /**
- * Earlier versions did not validate the fields with `catch`. An image with a malformed value there is left to the container
- * engine.
+ * The fields with `catch` tolerate malformed values, because earlier Slipway versions did not validate them. The container
+ * engine decides how to handle such an image.
  */
 export const configSchema = z.object({
   Entrypoint: words,
@@ -101,8 +101,8 @@ function overriddenVariables({ Env }: Config): readonly string[] {
 }
 
 /**
- * Resolves USER to numeric IDs where needed. The kubelet handles a bare number correctly, but cannot verify a name and drops
- * a group.
+ * Resolves USER to numeric IDs where needed. The kubelet handles a bare user ID correctly, but it cannot verify a user name
+ * and it ignores a group.
  */
 async function accountOf(user: string, files: ImageFiles): Promise<ImageAccount | undefined> {
   if (!hasAccountName(user) && !user.includes(":")) return undefined;

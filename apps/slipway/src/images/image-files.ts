@@ -98,7 +98,8 @@ export class ImageFiles {
       })();
       const magic = Buffer.from(head.subarray(0, 2)).toString("hex");
       const create = magic === "1f8b" ? createGunzip : magic === "28b5" ? createZstdDecompress : undefined;
-      // The pipeline destroys its last stream with any error, so the loop below throws it.
+      // On an error, `pipeline` destroys its last stream with that error. The loop below then throws it, so the callback can
+      // be empty.
       const plain = create === undefined ? whole : pipeline(Readable.from(whole), create(), () => undefined);
       for await (const piece of plain as AsyncIterable<Uint8Array>) {
         if ((this.#bytesLeft -= piece.length) < 0) throw new UnreadableLayer();
@@ -119,8 +120,8 @@ function hides(entry: string, path: string): boolean {
 }
 
 /**
- * Returns undefined if a layer is unreadable. Rethrows registry and store errors, so that the step is retried and always
- * reaches the same decision.
+ * Runs `work`, and returns undefined if a layer is unreadable. Rethrows registry and store errors, so that the step is
+ * retried and a transient failure cannot change its result.
  */
 async function unlessUnreadable<Result>(work: () => Promise<Result>): Promise<Result | undefined> {
   try {

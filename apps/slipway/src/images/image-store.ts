@@ -25,8 +25,8 @@ export interface ImageWriter {
  * Stores the layers, configurations and manifests of Slipway's own registry by digest, shared across all projects. Only the
  * deployment rows determine which blobs are needed.
  *
- * A client that was told that a blob exists may rely on it. `collect` therefore keeps blobs that were requested within the
- * last hour. It deletes nothing in the first hour after startup, because earlier requests are unknown.
+ * Once the registry reports that a blob exists, a client may rely on it. `collect` therefore keeps blobs that were requested
+ * within the last hour. It deletes nothing in the first hour after startup, because it has no record of earlier requests.
  */
 export class ImageStore implements ImageReader, ImageWriter {
   readonly #blobs: Blobs;

@@ -48,7 +48,7 @@ export class LocalImages implements Images, ImageSources {
   /** The pull-only password that regions use for Slipway's own registry. Regenerated on every start. */
   readonly pullPass = randomBytes(PASS_BYTES).toString("base64url");
   readonly #options: LocalImagesOptions;
-  /** Images that were readable without a login while the credential store failed. */
+  /** Images that were readable anonymously during a credential store failure. */
   readonly #publicImages = new Set<string>();
   readonly #ownHost = Promise.withResolvers<string>();
 
@@ -79,7 +79,8 @@ export class LocalImages implements Images, ImageSources {
     }
     const { credentials, storeFailure } = await this.logins.find(registry, repository);
     if (storeFailure !== undefined && !this.#publicImages.has(image)) {
-      // This throws unless the image is public. A private image must wait for the store, not lose its credentials.
+      // Probe the image anonymously, which throws unless the image is public. A private image must wait for the credential
+      // store to recover instead of being pulled without credentials.
       const { manifest } = await this.#find(
         { registry, repository, reference },
         AbortSignal.timeout(PROBE_MS),
@@ -105,7 +106,8 @@ export class LocalImages implements Images, ImageSources {
 
   async requireAccess(scope: Scope, image: ImageName): Promise<void> {
     if (scope === undefined) return;
-    // Treat this address as Slipway's own registry, because regions have a password for it that can read every project.
+    // Apply the rules for Slipway's own registry if the image uses that registry's address. Regions pull from that address
+    // with a password that can read every project.
     const isOwn =
       image.registry !== undefined &&
       canonicalHost(image.registry) === canonicalHost(await this.#ownHost.promise);
@@ -138,7 +140,7 @@ export class LocalImages implements Images, ImageSources {
 
   async collect(): Promise<void> {
     const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
-    // An unreachable manifest may reference layers that are stored here.
+    // Skip collection if a manifest in use cannot be read, because it may reference layers that are stored here.
     if (this.#options.isPartial === true)
       for (const digest of await used()) if ((await this.imageStore.manifest(digest)) === undefined) return;
     await this.imageStore.collect(used);

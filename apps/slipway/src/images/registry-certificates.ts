@@ -21,7 +21,8 @@ export async function certificatesOf(registry: string, environment: Environment)
   for (const root of [...roots, "/etc/containers", "/etc/docker"])
     for (const name of new Set([registry, registry.replace(/:443$/, "")])) {
       const folder = join(root, "certs.d", name);
-      // /etc/docker is often readable only by root. A certificate that is needed and missing fails the handshake.
+      // Skip unreadable directories, because /etc/docker is often readable only by root. If a required certificate is
+      // missing as a result, the TLS handshake fails.
       const names = await readdir(folder).catch((): string[] => []);
       for (const file of names.toSorted()) files.push(join(folder, file));
     }

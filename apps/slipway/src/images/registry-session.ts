@@ -183,7 +183,10 @@ export class RegistrySession {
     this.#authorization = `Bearer ${token}`;
   }
 
-  /** Exchanges an identity token by OAuth 2, and otherwise uses the token protocol of the Distribution project. */
+  /**
+   * Requests an access token. Uses OAuth 2 if the login has an identity token, and the Distribution project's token protocol
+   * otherwise.
+   */
   #requestToken(realm: URL, service: string, login: RegistryCredentials | undefined): Promise<Answer> {
     const { repository, actions } = this.#options;
     const wanted = { ...(service !== "" && { service }), scope: `repository:${repository}:${actions}` };

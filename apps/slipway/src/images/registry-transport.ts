@@ -54,7 +54,8 @@ async function exchange(
   };
   const responded = Promise.withResolvers<IncomingMessage>();
   request.on("response", responded.resolve).on("error", responded.reject);
-  // Waiting for the handshake keeps the body unread for a retry without TLS, and keeps the specific code of a TLS error.
+  // Send the body only after the TLS handshake. If the handshake fails, the body is still unread and can be retried without
+  // TLS, and the error keeps its TLS-specific code.
   request.once("socket", (socket) => {
     if (url.protocol === "https:" && !request.reusedSocket) socket.once("secureConnect", send);
     else send();

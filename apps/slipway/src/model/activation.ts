@@ -14,7 +14,7 @@ export interface ActivationFacts {
   readonly live: Numbered | undefined;
   /**
    * The number of the newest deployment that had started at the time of the last rollback. That deployment and older ones do
-   * not go live automatically. Later deployments are deliberate, so they do.
+   * not go live automatically. Later deployments do, because they were requested after the rollback.
    */
   readonly heldUpTo: number | undefined;
   /** Like `heldUpTo`, but for a promotion or a stop. */
@@ -68,15 +68,16 @@ export interface Switch {
 }
 
 /**
- * Returns the targets of successive rollbacks. Each rollback undoes the last deployment or promotion, so none returns to a
- * version that an earlier rollback left. `history` holds the environment's latest switches, and `startable` holds the
- * deployments that were live and can be started again, both newest first. Deployments older than the history come last.
+ * Returns the deployments that successive rollbacks would return to, in order. Each rollback undoes the last deployment or
+ * promotion, so it never returns to a version that was already rolled back. `history` holds the environment's latest traffic
+ * switches. `startable` holds the deployments that were live and can be started again. Both lists are ordered newest first.
+ * Deployments older than the history come last in the result.
  */
 export function wayBack(history: readonly Switch[], startable: readonly string[]): readonly string[] {
   const way: string[] = [];
   const wereLive = new Set<string>();
   for (const { kind, toId } of history.toReversed()) {
-    // An explicit rollback to a version that an earlier rollback left counts as a promotion. A rollback to a version older
+    // An explicit rollback to a version that was itself rolled back counts as a promotion. A rollback to a version older
     // than the history undoes one switch.
     const isForward = wereLive.has(toId) && !way.includes(toId);
     if (kind === "rollback" && !isForward) way.splice(way.lastIndexOf(toId));

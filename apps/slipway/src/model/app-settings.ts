@@ -390,8 +390,8 @@ function isNames(value: unknown): value is readonly string[] {
 }
 
 /**
- * Creates the error. Shortens the reason in the middle, because it may quote a key or value of any length and ends with the
- * line number.
+ * Creates a "settings_invalid" error. A long reason, such as one that quotes a large value, is truncated in the middle to
+ * preserve the line number at its end.
  */
 function invalid(reason: string): TerminalError {
   const half = MESSAGE_CHARACTERS_MAX / 2;

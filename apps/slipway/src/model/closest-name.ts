@@ -1,4 +1,4 @@
-/** Returns the known name that a mistyped one most likely means. One edit is allowed for every three characters; case is ignored. */
+/** Returns the known name that is closest to a mistyped one. Allows one edit for every three characters, and ignores case. */
 export function closestName(typed: string, known: Iterable<string>): string | undefined {
   let closest: string | undefined;
   let editsMax = Math.max(1, Math.floor(typed.length / 3));

@@ -1,6 +1,6 @@
 /**
- * Types and helpers for the patch, which an application adds to the objects that Slipway applies in a cluster. `patch/`
- * parses it.
+ * Types and helpers for the patch: an application's changes to the Kubernetes objects that Slipway applies. The code in
+ * `patch/` parses it.
  */
 
 import { TerminalError } from "@holdfast/sdk";
@@ -18,7 +18,7 @@ export const APP_IMAGE = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */
 export const APP_PORT = "web";
 export const PROBES = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
-/** Fields of the application's container that describe the server, and would harm a worker or a command. */
+/** Application container fields that apply only to the web server. They would break a worker or a one-off command. */
 export const SERVER_FIELDS = [...PROBES, "ports", "command", "args", "lifecycle"] as const;
 
 const PROBLEMS_SHOWN = 50;
@@ -36,7 +36,10 @@ export interface PatchDocument {
       readonly spec?: PatchedPod;
     };
   };
-  /** Other processes that get this document without `SERVER_FIELDS`. "release" stands for all commands. Only Slipway sets it. */
+  /**
+   * Other processes that also use this document, minus `SERVER_FIELDS`. "release" covers all one-off commands. Only Slipway
+   * sets this field.
+   */
   readonly sharedWith?: readonly string[];
   /** True if the process does not receive Slipway's PORT. Only Slipway sets it. */
   readonly omitsPort?: boolean;
@@ -85,7 +88,10 @@ export function documentsFor(
   );
 }
 
-/** `problems` and `notes` are complete sentences. Notes describe what a later check would otherwise report. */
+/**
+ * Creates the error for an invalid patch. `problems` and `notes` are complete sentences. `notes` warn in advance about
+ * issues that a later check would report.
+ */
 export function invalidPatch(problems: readonly string[], notes: readonly string[] = []): TerminalError {
   const omitted = problems.length - PROBLEMS_SHOWN;
   const lines = [...problems.slice(0, PROBLEMS_SHOWN), ...(omitted > 0 ? [`${omitted} more.`] : [])];

@@ -37,7 +37,10 @@ const NEXT: Readonly<Record<DeploymentStatus, readonly DeploymentStatus[]>> = {
 
 export const STATUSES = Object.keys(NEXT) as readonly DeploymentStatus[];
 
-/** The statuses in which the deployment's instances should run. They alone determine the regions' desired state. */
+/**
+ * The statuses in which the deployment's instances should run. The regions' desired state is derived solely from these
+ * statuses.
+ */
 export const RUNNING: readonly DeploymentStatus[] = ["deploying", "verifying", "ready"];
 
 /** The statuses in which a workflow is rolling out the deployment for the first time. */

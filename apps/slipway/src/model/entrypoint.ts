@@ -1,6 +1,7 @@
 /**
- * Decides whether commands run through an image's ENTRYPOINT. A wrapper prepares the environment and then runs its arguments, so
- * commands must run through it. An application takes its arguments as options, so commands must replace it.
+ * Decides whether commands run through an image's ENTRYPOINT. If the ENTRYPOINT is a wrapper, which prepares the environment
+ * and then executes its arguments, commands must run through it. If the ENTRYPOINT is the application itself, it would treat
+ * a command as options, so commands must replace it.
  */
 
 import { posix } from "node:path";
@@ -12,7 +13,7 @@ const SHELL = /^(ba|da|a|z|k)?sh$/;
 /** Wrappers that take arguments of their own before the command. */
 const RUNNER =
   /^(bundle exec|(poetry|pipenv|uv|pdm) run|(doppler|infisical|op|dotenvx) run( .*)? --|chamber exec .* --)$/;
-/** "$@" in the position of a command, directly or after a program that runs its arguments. */
+/** Matches "$@" where a script executes it as a command, either directly or through a program such as `exec`. */
 const RUNS_ARGUMENTS =
   /(?:^|[;&|]|\b(?:then|else|do) |^ ?[^\s(]+\)) ?(?:(?:exec|eval|command|env|[\w/]*(?:tini|dumb-init)(?: -\w+)*|(?:gosu|su-exec) [^\s;&|]+|bundle exec|(?:poetry|pipenv|uv) run|--) ){0,4}"?\$(?:[@*]|\{[@*]\})/m;
 /** Matches a script that always prepends its own program to the arguments. */
@@ -49,7 +50,8 @@ export function entrypointUse({ entrypoint, cmd, setting, script }: EntrypointFa
   if (rest.length === 0 || RUNNER.test([baseName(rest[0]), ...rest.slice(1)].join(" ")))
     return { wrapper: entrypoint, isCertain: true };
   const inline = inlineScriptOf(rest);
-  // Without an argument for $0 after the inline script, "$@" would omit the command's program.
+  // `sh -c` assigns the first argument after the script to $0. If the ENTRYPOINT has no such argument, "$@" would lose the
+  // command's program name, so the script cannot act as a wrapper.
   const text = inline === undefined ? script : rest.at(-1) === inline ? "" : inline;
   const isWrapper =
     text === undefined
@@ -100,7 +102,8 @@ function runsArguments(script: string): boolean {
     .replaceAll(/\\\r?\n/g, " ")
     .replaceAll(/[ \t]+/g, " ")
     .replaceAll(/^ ?#.*$/gm, "");
-  // A script that always switches users needs root, so no command could run through it.
+  // A script that always switches users must start as root. Containers never run as root, so no command could run through
+  // it.
   const needsRoot = SWITCHES_USER.test(code) && !CHECKS_USER.test(code);
   return RUNS_ARGUMENTS.test(code) && !PREPENDS_PROGRAM.test(code) && !needsRoot;
 }

@@ -6,7 +6,10 @@ import { lineAt, plainLines, zeroBytesFault } from "./user-text.ts";
 export const OWN_VARIABLES: readonly string[] = ["PORT", "HOST", "REGION", "DEPLOYMENT"];
 export const NAME_RULE = "A name must start with a letter or _, and contain only letters, digits and _.";
 
-/** Reports the line number and the cause. The message never quotes the file, because any part of it may be a secret. */
+/**
+ * A parse error, with the line number and the cause. The message never quotes the file, because any part of the file may be
+ * a secret.
+ */
 export class EnvFileError extends Error {
   override readonly name = "EnvFileError";
 }

@@ -9,7 +9,8 @@ export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { message } = error;
   const causes: string[] = [];
-  // Iterating a Set also visits the items that are added meanwhile, each once, so a cycle of causes ends.
+  // A Set iterator visits items that are added during the loop, and visits each only once, so the loop terminates even if
+  // the causes form a cycle.
   const chain = new Set([error]);
   for (const link of chain) {
     const inner: unknown[] = [
@@ -27,7 +28,10 @@ export function reasonOf(error: unknown): string {
   return message === "" ? causes.join("; ") : `${message} (cause: ${causes.join("; ")})`;
 }
 
-/** Other fields and other objects are omitted, because they often contain a request with its credentials. */
+/**
+ * Returns a cause's message and error code. Other fields and non-Error objects are omitted, because they often contain a
+ * request and its credentials.
+ */
 function textOf(cause: unknown): string {
   if (!(cause instanceof Error)) return typeof cause === "string" ? cause : "";
   const { message, code } = cause as NodeJS.ErrnoException;

@@ -1,6 +1,6 @@
 /**
- * Decides which actions a deployment allows, and explains the others. The API, the CLI and the dashboard all use this
- * module.
+ * Decides which actions are allowed on a deployment, and explains why the others are not. The API, the CLI and the dashboard
+ * all use this module.
  */
 
 import { UNDER_WAY, type DeploymentStatus } from "./deployment-status.ts";
@@ -39,7 +39,7 @@ export function obstacle(action: DeploymentAction, facts: GateFacts): string | u
       return status === "ready" ? undefined : `it is not running (status: ${status})`;
     case "wake":
       if (status === "ready") return "it is already running";
-      // Running alongside the live version, it would write to the same files.
+      // Only the live deployment can be woken. Any other would run alongside the live version and write to the same files.
       if (!isLive) return "it is not live. Promote it to start it";
       return canStart(facts) ? undefined : notStartable(status);
     case "redeploy":
@@ -60,7 +60,10 @@ export function possibleActions(facts: GateFacts): readonly DeploymentAction[] {
   return DEPLOYMENT_ACTIONS.filter((action) => obstacle(action, facts) === undefined);
 }
 
-/** Also true while the deployment is being restarted, so that a duplicate request gets the same result. */
+/**
+ * Returns whether the deployment can be started. Also returns true while it is being restarted, so that a duplicate request
+ * gets the same result.
+ */
 function canStart({ status, wasLive, isRequested = false }: GateFacts): boolean {
   return (
     status === "ready" || status === "stopped" || ((wasLive || isRequested) && UNDER_WAY.includes(status))

@@ -1,6 +1,6 @@
-/** Selects one of the ports that an image exposes, and describes a selection that is only a guess. */
+/** Selects one of the ports that an image exposes, and formats the warning for when that choice is a guess. */
 
-/** In order of preference. */
+/** The common HTTP ports, in order of preference. */
 export const USUAL_HTTP_PORTS: readonly number[] = [8080, 80, 3000, 8000];
 /** FTP, SSH, SMTP, DNS, MySQL, PostgreSQL and Redis. */
 export const NON_HTTP_PORTS: readonly number[] = [21, 22, 25, 53, 3306, 5432, 6379];
@@ -14,8 +14,8 @@ export interface PortGuess {
 }
 
 /**
- * The TCP ports in an image's `ExposedPorts`. The first one is passed in PORT, because an image that ignores PORT listens on a port that
- * it exposes. A different order would change the port of existing applications.
+ * Returns the TCP ports in an image's `ExposedPorts`, in order of preference. The first is passed in PORT, because an image
+ * that ignores PORT listens on one of its exposed ports. Changing the order would change the port of existing applications.
  */
 export function exposedPorts(ports: object | null | undefined): readonly number[] {
   const exposed = Object.keys(ports ?? {})
@@ -25,7 +25,7 @@ export function exposedPorts(ports: object | null | undefined): readonly number[
   return [...new Set([...USUAL_HTTP_PORTS.filter((port) => exposed.includes(port)), ...exposed])];
 }
 
-/** Undefined unless a candidate other than `port` may serve plain HTTP. */
+/** Returns a `PortGuess` if a candidate other than `port` may serve plain HTTP. Otherwise returns undefined. */
 export function guessAmong(port: number | undefined, candidates: readonly number[]): PortGuess | undefined {
   const excluded = new Set([port, ...NON_HTTP_PORTS, ...TLS_PORTS]);
   const others = [...new Set(candidates)].filter((each) => !excluded.has(each));

@@ -32,7 +32,7 @@ export function resolveUser(text: string, files: AccountFiles): ImageAccount {
     warnings.push(`The image's USER "${name}" ${cause}. The program runs as user ${SUBSTITUTE_ID}.`);
   }
   const groups = entriesOf(files.group);
-  // Docker gives group 0 to a numeric user without an entry. Images made for OpenShift rely on that.
+  // Docker assigns group 0 to a numeric user that has no /etc/passwd entry. Images built for OpenShift rely on this.
   const defaultGid = isSubstituted ? SUBSTITUTE_ID : (idOf(user?.[3] ?? "") ?? 0);
   const namedGid =
     groupName === "root" ? 0 : idOf(groups.find((entry) => isEntryOf(entry, groupName))?.[2] ?? groupName);
@@ -52,7 +52,10 @@ export function resolveUser(text: string, files: AccountFiles): ImageAccount {
   return { uid: ownUid, gid, groups: supplementary, home: user?.[5] || "/", warnings };
 }
 
-/** `forcedUid` is set if Slipway does not run as root. Every container then runs as that user, regardless of USER. */
+/**
+ * Returns the warning for an image without a USER. `forcedUid` is set if Slipway does not run as root. Every container then
+ * runs as that user, regardless of USER.
+ */
 export function missingUserWarning(forcedUid?: number): string {
   const remedy =
     forcedUid === undefined

@@ -47,7 +47,7 @@ function choosesUser(process: string, patch: readonly PatchDocument[] = []): boo
   );
 }
 
-/** Returns the warning to show when the check for warnings has itself failed. */
+/** Returns the warning to show when Slipway could not check for warnings. */
 export function checkFailed(error: unknown): readonly string[] {
   return [`Slipway could not check for warnings: ${reasonOf(error)}`];
 }

@@ -17,8 +17,9 @@ const CAUSES = [
 ] as const;
 
 /**
- * Describes the limit that a JSON text exceeds, as a sentence. Call it before parsing: parsers and `JSON.stringify` recurse, and
- * validation takes time for every value. The text may have comments and syntax errors.
+ * Returns a sentence that describes which limit a JSON text exceeds, or undefined if it exceeds none. Call this before
+ * parsing, because parsers and `JSON.stringify` are recursive and validation time grows with the number of values. The text
+ * may contain comments and syntax errors.
  */
 export function jsonLimitFault(text: string): string | undefined {
   const scanner = createScanner(text, true);

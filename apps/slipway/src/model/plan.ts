@@ -24,7 +24,10 @@ export interface Plan {
   /** The workers. They run in the deployment's first region while it is live. */
   readonly workers?: readonly Worker[];
   readonly settings: AppSettings;
-  /** Set, even if empty, when `settings.kubernetes` is the result of `resolvePatch`. Plans of earlier releases lack it. */
+  /**
+   * The warnings from `resolvePatch`. Always set, possibly to an empty list, if `settings.kubernetes` has been resolved.
+   * Plans from earlier Slipway releases do not have this field.
+   */
   readonly patchWarnings?: readonly string[];
   /** The names of the regions that the deployment runs in. */
   readonly regions: readonly string[];

@@ -13,15 +13,15 @@ export interface NamedEnvironment {
   readonly givenName: string | null;
 }
 
-/** The branch, tag or spelling that an environment belongs to. */
+/** Returns the branch, tag or `--env` value that an environment was created for. */
 export function ownerOf({ branch, givenName }: NamedEnvironment): string | null {
   return branch ?? givenName;
 }
 
 /**
- * Returns the name of the environment for a branch or tag. The environment may not exist yet. Each spelling gets its own
- * environment: the first gets the plain label, and later ones get a suffix. Names are compared here because some databases
- * ignore case.
+ * Returns the name of the environment for a branch or tag. The environment may not exist yet. Names that reduce to the same
+ * DNS label get separate environments. The first gets the plain label, and later ones get a suffix. Names are compared in
+ * code because some databases compare them case-insensitively.
  */
 export function previewOf(given: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
   const previews = all.filter(({ name }) => name !== PRODUCTION);

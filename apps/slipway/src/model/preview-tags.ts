@@ -1,4 +1,4 @@
-/** `--preview-tags`: which tags start a preview when they are pushed to Slipway's registry. */
+/** Implements `--preview-tags`, which selects the tags that start a preview when they are pushed to Slipway's registry. */
 
 const PATTERN = /^[\w.*-]{1,128}$/;
 

@@ -10,7 +10,10 @@ export function encodedLogin({ username, password }: RegistryCredentials): strin
   return Buffer.from(`${username}:${password}`).toString("base64");
 }
 
-/** A pull secret can hold only a user name and a password. Undefined if the credentials cannot be expressed that way. */
+/**
+ * Encodes credentials for a pull secret, which can hold only a user name and a password. Returns undefined if they cannot be
+ * expressed that way.
+ */
 export function pullSecretLogin(credentials: RegistryCredentials | undefined): string | undefined {
   const { username = "", password = "", identitytoken } = credentials ?? {};
   if (password === "" && identitytoken !== undefined)

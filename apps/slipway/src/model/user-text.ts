@@ -53,8 +53,9 @@ function decodeNarrow(bytes: Uint8Array): UserText {
 }
 
 /**
- * Normalizes line endings to LF. Drops the byte-order marks of concatenated files and a trailing DOS Ctrl-Z. Keeps a second
- * carriage return unless all lines have one, because many macOS `.gitignore` files list the file "Icon\r".
+ * Normalizes line endings to LF. Drops the byte-order marks of concatenated files and a trailing DOS Ctrl-Z. A line that
+ * ends in CR CR LF is left unchanged unless every line ends that way, because many macOS `.gitignore` files list the file
+ * "Icon\r".
  */
 export function plainLines(text: string): string {
   const lineEnd = /(?<!\r\r)\n/.test(text) ? /(?<!\r)\r\n/g : /\r\r\n|\r/g;
@@ -81,8 +82,8 @@ function utf16Of([first, second, third, fourth]: Uint8Array): string | undefined
 }
 
 /**
- * Returns where the UTF-16 part ends. Another shell may have appended lines to a PowerShell file. Those follow the last zero
- * byte, which is then part of a line feed.
+ * Returns the offset at which the UTF-16 part ends. Another shell may have appended single-byte lines to a file that
+ * PowerShell wrote. Those lines follow the last zero byte, which belongs to the last UTF-16 line feed.
  */
 function endOfUtf16(bytes: Uint8Array): number {
   const end = bytes.lastIndexOf(0) + 1;
@@ -92,8 +93,8 @@ function endOfUtf16(bytes: Uint8Array): number {
 function withAddedLinesInUtf8(bytes: Uint8Array): Uint8Array {
   const all = Buffer.from(bytes).toString("latin1");
   const recoded = all.replaceAll(ADDED_LINE, (line, end: string | undefined, at: number) => {
-    // The pattern also matches an unterminated remainder. Otherwise the search would rescan that remainder from every
-    // position.
+    // Leave an unterminated final line unchanged. The pattern matches it only so that the search does not rescan it from
+    // every position.
     if (end === undefined) return line;
     const text = new TextDecoder("utf-16le").decode(Buffer.from(line, "latin1"));
     // An appended line is meant to be a separate line, even if the previous line was not terminated.

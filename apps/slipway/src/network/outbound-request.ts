@@ -49,7 +49,8 @@ export function routedOptions(
   const agent = agents.get(key) ?? createAgent(new URL(url.origin), route);
   agents.delete(key);
   agents.set(key, agent);
-  // The least recently used agent finishes its requests, and its idle connections time out.
+  // Evict the least recently used agent. It does not need to be closed, because its in-flight requests finish and its idle
+  // connections time out.
   if (agents.size > AGENTS_MAX) agents.delete(agents.keys().next().value ?? "");
   // Node does not pass `signal` to the agent.
   return { ...options, agent, tunnelSignal: options.signal };
@@ -61,7 +62,8 @@ function createAgent(origin: URL, { tls, proxy }: Route): http.Agent {
     ca: ca ?? [...new Set([...getCACertificates("default"), ...getCACertificates("system")]), extraCa],
     cert,
     key,
-    // Go trusts every configured certificate. By default, OpenSSL trusts only chains that end in a self-signed one.
+    // Trust every configured certificate, as Go programs such as docker and kubectl do. By default, OpenSSL trusts only
+    // chains that end in a self-signed certificate.
     allowPartialTrustChain: true,
   });
   const secure: https.AgentOptions = {

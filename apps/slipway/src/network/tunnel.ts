@@ -65,7 +65,7 @@ async function httpTunnel(proxy: URL, target: URL, secureContext: SecureContext,
   throw new Error(`it responded with ${statusCode}`);
 }
 
-/** RFC 1928, with the password authentication of RFC 1929. The proxy resolves host names. */
+/** Opens a SOCKS5 tunnel (RFC 1928), with optional password authentication (RFC 1929). The proxy resolves host names. */
 async function socksTunnel(proxy: URL, target: URL, signal: AbortSignal): Promise<Socket> {
   const socket = connect({ host: hostOf(proxy), port: portOf(proxy), signal });
   const closed = once(socket, "close").then(() => Promise.reject(new Error("it closed the connection")));

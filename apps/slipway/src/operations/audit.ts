@@ -17,7 +17,7 @@ export interface DeedView {
 
 const LIMIT = 100;
 
-/** Actions grouped by the kind of their target. A limited token does not see actions that are not listed here. */
+/** Actions grouped by target type. A project-scoped token cannot see actions that are not listed here. */
 const ON_PROJECT = ["delete", "restore", "postpone"];
 const ON_DEPLOYMENT = ["deploy", "cancel", "promote", "rollback", "wake", "stop"];
 const ON_ENVIRONMENT = [

@@ -1,4 +1,7 @@
-/** A project's known branches are derived from rows: each environment records its branch, and each deployment its commit. */
+/**
+ * Derives a project's branches from the database. Each environment records its branch, and each deployment records its
+ * commit.
+ */
 
 import type { Change, Reader } from "../database/database.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -26,8 +29,8 @@ export interface Branch {
 }
 
 /**
- * Returns a project's branches by name. A project pending deletion has none, so Git sends every push, which is then rejected
- * with the reason.
+ * Returns a project's branches by name. A project that is pending deletion reports no branches. Git then sends every push
+ * instead of skipping it, so Slipway can reject the push with an explanation.
  */
 export async function branchesOf(reader: Reader, project: string): Promise<ReadonlyMap<string, Branch>> {
   const environments = await environmentsOf(reader, project);

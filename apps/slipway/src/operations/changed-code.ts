@@ -4,7 +4,7 @@ import type { Core } from "./core.ts";
 
 /** The error code of an attempt whose handler diverges from its journal. */
 const JOURNAL_MISMATCH = "journal-mismatch";
-/** The statuses of an in-flight invocation that has had an attempt. */
+/** The statuses of an in-flight invocation that has been attempted at least once. */
 const STARTED = ["ready", "running", "backing-off", "suspended", "paused"] as const;
 
 /**

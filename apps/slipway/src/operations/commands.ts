@@ -44,8 +44,8 @@ export class Commands {
 
   /**
    * Starts a command. `words` holds the program and its arguments, which are not subject to shell expansion. An idle
-   * deployment is woken first, as for a request. `requireHostAccess` is called if the command would run outside a container,
-   * and throws to prevent that.
+   * deployment is woken first, as it would be for an HTTP request. `requireHostAccess` is called if the command would run
+   * outside a container. It should throw to deny access.
    */
   async begin(
     environmentId: string,

@@ -100,13 +100,14 @@ export class Deployments {
   }
 
   /**
-   * Starts the deployment's workflow if it has none. The workflow outlives the switch, so only callers that need its result
-   * wait for it.
+   * Starts the deployment's workflow if it has none. The workflow keeps running after the traffic switch, so this method
+   * does not wait for it. Call `result` to wait.
    */
   async begin(id: string): Promise<StartedWorkflow> {
     const { engine, services, database } = this.#core;
     const submitted = await engine.workflow(services.deployment, id).submit({ deployment: id });
-    // After an upgrade, the row may already refer to a restart of that invocation.
+    // Keep an existing invocation ID. After an upgrade, the row may point to a restarted invocation instead of the original
+    // one.
     const invocationId = await database.change(async (change) => {
       const row = await change
         .selectFrom("deployment")
@@ -234,8 +235,8 @@ export class Deployments {
         : `it is ${found.status}`;
       throw new RefusedError("conflict", `${id} cannot be cancelled: ${why}.`);
     });
-    // Cancel the workflow first. If it saw its instances stop first, the cancellation would interrupt it while it restarts
-    // the previously live version.
+    // Cancel the workflow before stopping the instances. Otherwise, the workflow could see them stop and begin restarting
+    // the previously live version, and the cancellation would interrupt that restart.
     if (row.invocationId !== null) await engine.handle(row.invocationId).cancel();
     await desired.apply();
   }
@@ -367,8 +368,8 @@ function sameSource(
 }
 
 /**
- * Finds a duplicate of the newest push, as when a client retries after losing the response. After a failure or another
- * deployment, the same image counts as a new push.
+ * Returns the newest deployment if this push duplicates it, as when a client retries after losing the response. Pushing the
+ * same image after a failure or after another deployment counts as a new push.
  */
 async function findSamePush(
   change: Change,

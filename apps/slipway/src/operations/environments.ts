@@ -32,8 +32,8 @@ export class Environments {
   }
 
   /**
-   * Rolls back to `to`, or to the previously live deployment. `seen` is the deployment that the user saw as live. With many
-   * duplicate requests, only one switches, and the others return the current live deployment.
+   * Rolls back to `to`, or to the previously live deployment. `seen` is the deployment that the user saw as live. If the
+   * same request is sent several times, only one switches traffic. The others return the current live deployment.
    */
   async rollBack(
     environmentId: string,
@@ -79,7 +79,7 @@ export class Environments {
         "conflict",
         "The production environment cannot be removed. Stop it, or delete the project.",
       );
-    // The removal waits until each workflow's completion is recorded, which `Watch` does only every ten seconds.
+    // Record completed workflows now. The removal waits for those records, and `Watch` writes them only every ten seconds.
     await endAbandoned(this.#core);
     const invocationId = await this.#submit({ environmentId, kind: "remove", deploymentId: null, actor });
     return {
@@ -220,7 +220,8 @@ export class Environments {
         if (!pending.some((request) => request.kind === "stop")) return undefined;
       }
       if (isLive && (kind === "rollback" || (kind === "promote" && row.heldUpTo === null))) {
-        // There is nothing to switch, but earlier requests must not switch away afterwards. Stops and restarts continue.
+        // The deployment is already live, so no switch is needed. Still supersede earlier promotions and rollbacks, so that
+        // they cannot switch traffic away later. Stops and restarts are not affected.
         const position = { afterNumber: row.latestNumber, sequence: Infinity };
         await overruleEarlier(change, environmentId, position, ["promote", "rollback"]);
         return undefined;
@@ -231,7 +232,7 @@ export class Environments {
     const unchanged = { outcome: "unchanged", to: deployment } as const;
     if (id === undefined) return unchanged;
     const made = await engine.handle<Activation | null>(await submitRequest(this.#core, id)).attach();
-    // Of identical concurrent requests, only the first reports the switch.
+    // If identical requests run concurrently, only the first reports the switch.
     return made === null || (id !== own && made.outcome !== "superseded") ? unchanged : made;
   }
 }

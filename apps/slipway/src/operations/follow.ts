@@ -44,7 +44,10 @@ export function openSteps(steps: readonly StepView[]): readonly StepView[] {
   );
 }
 
-/** Workers start after the switch, so a live deployment can have workers that are not ready yet. */
+/**
+ * Returns the workers that are not ready yet. Workers start after the traffic switch, so even a live deployment can have
+ * some.
+ */
 export function pendingWorkers({ workers = [] }: DeploymentDetail): NonNullable<DeploymentDetail["workers"]> {
   return workers.filter(({ readiness }) => readiness?.status === "pending");
 }

@@ -9,8 +9,8 @@ import { RefusedError, requireInScope } from "./core.ts";
 
 const ID_BYTES = 6;
 /**
- * The range for link ports. Ephemeral ports start at 32768, so no program gets these by accident. Ports are chosen at
- * random, so another Slipway picks different ones.
+ * The port range for links between projects. It lies below the ephemeral range, which starts at 32768, so the OS does not
+ * assign these ports to other programs. Ports are chosen at random, so that two Slipway servers are unlikely to collide.
  */
 const LINK_PORTS = { min: 20_000, max: 32_000 };
 const HASH_BYTES = 3;
@@ -36,7 +36,7 @@ export interface Destination {
 
 /**
  * A destination whose origin is optional, because variables can be set before the first deployment. The first deployment
- * with that name then claims the project.
+ * that uses the project's name then claims the project.
  */
 type Wanted = Omit<Destination, "origin"> & { readonly origin?: string };
 
@@ -62,7 +62,8 @@ export async function ensurePlace(
     naming === "listed" ? given : naming === "tag" ? previewOf(given, "tag", all) : environmentOf(given, all);
   const place = await ensureEnvironment(change, project, name, at);
   if (naming === "listed") return { ...place, warnings };
-  // Variables set under the plain label apply to whichever spelling is deployed first.
+  // Record which spelling owns the preview, except when only setting variables under the plain label. Such variables apply
+  // to whichever spelling is deployed first.
   if (name !== PRODUCTION && (to.origin !== undefined || given !== name)) {
     await change
       .updateTable("environment")
@@ -77,8 +78,8 @@ export async function ensurePlace(
 }
 
 /**
- * "shop_api" and "shop-api" are the same project. Returns a warning about that for the first deployment from each new
- * origin.
+ * Returns a warning if the given name normalizes to an existing project's name, as "shop_api" does to "shop-api". Warns only
+ * on the first deployment from each new origin.
  */
 async function projectWarnings(reader: Reader, { project, origin }: Wanted): Promise<readonly string[]> {
   if (project === undefined || origin === undefined || hostLabel(project) === project) return [];
@@ -166,7 +167,8 @@ async function ensureProject(change: Change, to: Wanted, at: number) {
     .executeTakeFirst();
   if (known === undefined) {
     const id = newId("project");
-    // An explicit project name is deliberate. Otherwise the application's name has changed, possibly by accident.
+    // Look for an earlier project from the same origin, because the application may have been renamed by accident. Skip this
+    // if the user specified the project name.
     const earlierId =
       to.project === undefined && origin !== undefined ? await projectFrom(change, origin) : null;
     const origins = JSON.stringify(origin === undefined ? [] : [origin]);
@@ -253,7 +255,7 @@ async function freeLabel(change: Change, name: string): Promise<string> {
     .selectFrom("environment")
     .select("id")
     .where("label", "=", label)
-    // A deployment's ID is the label of its own host name.
+    // Also check deployment IDs, because each deployment uses its ID as a host label.
     .union(change.selectFrom("deployment").select("id").where("id", "=", label))
     .executeTakeFirst();
   return taken === undefined ? label : hostLabel(`${name}-${randomBytes(HASH_BYTES).toString("hex")}`);

@@ -13,7 +13,7 @@ export interface TokenView {
   /** The name shown as the actor of everything done with the token. */
   readonly name: string;
   readonly role: Role;
-  /** The names of the projects that the token is limited to. Absent if it is not limited. */
+  /** The projects that the token is scoped to. Absent if the token is unrestricted. */
   readonly projects?: readonly string[];
   readonly createdAt: number;
   readonly usedAt?: number;
@@ -113,7 +113,7 @@ export class Tokens {
   }
 }
 
-/** Tokens are long and random, so an unsalted hash cannot be reversed. */
+/** Hashes a token. No salt is needed, because tokens are long and random. */
 function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }

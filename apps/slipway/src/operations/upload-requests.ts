@@ -5,17 +5,20 @@ import { RefusedError, type Core } from "./core.ts";
 import { Deployments } from "./deployments.ts";
 import { newId } from "./places.ts";
 
-/** The time allowed for an upload. A deployment waits for its upload equally long. */
+/** The time allowed for an upload. A deployment waits the same amount of time for its upload. */
 const UPLOAD_MS = 3_600_000;
 
 export interface NewUpload {
   readonly upload: string;
-  /** The URL to PUT the packed source to. */
+  /** The URL to which the client uploads the source archive with PUT. */
   readonly url: string;
   readonly expiresAt: number;
 }
 
-/** An upload has no project until it is deployed, so a limited token can use only the uploads that it announced. */
+/**
+ * The client that owns an upload. An upload has no project until it is deployed, so a project-scoped token can use only the
+ * uploads that it created.
+ */
 export interface Uploader {
   readonly tokenId?: string;
   readonly scope?: Scope;
@@ -29,7 +32,7 @@ export class UploadRequests {
     this.#core = core;
   }
 
-  /** Announces a packed source. `api` is the address at which the client reaches Slipway. */
+  /** Creates an upload for a source archive and returns its URL. `api` is the address at which the client reaches Slipway. */
   async create({ bytes, sha256 }: ObjectFacts, api: string, { tokenId }: Uploader = {}): Promise<NewUpload> {
     const { database, clock, objects } = this.#core;
     const upload = newId("upload");

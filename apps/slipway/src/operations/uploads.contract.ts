@@ -25,7 +25,7 @@ export type OpenUploads = (
   readonly put: (url: string, content: Blob) => Promise<unknown>;
 };
 
-/** Creates a Slipway that accepts uploads, and a packed source. */
+/** Creates a Slipway that accepts uploads, and a source archive to upload. */
 export async function openWorld(open: OpenUploads) {
   const world = await World.open();
   const directory = new TemporaryDirectory();
@@ -157,7 +157,7 @@ function testFailing(open: OpenUploads): void {
     assert.deepEqual(left, []);
   });
 
-  it("fails its deployment if it does not match the announcement", async () => {
+  it("fails its deployment if it does not match the declared hash", async () => {
     await using harness = await openWorld(open);
     const { upload, send } = await harness.announce("0".repeat(64));
     const id = await harness.deploy(upload);

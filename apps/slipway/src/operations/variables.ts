@@ -49,7 +49,10 @@ const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const NAME_CHARACTERS_MAX = 191;
 /** Linux does not accept longer values. */
 const VALUE_BYTES_MAX = 128 * 1024 - NAME_CHARACTERS_MAX - 2;
-/** Names that messages may quote. Anything longer or with other characters may be a value given in place of a name. */
+/**
+ * Matches the variable names that are safe to quote in messages. Any other text may be a secret value that was passed in
+ * place of a name.
+ */
 const QUOTABLE = /^[\w .-]{0,24}$/;
 
 const NOTE = "The change applies to the next deployment. Running deployments are not affected.";

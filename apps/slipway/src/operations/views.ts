@@ -44,7 +44,7 @@ export interface EnvironmentView {
   readonly instances: {
     readonly all: number;
     readonly healthy: number;
-    /** The problem with the web process, or otherwise with one of the workers. */
+    /** The web process's problem, if any. Otherwise, a worker's problem. */
     readonly trouble?: InstanceTrouble;
   };
   /** The notes of the live deployment. See `DeploymentDetail`. */
@@ -52,7 +52,10 @@ export interface EnvironmentView {
   /** The newest deployment, regardless of its outcome. */
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
-  /** The deployment that requests are waiting for. The live deployment has stopped for it, because both use the same files. */
+  /**
+   * The incoming deployment that HTTP requests are being held for. The live deployment has been stopped to make way for it,
+   * because both use the same files.
+   */
   readonly awaited?: string;
   /** Rollbacks, promotions and restarts in flight, oldest first. */
   readonly requests?: readonly RequestView[];
@@ -74,8 +77,8 @@ export interface DeploymentView {
   readonly status: DeploymentStatus;
   readonly isLive: boolean;
   /**
-   * Set if this deployment is live but has stopped for its successor. Holds the successor's ID, which requests are waiting
-   * for.
+   * The successor's ID, if this deployment is live but has been stopped to make way for it. HTTP requests are held until the
+   * successor is ready.
    */
   readonly awaited?: string;
   /** True if the deployment should be running but none of its instances responds. */
@@ -129,13 +132,16 @@ export interface DeploymentDetail extends DeploymentView {
     readonly readiness?: WorkerReadiness;
   })[];
   readonly regions: readonly string[];
-  /** Complete sentences from the regions about what the deployment is waiting for, and about external changes to it. */
+  /**
+   * Status notes from the regions, as complete sentences. They describe what the deployment is waiting for, and any changes
+   * made to it outside Slipway.
+   */
   readonly notes?: readonly string[];
   /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
   readonly againstLive?: readonly Difference[];
   /**
-   * The project that the same directory was deployed to before the application was renamed, if that project still serves
-   * traffic. Set only until the new project has been live.
+   * The project that this directory was deployed to before the application was renamed, if that project still serves
+   * traffic. No longer set once an earlier deployment of the new project has gone live.
    */
   readonly earlierProject?: string;
   readonly trouble?: WorkflowTrouble;
@@ -346,7 +352,8 @@ export class Views {
   }
 
   #readinessOf(row: DeploymentRow, { regions, settings }: Plan, worker: string): WorkerReadiness | null {
-    // Workers run only while their version is live and is not handing over. A stopped worker would stay pending.
+    // Report readiness only while the workers run, that is, while their version is live and is not being replaced. A stopped
+    // worker would be reported as pending forever.
     if (row.liveId !== row.id || row.status !== "ready" || row.isHandingOver === 1) return null;
     if (readinessFieldsOf(settings.kubernetes, worker).length === 0) return null;
     return this.#core.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
@@ -377,7 +384,7 @@ export class Views {
   }
 
   async #earlierProject(row: DeploymentRow): Promise<string | undefined> {
-    // Unrelated projects can deploy the same image.
+    // Skip image sources. Unrelated projects can deploy the same image, so a shared origin does not indicate a rename.
     if (row.earlierId === null || (JSON.parse(row.source) as DeploymentSource).kind === "image")
       return undefined;
     const { read } = this.#core.database;

@@ -13,17 +13,17 @@ import { deleteOld } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
 /**
- * The delay before the first check. In-flight journals have been replayed by then, and requests may be held for a workflow
- * that must restart.
+ * The delay before the first check. It is long enough for in-flight journals to be replayed. It is kept short because HTTP
+ * requests may be held for a workflow that needs a restart.
  */
 const AFTER_START_MS = 1_000;
-/** A deletion that is overdue by this much is assumed to have lost its delayed call. */
+/** If a deletion is overdue by this much, its delayed call is assumed to be lost. */
 const LATE_MS = 60_000;
 const RETENTION_INTERVAL_MS = 3_600_000;
 
 /**
- * Periodically checks for abandoned work, such as workflows that an operator killed and calls that were lost. Brings that
- * work to a state that users can understand. Every action is safe to repeat, and to run concurrently with other work.
+ * Periodically checks for abandoned work, such as workflows that an operator killed and calls that were lost. Restarts that
+ * work or marks it as failed. Every action is idempotent and safe to run concurrently with other work.
  */
 export class Watch {
   readonly #core: Core;
@@ -112,7 +112,8 @@ export class Watch {
       )
       .execute();
     for (const { id, routeVersion, statusVersion, nextStatus, nextLiveAt } of rows) {
-      // A workflow that restarts after an upgrade continues its replacement. The live version must not start on half-migrated files meanwhile.
+      // Skip an environment whose replacement is still in flight, because a workflow that is restarted after an upgrade
+      // resumes it. The live version must not start on half-migrated files in the meantime.
       if (nextStatus !== null && nextLiveAt === null && UNDER_WAY.includes(nextStatus)) continue;
       const idempotencyKey = `settle:${id}:${routeVersion}:${statusVersion ?? 0}`;
       await engine.send(services.environment.settle, id, undefined, { idempotencyKey });
@@ -165,8 +166,8 @@ export async function endAbandoned(core: Core): Promise<void> {
     const row = engine.describe(invocationId ?? "");
     const isOver = row === undefined || row.result !== undefined;
     if (!isOver) {
-      // A workflow that has failed or has seen its cancellation may be restarting the previously live version. It completes
-      // on its own.
+      // Do not cancel a workflow whose deployment has failed or that was already cancelled. It may be restarting the
+      // previously live version, and it completes on its own.
       const isUnaware = status !== "failed" && row.cancelRequested !== true;
       if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;

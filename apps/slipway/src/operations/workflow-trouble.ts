@@ -12,8 +12,8 @@ type WorkflowFacts = Pick<InvocationSummary, "status" | "result" | "nextRetryAt"
 const ENDS_OF_SLIPWAY: readonly string[] = ["engine-restarted", "engine-crashed"];
 
 /**
- * Returns the workflow's problem, if any. An earlier Slipway crash does not count while the workflow is running, because the
- * user who restarted Slipway knows about it.
+ * Returns the workflow's problem, if any. A failure caused by an earlier Slipway crash is not reported once the workflow is
+ * running again, because the user who restarted Slipway already knows about it.
  */
 export function troubleOf(workflow: WorkflowFacts | undefined): WorkflowTrouble | undefined {
   if (workflow?.lastFailure === undefined || workflow.result !== undefined) return undefined;

@@ -24,7 +24,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** Slipway's configuration on this machine. */
 export interface Config {
   readonly dataDirectory: string;
-  /** The MySQL address. If undefined, the rows are in a file in the data directory. */
+  /** The MySQL address. If undefined, Slipway uses a SQLite file in the data directory. */
   readonly database: MysqlAddress | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
@@ -32,7 +32,7 @@ export interface Config {
   readonly controlPort: number;
   /** The address that the dashboard and API listen on. If undefined, they listen on loopback and require no tokens. */
   readonly apiHost: string | undefined;
-  /** What project-limited tokens may deploy. */
+  /** Controls what a project-scoped token can deploy. */
   readonly limitedTokens: "all" | "images";
   readonly healthTimeoutMs: number;
   /** How long applications and the edge proxy keep running without Slipway. May be infinite. */
@@ -271,7 +271,7 @@ export function userFolder(environment: Environment, cwd: string): string {
 /** Returns the flags that make another command use the same data directory. */
 export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): string {
   if (dataDirectory === DEFAULT_DATA) return "";
-  // A shell expands these characters inside double quotes.
+  // Avoid double quotes if the path contains characters that a shell would still expand inside them.
   return ` --data ${/[$`!]/.test(dataDirectory) ? shellWord(dataDirectory) : JSON.stringify(dataDirectory)}`;
 }
 
@@ -320,7 +320,7 @@ function whole(
   };
 }
 
-/** The location of the rows. Commands that access the rows without a running Slipway need only this. */
+/** The location of the database. This is all that a command needs to access the database without a running Slipway. */
 export type RowsConfig = Pick<Config, "dataDirectory" | "database">;
 
 export function readRowsConfig(given: GivenSettings, environment: Environment, cwd: string): RowsConfig {

@@ -15,11 +15,11 @@ const RUN_FILE = "run.json";
 const SQLITE_BUSY = 5;
 const PRIMARY_CODE = 0xff;
 
-/** Facts about a running Slipway, for other processes. */
+/** Information that a running Slipway publishes for other processes. */
 export interface RunFacts {
   readonly pid: number;
   readonly startedAt: string;
-  /** URL for commands. Undefined while it starts. */
+  /** The URL that CLI commands connect to. Undefined while Slipway is starting. */
   readonly control?: string;
   /** The token that authenticates commands run by the same OS user. */
   readonly token?: string;
@@ -41,7 +41,7 @@ export class DataLockedError extends Error {
 }
 
 export interface DataLock {
-  /** Updates the facts for other processes. */
+  /** Updates the information that is published for other processes. */
   describe(facts: RunFacts): void;
   release(): void;
 }
@@ -79,7 +79,7 @@ export function lockData(directory: string, facts: RunFacts): DataLock {
   return { describe, release };
 }
 
-/** Returns the facts of the latest run, even if that process has exited. */
+/** Returns the `RunFacts` of the latest run, even if that process has exited. */
 export function readRunFacts(directory: string): RunFacts | undefined {
   try {
     const facts = properties(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));

@@ -23,8 +23,8 @@ export const DASHBOARD_FILE: string = join(
 );
 
 /**
- * Early versions stored their data in the clone. Existing data stays there, but new data goes elsewhere, because
- * applications would resolve the clone's packages.
+ * The directory inside the clone where early versions stored their data. It is still used if it exists. New data is stored
+ * elsewhere, because applications under the clone would resolve modules from the clone's `node_modules`.
  */
 const DATA_IN_CLONE = join(PACKAGE, "../../.slipway");
 export const DEFAULT_DATA: string =
@@ -32,7 +32,7 @@ export const DEFAULT_DATA: string =
 
 /**
  * Returns the command that starts Slipway in the user's shell, such as "npx slipway". Every launcher except `npm start` sets
- * the variable.
+ * SLIPWAY_CALLED_AS.
  */
 export function programOf(environment: Readonly<Record<string, string | undefined>>): string {
   return environment["SLIPWAY_CALLED_AS"] ?? (IS_CLONE ? "npm start --" : "slipway");

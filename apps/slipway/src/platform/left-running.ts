@@ -1,4 +1,4 @@
-/** Manages a data directory's edge proxy and instances, which keep running while Slipway is not. */
+/** Manages the edge proxy and instances that keep running after a data directory's Slipway process has exited. */
 
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -55,8 +55,8 @@ async function removeContainers(dataDirectory: string): Promise<void> {
 }
 
 /**
- * Resumes processes left paused by a backup that was killed with all its children. The caller must hold the data directory's
- * lock.
+ * Resumes processes that a backup left paused because the backup and all of its child processes were killed. The caller must
+ * hold the data directory's lock.
  */
 export function resumePaused(dataDirectory: string): void {
   resume(findAllWithin(join(dataDirectory, "apps")));

@@ -23,14 +23,14 @@ import { openStores, type Stores } from "./open-store.ts";
 import { openRows, type Waiting } from "./rows/open-rows.ts";
 import { systemClock } from "./system-clock.ts";
 
-/** Events of the platform, for display. */
+/** Callbacks that report platform events for display. */
 export interface PlatformEvents extends Waiting {
   /** Called when a deployment starts, however it was triggered. */
   readonly onDeployment: (deployment: BegunDeployment) => void;
   readonly onBuildOutput: (deployment: string, line: string) => void;
 }
 
-/** The real `Machine`, including the parts that the workflows do not use. */
+/** The real `Machine` implementation, plus the components that the workflows do not use. */
 export interface LocalMachine extends Machine, Pick<Stores, "blobs" | "ownUploads" | "closeStore"> {
   readonly edge: EdgeServer;
   readonly folders: AppFolders;

@@ -15,7 +15,10 @@ import { FolderBlobs } from "../storage/folder-blobs.ts";
 import { FolderObjects } from "../storage/folder-objects.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
 
-/** Retries for about four seconds. Longer waits happen in workflows, where users can see them. */
+/**
+ * Retry settings for the bucket, about four seconds in total. Longer outages are retried by the workflows, where users can
+ * see the wait.
+ */
 const PATIENCE = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
 
 type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;

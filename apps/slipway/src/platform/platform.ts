@@ -25,8 +25,8 @@ import { openMachine, type LocalMachine, type PlatformEvents } from "./local-mac
 import { upgradeData } from "./upgrade/upgrade.ts";
 
 /**
- * Effectively disables the engine's crash limit. Invocations do not cause crashes here: builds and instances run in other
- * processes, and users may kill this one as often as they like.
+ * Effectively disables the engine's crash limit. In Slipway, a crash is not an invocation's fault. Builds and instances run
+ * in other processes, and users may kill the Slipway process at any time.
  */
 const CRASHES_MAX = 1_000_000;
 
@@ -109,10 +109,10 @@ export class Platform extends Operations {
       dir: join(config.dataDirectory, "engine"),
       services: servablesOf(services),
       limits: { crashesMax: CRASHES_MAX },
-      // Do not wait for steps on shutdown. They are safe to repeat, and the long ones are builds.
+      // Do not wait for running steps on shutdown. Steps are safe to repeat, and builds can take a long time.
       drainTimeout: 0,
       log: ({ service, key, message }) => {
-        // A wait for the store is shown as an attempt of its step.
+        // Do not warn about store outages. They are already shown as failed attempts of the affected step.
         if (!message.includes(StoreUnavailableError.name)) events.onWarning(`${service}/${key}: ${message}`);
       },
       onWarning: events.onWarning,

@@ -3,8 +3,9 @@ import { delimiter, dirname, join, relative, sep } from "node:path";
 import { OWNER_VARIABLE } from "./leftovers.ts";
 
 /**
- * The variables of Slipway's environment that applications and builds inherit: user, machine and network settings. Any other
- * variable may be a platform secret. Matching ignores case, for Windows and for proxy variables.
+ * Matches the variables that applications and builds inherit from Slipway's environment: user, machine and network settings.
+ * Other variables are withheld because they may be platform secrets. Matching ignores case, because Windows and proxy
+ * variable names vary in case.
  */
 const SHARED = new RegExp(
   `^(${[

@@ -13,8 +13,8 @@ import { sep } from "node:path";
 export const OWNER_VARIABLE = "SLIPWAY_OWNER";
 
 /**
- * The kill rounds take one second in total. A killed process that still exists after that is blocked on disk I/O, and delays
- * nothing.
+ * The kill rounds take one second in total. A killed process that still exists after that is blocked on disk I/O, so there
+ * is no need to wait for it.
  */
 const ROUNDS_MAX = 200;
 const PAUSE_MS = 5;
@@ -27,7 +27,7 @@ export function findAllWithin(directory: string): readonly number[] {
 
 /**
  * Kills the processes that belong to exactly this directory, including any that they start in the meantime. Waits a limited
- * time for them to exit, and returns their number. The caller must hold the data directory's lock.
+ * time for them to exit. Returns the number of processes killed. The caller must hold the data directory's lock.
  */
 export function killLeftovers(owner: string): number {
   return killMarked(`${OWNER_VARIABLE}=${owner}`);

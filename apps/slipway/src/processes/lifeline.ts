@@ -1,16 +1,18 @@
 /**
  * Lets a process outlive the process that started it.
  *
- * The process listens on a local socket, and every connection to it is a holder. When the last holder disconnects,
- * voluntarily or through kill -9, the process keeps running for as long as the next Slipway could find and adopt it. After
- * that, it is told to exit.
+ * The process listens on a local socket. Each connection to that socket is called a holder. When the last holder
+ * disconnects, normally or through kill -9, the process keeps running for as long as the next Slipway can still find and
+ * adopt it. After that, `onAbandoned` tells it to exit.
  *
- * A file in the data directory holds the socket's path. The starter writes this file before it creates the process. If the
- * starter dies in between, the next Slipway finds either a socket that responds or one that never will. This is safe because
- * a process without a holder must not start any work, and the socket is no longer looked up once the file names another one.
+ * A file in the data directory stores the socket's path. The starter writes this file before it spawns the process. If the
+ * starter dies between those steps, the next Slipway finds a socket that either responds or never will. This is safe for two
+ * reasons: a process must not start any work before it has a holder, and a socket is never looked up again once the file
+ * names a different one.
  *
- * The file also records its own identity and location, so it becomes invalid when copied or moved. A copy of a data
- * directory therefore does not adopt the original's processes, and those exit when the original is deleted or replaced.
+ * The file also records its own inode and location, so it becomes invalid when it is copied or moved. A copy of a data
+ * directory therefore does not adopt the original's processes. Those processes exit when the original is deleted or
+ * replaced.
  */
 
 import { spawn, type StdioOptions } from "node:child_process";
@@ -149,7 +151,10 @@ export interface HeldProgram {
   readonly environment: Readonly<Record<string, string>>;
   readonly stdio: StdioOptions;
   readonly lingerMs?: number;
-  /** Makes another process start the program with these Node arguments. By default, this process starts it. */
+  /**
+   * A custom launcher that starts the program from another process, given its Node arguments. By default, this process
+   * starts the program.
+   */
   readonly launch?: (args: readonly string[]) => void;
 }
 
@@ -211,8 +216,8 @@ function compileCache(): Readonly<Record<string, string>> {
 }
 
 /**
- * Holds the program that `startHeld` started with this file, possibly in an earlier process. Returns undefined if the
- * program has exited.
+ * Reconnects to the program that `startHeld` started with this file, possibly from an earlier Slipway process. Returns
+ * undefined if the program has exited.
  */
 export async function holdAgain(file: string): Promise<Socket | undefined> {
   const socket = socketOf(file);
@@ -244,8 +249,8 @@ function socketOf(file: string): string | undefined {
 }
 
 /**
- * Returns the socket's path. Undefined if no program was started with this exact file, or if a power failure truncated the
- * file and stopped the program.
+ * Returns the socket's path. Returns undefined if no program was started with this exact file. Also returns undefined if a
+ * power failure truncated the file, in which case the program is no longer running either.
  */
 function readSocketPath(file: string): string | undefined {
   try {

@@ -21,7 +21,7 @@ export interface ProgramEnd {
   readonly code: number | undefined;
   /** How the program exited, as a sentence fragment. */
   readonly reason: string;
-  /** True if the program was killed, certainly or probably, for exceeding its memory limit. */
+  /** True if the program was, or probably was, killed for exceeding its memory limit. */
   readonly isOutOfMemory?: boolean;
 }
 

@@ -27,8 +27,8 @@ export type EdgePage = {
 };
 
 /**
- * Returns a page's response headers. Pages show untrusted host names and messages. Even if one got past the escaping, these
- * headers prevent scripts, fetches and framing.
+ * Returns a page's response headers. Pages show untrusted host names and messages. Even if such text bypassed the escaping,
+ * these headers would block scripts, fetches and framing.
  */
 export function pageHeaders(page: EdgePage, type: string): Readonly<Record<string, string>> {
   return {

@@ -12,7 +12,10 @@ import { VisitorServer } from "./visitor-server.ts";
 
 /** The timeout for the `Front` to receive an ACME challenge response. */
 const CHALLENGE_MS_MAX = 10_000;
-/** The edge proxy adds its own headers to those of the instance. */
+/**
+ * The header size limit for internal requests. It is higher than usual because the edge proxy adds its own headers to the
+ * instance's response.
+ */
 const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
 /** The statuses with which gRPC servers reject a page request. */
 const NO_PAGES = new Set([405, 415]);
@@ -157,7 +160,8 @@ export class EdgeServer implements Edge {
   async answerChallenge(token: string, answer: string | undefined): Promise<void> {
     if (answer === undefined) this.#challenges.delete(token);
     else this.#challenges.set(token, answer);
-    // The `Front` processes messages in order, so this no-op drain resolves only after it has received the response.
+    // The `Front` processes messages in order, so this no-op drain resolves only after the `Front` has received the
+    // challenge response.
     await this.whenDrained("", AbortSignal.timeout(CHALLENGE_MS_MAX));
   }
 

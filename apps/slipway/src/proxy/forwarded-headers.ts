@@ -5,7 +5,7 @@ import type { Origin } from "./origin.ts";
 type Head = Pick<IncomingMessage, "headers"> & { readonly rawHeaders: readonly string[] };
 type Fields = Record<string, string | string[]>;
 
-/** Headers that concern a single connection, and are not forwarded. */
+/** Hop-by-hop headers, which apply to a single connection and are not forwarded. */
 const HOP_BY_HOP = new Set([
   "connection",
   "keep-alive",
@@ -24,8 +24,8 @@ const INDISPENSABLE = new Set(["host", "content-length"]);
 export const VISIT_HEADER = "x-slipway-visit";
 
 /**
- * Headers that identify a request's origin. Only the edge proxy sets them, because an application cannot tell which values
- * to trust.
+ * Headers that identify a request's origin. The edge proxy drops the client's values and sets its own, because an
+ * application cannot tell which values to trust.
  */
 const OWN = /^(x-forwarded-.*|forwarded|x-real-ip|x-slipway-visit)$/;
 

@@ -62,7 +62,7 @@ export class Http2Front {
       this.#sessions.add(session);
       session.once("close", () => this.#sessions.delete(session));
       session.on("error", () => session.destroy());
-      if (this.#isLeaving) setImmediate(() => session.close()); // Accept the requests in its first bytes before closing.
+      if (this.#isLeaving) setImmediate(() => session.close()); // Deferred, so that requests already received are accepted first.
     });
   }
 

@@ -11,14 +11,20 @@ import { CONNECT_MS_MAX } from "./proxy-request.ts";
 const REQUESTS_MAX = 100;
 /** A connection has about a billion stream ids. It is retired long before they run out. */
 const USES_MAX = 1_000_000;
-/** Servers close a connection after 1,000 stream resets, which would also abort the requests of all other clients. */
+/**
+ * A connection is retired after this many stream resets. Servers close a connection after 1,000 resets, which would also
+ * abort every other client's requests on it.
+ */
 const RESETS_MAX = 500;
 /** How long an instance may take to send its settings after it accepts a connection, in milliseconds. */
 const GREETING_MS_MAX = 5_000;
 /** Flow-control windows for data from an instance, per response and per connection, in bytes. */
 const ANSWER_WINDOW = 512 * 1_024;
 const CONNECTION_WINDOW = 8 * ANSWER_WINDOW;
-/** Node rejects new requests on a connection that has buffered more than this many MB. Flow control keeps usage far below it. */
+/**
+ * The session memory limit, in MB. Node rejects new requests on a connection that has buffered more. Flow control keeps
+ * actual usage far below this limit.
+ */
 const MEMORY_MB_MAX = 256;
 
 interface Connection {
@@ -52,7 +58,8 @@ export class Http2Pool {
       const known = [...(this.#connections.get(key) ?? [])].find(hasRoom);
       const connection = known ?? this.#connect(key, address);
       await connection.greeted;
-      // Other requests may have waited for the same connection, and its stream limit was unknown until now.
+      // Check the capacity again. Other requests may have been waiting for the same connection, whose stream limit was
+      // unknown until now.
       if (!hasRoom(connection)) {
         if (connection.uses > 0) continue;
         connection.session.close();

@@ -7,7 +7,7 @@ import type { Snapshot } from "./snapshot.ts";
 
 /** A message from Slipway to the edge proxy process. */
 export type Order =
-  /** `last`: the ports it listened on before, if any. Clients expect to find it there. */
+  /** `last` holds the ports that the edge proxy listened on before, if any. Clients expect those ports to stay the same. */
   | { readonly kind: "listen"; readonly settings: FrontSettings; readonly last: Ports | undefined }
   | { readonly kind: "take"; readonly snapshot: Snapshot }
   | { readonly kind: "certificates"; readonly all: readonly Certificate[] }

@@ -48,7 +48,10 @@ export function heldTooLong(host: string): EdgePage {
   };
 }
 
-/** `states` describes all instances of the deployment. It is undefined if there are none. */
+/**
+ * The page for a deployment with no healthy instance. `states` describes the deployment's instances, and is undefined if
+ * there are none.
+ */
 export function noInstance(host: string, deployment: string, states: string | undefined): EdgePage {
   const isStarting = states === undefined || /: starting/.test(states);
   return {
@@ -65,7 +68,7 @@ export function noInstance(host: string, deployment: string, states: string | un
   };
 }
 
-/** The page for an application that has never responded, after several starts or a long wait. */
+/** The page for an application that has never responded despite several start attempts or a long wait. */
 export function broken(host: string): EdgePage {
   return {
     status: UNAVAILABLE,

@@ -19,7 +19,7 @@ import { VisitorServer, type ListeningPort } from "./visitor-server.ts";
 const REPORT_MS = 500;
 const PROBLEM_MS = 60_000;
 const PROBLEMS_MAX = 20;
-/** How long client connections stay open for another request after this process is replaced, in milliseconds. */
+/** How long idle client connections stay open after this process is replaced, in milliseconds. */
 const LEAVE_MS = 5_000;
 
 const words = process.argv.slice(2);
@@ -54,8 +54,8 @@ const reporting = setInterval(() => {
 if (process.connected) await inherit();
 front.onWanted((host, deployment) => tell({ kind: "wanted", host, deployment }));
 const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
-// Slipway stops this process through the socket. Ctrl-C in the terminal is meant for Slipway, which may still have messages
-// to send.
+// Ignore terminal signals. Ctrl-C is meant for Slipway, which may still have messages to send and stops this process through
+// the socket.
 for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
 process.on("SIGTERM", end);
 

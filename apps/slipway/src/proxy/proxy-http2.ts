@@ -19,8 +19,8 @@ import type { Target } from "./snapshot.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 /**
- * A unary call ends with its response message. A call that is still open this many milliseconds later is treated as a
- * stream.
+ * A gRPC call that is still open this many milliseconds after its first response message is treated as a stream. A unary
+ * call would have ended with that message.
  */
 const STREAM_MS = 1_000;
 const OVER: Outcome = { kind: "over" };
@@ -85,7 +85,10 @@ class Http2Exchange {
   readonly outcome = this.#result.promise;
   readonly #exchange: Exchange;
   readonly #outgoing: ClientHttp2Stream;
-  /** Resets the stream. `close` would end the request body first, and the instance would treat a partial upload as complete. */
+  /**
+   * Aborting this controller resets the stream. `close` is not used because it would end the request body first, and the
+   * instance would treat a partial upload as complete.
+   */
   readonly #cancel = new AbortController();
   /** The deadline on the `performance.now()` clock, or Infinity if there is none. */
   readonly #deadline: number;
@@ -112,7 +115,8 @@ class Http2Exchange {
     passage.cut = () => this.#breakOff("its version was stopped");
     passage.abandon = (reason) => void (this.#state === "asking" && this.#fail(reason, true));
     response.once("close", this.#onVisitorGone);
-    // A gRPC stream may be idle for days before its first message. The client sets its own deadline.
+    // Do not apply the idle timeout to gRPC calls. A stream may be idle for days before its first message, and the client
+    // sets its own deadline.
     if (!grpc.isGrpcCall(request)) outgoing.setTimeout(SILENCE_MS_MAX, () => this.#breakOff("silence"));
     outgoing.on("error", ({ message }: Error) => (this.#reason ??= message)); // "close" follows.
     outgoing.on("headers", (hints: IncomingHttpHeaders) =>
@@ -121,7 +125,8 @@ class Http2Exchange {
     outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
     outgoing.once("trailers", (_, __, raw: readonly string[]) => this.#onEnd(raw));
     outgoing.once("end", () => this.#onEnd()).once("close", () => this.#onEnd());
-    // Node writes the headers before this runs, unless a GOAWAY arrives first. The unread body can then go to another connection.
+    // Defer reading the body until Node has written the headers. If a GOAWAY arrives first, the body is still unread and can
+    // be sent on another connection.
     setImmediate(() => {
       if (outgoing.closed || this.#state === "over") return;
       this.#isSent = true;
@@ -244,7 +249,8 @@ class Http2Exchange {
     const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
     if (this.#isLate()) answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
     else if (isRefused && !this.#isSent) return this.#giveUp(UNSENT);
-    // The instance processed nothing. The client still has the body, and REFUSED_STREAM allows it to resend the request.
+    // The instance did not process the request. Pass REFUSED_STREAM on to the client, which still has the body and can
+    // safely resend it.
     else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse)
       response.stream.close(NGHTTP2_REFUSED_STREAM);
     else return this.#fail(this.#why(), this.#reason !== "silence");
@@ -286,8 +292,8 @@ class Http2Exchange {
     this.#state = "over";
     clearTimeout(this.#streamTimer);
     if (!keepsBody) this.#exchange.request.unpipe(this.#outgoing).resume();
-    // Node marks a stream closed shortly after its last frame, so wait for that. Servers treat many unnecessary resets as an
-    // attack.
+    // Node marks a stream as closed shortly after its last frame. Wait for that before resetting the stream, because servers
+    // treat many unnecessary resets as an attack.
     setImmediate(() => (this.#outgoing.closed ? this.#outgoing.destroy() : this.#cancel.abort()));
   }
 }

@@ -148,7 +148,7 @@ function passBody(incoming: IncomingMessage, { request, response, onStream }: Ex
     }
   }
   // Clients reconnect only to GET streams, so events in response to a POST are treated as an ordinary long response.
-  // This uses `pipe` because `pipeline` would double the time spent in this file.
+  // Use `pipe` rather than `pipeline`, which would double the time spent in this module.
   if (units === undefined || request.method !== "GET") return void incoming.pipe(response);
   const stop = relay(incoming, response, units);
   incoming.once("end", () => response.end());
@@ -206,8 +206,8 @@ function sendBody(
   outgoing: ReturnType<typeof httpRequest>,
 ): void {
   if (!hasBody(request)) return void outgoing.end();
-  // An instance may respond and close before it has read the whole body. The next write then fails, and Node discards the
-  // unread response. Each write therefore yields first, so that the response can be read.
+  // An instance may respond and close the connection before it has read the whole body. The next write then fails, and Node
+  // discards the unread response. Yield to the event loop before each write, so that such a response is read first.
   const body = new Transform({ transform: (chunk, _, done) => void setImmediate(done, null, chunk) });
   outgoing.once("close", () => request.unpipe(body).resume());
   const pipe = (): void => {

@@ -44,7 +44,7 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     timeout: SILENCE_MS_MAX,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
-  passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // The passage ends when the response begins.
+  passage.abandon = (reason) => outgoing.destroy(new Error(reason)); // `abandon` is not called once the response has started.
   return new Promise((resolve) => {
     let isSent = false;
     const onVisitorGone = (): void => {
@@ -102,7 +102,8 @@ function join(visitor: Duplex, instance: Duplex, isWebSocket: boolean): CloseStr
   const down = direction(instance, visitor, () => closingFrame(RESTART, "client"));
   const up = direction(visitor, instance, () => closingFrame(GOING_AWAY, "server"));
   return async (withinMs) => {
-    // Notify the instance last, because it would drop the rest of a frame that it is sending.
+    // Close the direction toward the instance last. After receiving a close frame, the instance would drop the rest of any
+    // frame that it is sending.
     const begin = performance.now();
     await down(withinMs);
     await up(Math.max(0, withinMs - (performance.now() - begin)));

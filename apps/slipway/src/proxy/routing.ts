@@ -13,8 +13,8 @@ import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
 
 /**
- * How many times a request may be sent without getting a response. A request that crashes instances must not crash all of
- * them.
+ * The maximum number of times that a request is sent without getting a response. This prevents a request that crashes an
+ * instance from crashing every instance.
  */
 const SENT_MAX = 2;
 /**
@@ -22,7 +22,10 @@ const SENT_MAX = 2;
  * killed process one by one, so an immediate retry can reach its listener or another pooled connection and be dropped too.
  */
 export const SAME_INSTANCE_DELAY_MS = 250;
-/** How often waiting requests recheck their route and ask again for a stopped deployment to start, in milliseconds. */
+/**
+ * The interval at which a waiting request rechecks its route and repeats the start request for a stopped deployment, in
+ * milliseconds.
+ */
 const LOOK_MS = 500;
 /** Methods that are safe to retry. */
 const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
@@ -34,7 +37,7 @@ export interface Call {
   readonly origin: Origin;
   readonly host: string;
   readonly isGone: () => boolean;
-  /** Set on Slipway's own requests: its `pass` token and the deployment to route to. */
+  /** The value of the visit header. Slipway's own requests set it to the `pass` token followed by the target deployment. */
   readonly visit: string;
 }
 

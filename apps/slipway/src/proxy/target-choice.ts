@@ -22,9 +22,9 @@ export class TargetChoice {
   readonly #failed = new Map<string, { readonly count: number; readonly until: number }>();
 
   /**
-   * Keeps each client on one instance: the one in its cookie, or else one derived from its address. Adding or removing an
-   * instance moves only that instance's clients. An instance in `silent` is a last resort. Returns undefined if no instance
-   * is usable.
+   * Chooses an instance with session affinity. Uses the instance in the client's cookie, or otherwise one derived from the
+   * client's address. Adding or removing an instance reassigns only that instance's clients. An instance in `silent` is
+   * chosen only as a last resort. Returns undefined if no instance is usable.
    */
   choose(targets: readonly Target[], visitor: Visitor, silent: ReadonlySet<string>): Target | undefined {
     const now = performance.now();

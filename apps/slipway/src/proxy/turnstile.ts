@@ -1,4 +1,7 @@
-/** How many held requests may go to a deployment concurrently. Servers have an accept backlog of at least 128 connections. */
+/**
+ * The maximum number of held requests that are released to a deployment concurrently. It is below 128, the smallest accept
+ * backlog that servers use.
+ */
 export const PLACES = 100;
 /**
  * A request releases its slot if its response has not started after this many milliseconds, so slow requests do not block
@@ -22,8 +25,8 @@ export class Turnstile {
   /**
    * Waits for a slot and resolves with an idempotent function that releases it.
    *
-   * Held requests wake up in no particular order, so the queue is sorted by `arrived`. Otherwise the oldest request could
-   * wait for the whole backlog after already waiting for the whole hold.
+   * Held requests wake up in no particular order, so the queue is sorted by `arrived`. Otherwise, the request that has
+   * already been held the longest could end up last in the queue.
    */
   async enter(deployment: string, arrived: number): Promise<() => void> {
     const line = this.#lines.get(deployment) ?? { taken: 0, waiting: [] };

@@ -7,7 +7,10 @@ import type { DeploymentTargets } from "./snapshot.ts";
 
 /** A request counts as long-running after this many milliseconds. New requests never wait for a long-running one. */
 const LONG_MS = 1_000;
-/** How long a drained deployment receives no requests, in milliseconds. Holding its host names ends this period early. */
+/**
+ * How long a drained deployment receives no requests, in milliseconds. This period ends early when the deployment's routes
+ * are set to `held`.
+ */
 const SEALED_MS = 5_000;
 /**
  * How long a closing stream may take to finish its current frame or event, in milliseconds. `LONG_MS` applies instead while
@@ -59,8 +62,8 @@ export class UnderWay {
     for (const stream of this.#streams.keys()) this.#closeIfAstray(stream);
     for (const [deployment, requests] of this.#requests) {
       if (running.has(deployment)) continue;
-      // The deployment was asked to stop. If it finished its requests first, the requests held for the next version would
-      // wait longer.
+      // The deployment has been asked to stop, so abort its requests. Letting them finish would further delay the requests
+      // that are held for the next version.
       for (const { host, cut } of requests) {
         const route = hosts.get(host);
         if (route !== undefined && (route.state === "held" || route.deployment === undefined)) cut();
@@ -139,9 +142,9 @@ export class UnderWay {
   }
 
   /**
-   * Returns true if a request that arrived at `arrived` must wait for a drain. A busy deployment never becomes idle on its
-   * own. So while a drain is pending and only short requests are in flight, new requests wait until those complete or become
-   * long-running.
+   * Returns true if a request that arrived at `arrived` must wait for a drain. A busy deployment would never become idle
+   * otherwise. While a drain is pending and only short requests are in flight, new requests wait until those complete or
+   * become long-running.
    */
   isPaused(deployment: string, arrived: number): boolean {
     if (this.#drains.size + this.#sealed.size === 0) return false;
@@ -174,8 +177,8 @@ export class UnderWay {
   }
 
   /**
-   * Closes a stream. It counts as a request until then, so that its version is not stopped in the middle of a frame or
-   * event.
+   * Closes a stream. The stream counts as an in-flight request until it has closed, so that its deployment is not stopped in
+   * the middle of a frame or event.
    */
   #close(stream: Passage, withinMs: number): void {
     const closed = this.#streams.get(stream)?.(withinMs);

@@ -34,8 +34,8 @@ import { UnderWay } from "./under-way.ts";
  */
 const IDLE_MS_MAX = 1_000;
 /**
- * The idle timeout for client connections. Proxies in front of Slipway keep idle connections for a minute, and would hit the
- * same race with a shorter timeout.
+ * The idle timeout for client connections. Proxies in front of Slipway keep idle connections for a minute. With a shorter
+ * timeout, they could send a request just as the connection closes.
  */
 const VISITOR_IDLE_MS_MAX = 75_000;
 /** The timeout for receiving request headers, in milliseconds. The body may take any time as long as it does not stall. */
@@ -204,7 +204,8 @@ export class VisitorServer implements Front {
       maxHeaderSize: HEADERS_BYTES_MAX,
       keepAlive: true,
       keepAliveInitialDelay: PROBE_MS,
-      // Java's HTTP client requests an h2c upgrade, possibly with a body, and accepts an HTTP/1.1 response.
+      // Ignore h2c upgrades and respond over HTTP/1.1. Java's HTTP client requests such an upgrade, possibly with a body,
+      // and accepts an HTTP/1.1 response.
       shouldUpgradeCallback: ({ headers }: IncomingMessage) => headers.upgrade?.toLowerCase() !== "h2c",
     };
     const server = isSecure
@@ -311,8 +312,9 @@ export class VisitorServer implements Front {
   }
 
   /**
-   * Detects disconnected clients. A half-closed client may be waiting for the response or may be gone, and only a write
-   * distinguishes the two: a client that is gone resets the connection. Clients ignore an unsolicited 100 Continue.
+   * Detects disconnected clients. A client that has half-closed its connection may be waiting for the response or may be
+   * gone. Only a write can tell, because a client that is gone resets the connection. The probe is an unsolicited 100
+   * Continue, which clients ignore.
    */
   #findGone(): void {
     for (const response of this.#open) {

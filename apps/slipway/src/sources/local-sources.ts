@@ -40,8 +40,8 @@ export interface LocalSourcesParts {
 export class LocalSources implements Uploads {
   readonly #parts: LocalSourcesParts;
   /**
-   * In-flight lookups by deployment. The workflow polls for a late source while the request that created the deployment may
-   * still be packing it.
+   * In-flight lookups by deployment. Lookups can overlap, because the workflow polls for a late source while the request
+   * that created the deployment may still be archiving it.
    */
   readonly #underWay = new Map<string, Promise<Tree | null>>();
 
@@ -92,7 +92,7 @@ export class LocalSources implements Uploads {
     // Record an unreachable store as a failed attempt.
     const isThere = await objects.has(upload).catch(async (error: unknown) => {
       await recorder.record(step, () => Promise.reject(error as Error));
-      return true; // An earlier attempt has already stored the source.
+      return true; // No error means that an earlier attempt already stored the source.
     });
     if (!isThere) return null;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
@@ -126,7 +126,7 @@ export class LocalSources implements Uploads {
     }
   }
 
-  /** Packs a directory as a deployment's source. Repeated calls return the first result. */
+  /** Archives and stores a directory as a deployment's source. Repeated calls return the first result. */
   async pack(
     deployment: string,
     directory: string,
@@ -164,7 +164,10 @@ function sizeOf(tree: Tree): string {
   return `${shownFiles(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
 }
 
-/** The digest has been verified, so an unpacking error means that the archive was already invalid when it was sent. */
+/**
+ * Unpacks a source archive. Its digest has been verified, so an unpacking error means that the archive was already invalid
+ * when it was sent.
+ */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
     await unpackFrom(piecesOf(file), folder, new SourceBudget(folder));

@@ -21,8 +21,8 @@ const RECEIVED = "refs/received/";
 const HIDDEN = /^refs\/(?:received|heads|pushed)(?:\/|$)/;
 const MODE_PRIVATE = 0o700;
 /**
- * Size limits for one push and for a repository. Deployed sources are stored elsewhere, so an oversized repository is simply
- * recreated.
+ * Size limits for one push and for a repository. Deployed sources are stored elsewhere, so an oversized repository can
+ * simply be recreated.
  */
 const PUSH_MB_MAX = 512;
 const REPOSITORY_KB_MAX = 2 * 1024 * 1024;
@@ -55,9 +55,9 @@ export class PackError extends Error {
 }
 
 /**
- * Keeps a bare repository for each project that receives pushes. It exists only to make pushes incremental. Branches are
- * stored in the database, and a deployment's source is in the store as soon as the deployment has started, so losing a
- * repository is harmless.
+ * Keeps a bare repository for each project that receives pushes. The repository exists only to make pushes incremental.
+ * Losing it is harmless, because branches are stored in the database and a deployment's source is in the store as soon as
+ * the deployment has started.
  */
 export class Repositories {
   readonly #directory: string;
@@ -131,7 +131,8 @@ export class Repositories {
       .catch(() => "");
     const [, commit, message = ""] = /^(\w+) (.*)/.exec(text) ?? [];
     if (commit === undefined) return undefined;
-    // Another push of this commit may hold the lock. Without the ref, the next push merely sends more than necessary.
+    // Ignore errors, because another push of this commit may hold the ref lock. Without the ref, the next push merely sends
+    // more objects than necessary.
     if (!isShallow) await this.#git(project, ["update-ref", RECEIVED + commit, commit]).catch(() => "");
     return { commit, message };
   }

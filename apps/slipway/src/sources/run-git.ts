@@ -2,7 +2,10 @@ import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 
-/** System and user Git settings must not affect a push, and hooks never run. */
+/**
+ * Git settings for every command. Together with the environment in `startGit`, they disable hooks and keep system and user
+ * settings from affecting a push.
+ */
 const SETTINGS = [
   "core.hooksPath=/dev/null",
   "safe.directory=*",

@@ -17,7 +17,7 @@ import { unpackTree } from "./tar-reader.ts";
 import { packTree, PIECE_BYTES, tooLarge, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
 
 export const ALGORITHM = "sha256";
-/** Trees can contain application secrets, such as a `.env` file that only its owner may read. */
+/** The archive's file mode. It is private because trees can contain application secrets, such as a `.env` file. */
 const MODE_PRIVATE = 0o600;
 /** The Zstandard magic number. No tar starts with these bytes, because they are not valid in a UTF-8 name. */
 const COMPRESSED = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
@@ -80,7 +80,7 @@ export async function unpackFrom(
   return hash.digest("hex");
 }
 
-/** Returns the digest of a packed tree. Throws if the compressed data is truncated or corrupt. */
+/** Returns the digest of a tree archive. Throws if the compressed data is truncated or corrupt. */
 export async function digestOfPacked(packed: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash(ALGORITHM);
   for await (const _ of tarOf(packed, hash));

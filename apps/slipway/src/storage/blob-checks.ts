@@ -17,8 +17,8 @@ export function checkedFolder(folder: string): string {
 }
 
 /**
- * Withholds the last chunk until the digest is verified. A consumer that has received all `bytes` bytes therefore has the
- * correct content.
+ * Passes the content through, withholding the last chunk until the digest is verified. A consumer that has received all
+ * `bytes` bytes therefore has the correct content.
  */
 export async function* verified(
   content: AsyncIterable<Uint8Array>,

@@ -85,7 +85,7 @@ function testReading(largeBytes: number, open: () => Promise<Blobs>): void {
 }
 
 function testWriting(largeBytes: number, open: () => Promise<Blobs>): void {
-  it("rejects content that does not match the announced size or digest, and keeps the existing blob", async () => {
+  it("rejects content that does not match the declared size or digest, and keeps the existing blob", async () => {
     const blobs = await open();
     for (const bytes of [5, largeBytes]) {
       const [key, right] = [`a/${bytes}`, randomBytes(bytes)];

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 
 import { syncDirectory } from "./folder-blobs.ts";
 
-/** A subdirectory of the store's directory. It exists once a bucket has been used. */
+/** The subdirectory of the store that holds the name files. It exists once a bucket has been used. */
 const NAMES_FOLDER = "names";
 const NAME = /^[0-9a-f]{16}$/;
 
@@ -17,9 +17,10 @@ export interface BucketNames {
 }
 
 /**
- * Returns the name under which a data directory stores its objects in a bucket. Only that directory knows who holds an
- * object, so the name must be unique to it. Each name is a file that contains its own inode number and birth time. These no
- * longer match in a copy, so a copy takes a new name. Backups contain no names.
+ * Returns the name under which a data directory stores its objects in a bucket. The name must be unique to the directory,
+ * because only that directory tracks which objects are in use. Each name is stored as a file that contains its own inode
+ * number and birth time. In a copy of the directory, those values no longer match, so the copy gets a new name. Backups do
+ * not include the name files.
  */
 export async function bucketNames(directory: string): Promise<BucketNames> {
   const folder = join(directory, NAMES_FOLDER);

@@ -6,8 +6,8 @@ import { writeUpload } from "./folder-objects.ts";
 import { TREE_BYTES_MAX } from "./tar-writer.ts";
 
 /**
- * Uploads that clients send to a bucket through presigned URLs. `folder` holds the uploads whose URLs were issued before the
- * bucket was configured.
+ * Stores the uploads that clients send to a bucket through presigned URLs. `folder` holds the uploads whose URLs were issued
+ * before the bucket was configured.
  *
  * The signature covers the size. It cannot cover the digest, because every client would then have to send an extra header.
  */

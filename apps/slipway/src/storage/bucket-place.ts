@@ -12,8 +12,8 @@ export interface BucketPlace {
 }
 
 /**
- * Treats every error from the store as temporary, because an operator can fix it while Slipway waits. Examples are a missing
- * bucket and expired credentials.
+ * Rethrows a bucket error as `StoreUnavailableError`. Every such error is treated as temporary, even a missing bucket or
+ * expired credentials, because an operator can fix it while Slipway waits.
  */
 export function asUnavailable(error: unknown): never {
   const isGivenUp = error instanceof Error && error.name === "AbortError";

@@ -149,7 +149,7 @@ export class DirectoryStore implements TreeStore {
   }
 }
 
-/** Returns true if `unpack` failed with a store error, which has its own remediation. */
+/** Returns true if `unpack` failed with a store error. Such errors already include their own suggested fix. */
 export function isOfStore(error: unknown): boolean {
   return (
     error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")

@@ -84,7 +84,7 @@ export class FolderObjects implements ObjectStore {
     try {
       sealed = JSON.parse(this.#secrets.open(pass, SEALED_FOR)) as typeof sealed;
     } catch {
-      // Treat a forged pass like a missing one.
+      // Treat a forged upload token like a missing one.
     }
     if (sealed.key !== key)
       throw new TerminalError("The upload URL is invalid.", { code: "not_found", status: 404 });

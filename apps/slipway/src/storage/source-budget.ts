@@ -39,7 +39,8 @@ export class SourceBudget {
   }
 
   /**
-   * Call between counting and writing. Checks free space once per megabyte, so it notices concurrent writers.
+   * Checks the free disk space. Call this after counting entries and before writing them. The check runs once per megabyte,
+   * so it accounts for concurrent writers.
    *
    * @throws TerminalError "disk_full".
    */

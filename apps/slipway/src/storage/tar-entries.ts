@@ -1,4 +1,7 @@
-/** Reads the entries of a tar archive with `tar-stream`: stored trees, uploads, image layers and archives of container engines. */
+/**
+ * Reads the entries of a tar archive with `tar-stream`. Used for stored trees, uploads, image layers and container engine
+ * archives.
+ */
 
 import { extract, type Extract, type Header } from "tar-stream";
 
@@ -54,7 +57,7 @@ export async function* tarEntries(
     // `tar-stream` continues after an end block. Docker and GNU tar stop there.
     if (isAtEnd()) return;
     const { header } = stream;
-    // No content follows a folder, whatever size it declares.
+    // A directory entry has no content, regardless of its declared size.
     const size = header.type === "directory" ? 0 : header.size;
     contentEnd = stream.offset + BLOCK_BYTES + size;
     input.nextHeader = stream.offset + BLOCK_BYTES + padded(size);
@@ -91,7 +94,7 @@ type Piece = { readonly offset: number; readonly bytes: Uint8Array };
 
 interface Input {
   bytes: number;
-  /** The piece that the parser is reading, and the next one. */
+  /** The chunk that the parser is reading, and the next one. */
   recent: readonly Piece[];
   /** The offset of the block after the latest entry, and the number of zero bytes that were seen in that block. */
   nextHeader: number;
@@ -100,7 +103,7 @@ interface Input {
   failure?: { readonly error: unknown };
 }
 
-/** Requests a piece only after the parser has consumed the previous one. Never rejects. */
+/** Feeds the input to the parser. Requests a chunk only after the parser has consumed the previous one. Never rejects. */
 async function feed(parser: Extract, pieces: AsyncIterable<Uint8Array>, input: Input): Promise<void> {
   let resume = (): void => undefined;
   parser.on("drain", () => resume()).on("close", () => resume());
@@ -123,7 +126,7 @@ async function feed(parser: Extract, pieces: AsyncIterable<Uint8Array>, input: I
   }
 }
 
-/** Counts the zero bytes of the piece that belong to the block at the offset `block`. */
+/** Counts the chunk's zero bytes that fall within the tar block at offset `block`. */
 function zerosIn({ offset, bytes }: Piece, block: number): number {
   const part = bytes.subarray(Math.max(0, block - offset), Math.max(0, block + BLOCK_BYTES - offset));
   return part.reduce((sum, byte) => sum + Number(byte === 0), 0);

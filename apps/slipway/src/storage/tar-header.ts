@@ -1,8 +1,9 @@
 /**
  * Writes tar headers: ustar, preceded by a pax header if a name or size does not fit.
  *
- * These bytes are a stored format, because a tree's digest is the digest of its archive. If they changed, unchanged sources would
- * appear changed after an upgrade. Tar libraries encode numbers and long names differently, so none of them is used here.
+ * The exact bytes must never change, because a tree's digest is the digest of its archive. Otherwise, unchanged sources
+ * would appear changed after an upgrade. No tar library is used, because libraries encode numbers and long names
+ * differently.
  */
 
 export const BLOCK_BYTES = 512;

@@ -22,7 +22,7 @@ const PATH_BYTES_MAX = 4096;
 const SLICE_MS = 10;
 
 /**
- * Writes a packed tree into `directory`, which must exist and be empty. Small files are written synchronously (see
+ * Unpacks a tree archive into `directory`, which must exist and be empty. Small files are written synchronously (see
  * `tar-writer.ts`). A user-supplied archive requires a `budget`.
  *
  * Links are created last, and only in directories that existed before the first link, so no write follows a link.
@@ -110,7 +110,7 @@ async function writeContent(
 function inside(path: string): string {
   const normal = posix.normalize(path);
   const isOut = normal.startsWith("../") || normal === ".." || posix.isAbsolute(normal);
-  // On other platforms, a backslash is an ordinary character.
+  // Reject backslashes only on Windows. On other platforms, a backslash is an ordinary character.
   if (isOut || (process.platform === "win32" && normal.includes("\\"))) {
     throw new Error(`The archive contains "${path}", which is outside the target directory.`);
   }

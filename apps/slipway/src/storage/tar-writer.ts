@@ -17,11 +17,14 @@ export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 export const PIECE_BYTES = 1024 * 1024;
 const MODE_LINK = 0o755;
 /**
- * Excludes setuid and setgid. Once unpacked on Slipway's machine, such files would run with the privileges of Slipway's
- * user.
+ * The permission mask for files. It excludes setuid and setgid, because such files would run with the privileges of
+ * Slipway's user once they were unpacked.
  */
 export const PERMISSIONS = 0o777;
-/** Includes the sticky bit. Setgid is omitted, because directories inherit it from their parent and buildah's COPY drops it. */
+/**
+ * The permission mask for directories, including the sticky bit. Setgid is omitted, because directories inherit it from
+ * their parent and buildah's COPY drops it.
+ */
 export const FOLDER_PERMISSIONS = 0o1777;
 /** A directory's owner must be able to unpack into it and delete it. */
 export const OWNER_USES_FOLDER = 0o700;
@@ -60,8 +63,8 @@ export async function* packTree(root: string, options: PackOptions): AsyncGenera
 }
 
 /**
- * Small files are read synchronously, which is several times faster for the tens of thousands of files in node_modules. The
- * caller yields to the event loop every few milliseconds, when it writes a chunk.
+ * Yields the tar entry for one file. Small files are read synchronously, which is several times faster for the tens of
+ * thousands of files in node_modules. The caller yields to the event loop every few milliseconds, when it writes a chunk.
  */
 async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array> {
   const file = openSync(join(root, path), "r");
@@ -113,8 +116,8 @@ async function* walk(root: string, folder: string, leaveOut: LeaveOut): AsyncGen
 }
 
 /**
- * Rejects a name that is not valid UTF-8. A name that really contains the replacement character is accepted, and is
- * recognized because that path exists.
+ * Rejects a file name that is not valid UTF-8. A name that really contains the replacement character is accepted. The two
+ * cases differ in whether the decoded path exists.
  */
 async function refuseUndecoded(root: string, folder: string, path: string): Promise<void> {
   const isThere = await lstat(join(root, path)).then(
@@ -147,7 +150,10 @@ function isWithin(root: string, path: string): boolean {
   return fromRoot !== ".." && !/^\.\.[\\/]/.test(fromRoot) && !isAbsolute(fromRoot);
 }
 
-/** Detects a target that only appears to be inside: with `a/up -> ..`, the target `a/up/..` is the parent of the root. */
+/**
+ * Returns whether a link that appears to stay inside the tree leaves it through another link. For example, with `a/up ->
+ * ..`, the target `a/up/..` is the parent of the root.
+ */
 async function leavesByLinks(root: string, path: string): Promise<boolean> {
   const goal = await realpath(join(root, path)).catch(() => undefined);
   return goal !== undefined && !isWithin(await realpath(root), goal);

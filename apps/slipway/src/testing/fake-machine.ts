@@ -320,7 +320,7 @@ export class FakeRecorder implements StepRecorder {
   }
 }
 
-/** Certificates whose states the test sets. A retry resets a certificate to being ordered. */
+/** Fake certificates whose states the test sets. A retry resets a certificate to the "order in progress" state. */
 export class FakeCertificates implements Certificates {
   readonly states = new Map<string, CertificateState>();
 

@@ -21,7 +21,10 @@ const STEPS: Readonly<Record<string, readonly string[]>> = {
   switch: ["visit"],
 };
 
-/** Each kill happens either shortly after a random number of step events, or at a random time after a start. */
+/**
+ * The parameters of a kill test. Each kill happens either shortly after a random number of step events, or at a random time
+ * after Slipway starts.
+ */
 export interface KillScenario {
   readonly eventsMax: number;
   readonly lateMsMax: number;

@@ -93,8 +93,8 @@ export class SlipwayProcess {
 
   constructor(data: TestData, words: readonly string[]) {
     const args = [...words, "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
-    // Applications exit when their data directory is deleted. `--linger` covers a test that is killed before it can delete
-    // it.
+    // Applications exit when their data directory is deleted. `--linger` makes them exit even if the test is killed before
+    // it can delete the directory.
     this.#child = new Child({
       command: process.execPath,
       args: [MAIN, "--linger", "120", ...args],

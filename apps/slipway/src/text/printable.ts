@@ -13,7 +13,10 @@ export function controlSequence(parameters: string): string {
   return `${OWN_ESCAPE}[${parameters}`;
 }
 
-/** Escapes every control character except line feeds, tabs and those of `controlSequence`. Valid JSON keeps its value. */
+/**
+ * Escapes every control character except line feeds, tabs and the sequences from `controlSequence`. Escaping does not change
+ * the value of valid JSON.
+ */
 export function printable(text: string): string {
   return text.replaceAll(/[^\t]+/g, shownLines).replaceAll(OWN_ESCAPE, "\u001B");
 }

@@ -19,7 +19,7 @@ const MOMENT_MS = 1_500;
 const SILENCE_MS = 15_000;
 const NAME_WIDTH = 14;
 const TIME_WIDTH = 8;
-/** Exceeds the number of build output lines that a failure report repeats. */
+/** The number of recent build output lines to remember. It must exceed the number of lines in a failure report. */
 const RECENT_LINES = 50;
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
 
@@ -145,8 +145,8 @@ export class ProgressView {
   }
 
   /**
-   * A terminal shows the wait reason for as long as it applies. Other outputs get one line if the wait lasts at least
-   * `MOMENT_MS`.
+   * Updates the wait reason. A terminal shows the reason for as long as it applies. Non-terminal output gets one line if the
+   * wait lasts at least `MOMENT_MS`.
    */
   #wait(shown: Shown, waiting: string | undefined, whose: string): void {
     const { screen, now } = this.#options;
@@ -192,8 +192,8 @@ export class ProgressView {
       this.#erase();
       this.#draw();
     }, REDRAW_MS).unref();
-    // Truncate each line, because a wrapped line takes two rows and erasing would leave one behind. Using the last column
-    // may also wrap.
+    // Truncate each line, because a wrapped line takes two rows and erasing would leave one behind. Leave the last column
+    // empty, because writing to it may also wrap.
     for (const line of lines)
       screen.write(
         `${style.cyan(`  ${FRAMES[this.#frame]} ${shownLine(line)}`.slice(0, Math.max(1, screen.columns - 1)))}\n`,
@@ -217,8 +217,8 @@ export class ProgressView {
 }
 
 /**
- * Returns the running steps. An execution interrupted by a crash never finishes, but is superseded by a later one. A queued
- * build is not running, although its step has already started.
+ * Returns the running steps. Excludes executions that a crash interrupted and a later attempt superseded. Also excludes a
+ * queued build, even though its step has already started.
  */
 export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
   return queuePlace === undefined ? openSteps(steps) : [];

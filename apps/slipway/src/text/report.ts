@@ -117,7 +117,7 @@ function moreOf(detail: DeploymentDetail): string {
     : `logs ${detail.id} --build`;
 }
 
-/** If true, the application's log is the relevant one. Otherwise the build log is. */
+/** Returns whether the build or image step has succeeded. If so, the application's log is more relevant than the build log. */
 function hasStarted({ steps }: DeploymentDetail): boolean {
   return steps.some(({ name, status }) => (name === "build" || name === "image") && status === "done");
 }

@@ -20,14 +20,17 @@ import { inReleaseTurn, type RunCommand } from "./release-turn.ts";
 import { STORE_RETRY, storeFailure, waitingForStore } from "./store-patience.ts";
 
 const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
-/** About ten minutes, including backoff. */
+/** The maximum number of pull attempts. With backoff, they take about ten minutes. */
 const PULL_ATTEMPTS_MAX = 66;
 /**
- * Retries while a registry or the container engine is unavailable. Other failures are bounded too, because the environment
- * cannot switch traffic in the meantime.
+ * The retry policy for pulling and unpacking. It waits out an unavailable registry or container engine. The attempts are
+ * limited for every kind of failure, because the environment cannot switch traffic in the meantime.
  */
 export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
-/** The timeout for the request only. A step timeout would also count time spent waiting for an unavailable database. */
+/**
+ * The timeout for the test request. A step timeout is not used, because it would also count time spent waiting for an
+ * unavailable database.
+ */
 const VISIT_MS = 60_000;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_SERVER_ERROR = 500;
@@ -58,9 +61,9 @@ export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Pro
 }
 
 /**
- * Finishes the release command of a workflow that was restarted while it held the release lock. Later requests wait for that
- * lock, so the request cannot yield before then. It cannot release the lock early either, because the command may still be
- * running in a cluster.
+ * Finishes the release command of a workflow that was restarted while it held the release lock. The request must do this
+ * before it yields, because later requests wait for that lock. It cannot simply release the lock, because the command may
+ * still be running in a cluster.
  */
 export async function resumeRelease(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const facts = await ctx.run(`look at ${claim.request.deployment}`, () => factsOf(machine, claim));
@@ -126,7 +129,7 @@ function release(
         await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
         signal.throwIfAborted();
         const region = regionNamed(machine.regions, plan.regions[0] ?? "");
-        if (region.takes === "images") await machine.desired.apply(); // Makes the region keep the outcome until it is recorded here.
+        if (region.takes === "images") await machine.desired.apply(); // The region then retains the outcome until it is recorded.
         const own = readVariables(machine.secrets, row.variables, environment);
         // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";
@@ -159,14 +162,18 @@ export function fetchArtifact(
   artifact: string,
 ): Promise<void> {
   const fetch = waitingForStore(STORE_RETRY.attempts, async ({ attempt }) => {
-    // Check the store first, because no instance of the environment can start while a region is waiting for it.
+    // Check the store first. If a region had to wait for the store, no instance of the environment could start in the
+    // meantime.
     await machine.store.hold(artifact, deployment);
     await prepare(machine, deployment, attempt);
   });
   return shownStep(ctx, machine, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
 }
 
-/** Unpacks without waiting for the store, because the environment could not make any other switch in the meantime. */
+/**
+ * Unpacks the artifact, and fails immediately if the store is unavailable. Waiting would block all other traffic switches in
+ * the environment.
+ */
 export async function unpack(machine: Machine, deployment: string, attempt: number): Promise<void> {
   await prepare(machine, deployment, attempt).catch((error: unknown) => {
     throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
@@ -223,8 +230,8 @@ async function start(machine: Machine, claim: Claim, { attempt, signal }: StepCo
 }
 
 /**
- * Runs in the start's transaction, so that two deployments cannot claim the same capacity. Earlier starts in the environment
- * give up theirs.
+ * Reserves capacity for a deployment's instances. Runs in the same transaction as the start, so that two deployments cannot
+ * claim the same capacity. If the machine is full, earlier starts in the environment give up their capacity.
  */
 async function claimRoom(
   change: Change,
@@ -320,7 +327,8 @@ function visit(
       name: "visit",
       retry: VISIT_RETRY,
       describe: (status) => `http://${host} returned ${status}`,
-      // A rollback has no "pull" step, which is where a new deployment reports the `warningsBeforeStart`.
+      // Report `warningsBeforeStart` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
+      // does not have.
       warn: async () => [
         ...fallback,
         ...(isFirstTime ? [] : await warningsBeforeStart(machine, deployment)),

@@ -10,7 +10,10 @@ import { shownStep, type Machine } from "./machine.ts";
 import { hasToEndFirst, regionNamed } from "./regions.ts";
 
 const MESSAGES_MAX = 50;
-/** Covers a briefly unavailable registry login. Each region handles waiting for its own cluster. */
+/**
+ * The retry policy. It needs to cover only a briefly unavailable registry login, because each region waits for its own
+ * cluster.
+ */
 const RETRY = { attempts: 10, max: "10s" } as const;
 
 export function needsCheck(regions: readonly Region[], plan: Plan | undefined): boolean {
@@ -69,7 +72,8 @@ export async function checkVersion(
       const programs = index === 0 ? { workers: workerSpecsOf(web, plan), release } : { workers: [] };
       const isDispensable: CheckRequest["isDispensable"] = (state) => {
         if (hasProblems()) return true; // The deployment fails anyway.
-        // The release command has to wait for its region, and must not run there without a dry run.
+        // An unreachable region cannot be skipped if it runs the release command. The command must wait for that region
+        // anyway, and must not run without a dry run.
         if (state === "unreachable" && programs.release !== undefined) return false;
         return isOptional && results.size === plan.regions.length - 1;
       };

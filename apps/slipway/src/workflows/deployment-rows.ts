@@ -76,8 +76,8 @@ export async function advance(
 }
 
 /**
- * Supersedes a deployment whose build slot `later` needs. Returns false if `later` has ended while queued, or if the build
- * has finished.
+ * Supersedes the deployment `earlier`, because `later` needs its build slot. Returns false if `later` has ended while it was
+ * queued, or if the earlier build has already finished.
  */
 export async function supersedeBuild(
   change: Change,

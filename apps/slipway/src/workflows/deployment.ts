@@ -44,7 +44,10 @@ export interface DeployResult {
 
 /** The intervals between polls for the upload, in case its completion notification was lost. */
 const UPLOAD_LOOKS = ["30s", "90s", "8m", "20m", "30m"] as const;
-/** Applies to Slipway's own failures. A build that fails because of the application is not retried. */
+/**
+ * The number of build attempts after an internal Slipway failure. A build that fails because of the application is not
+ * retried.
+ */
 const BUILD_ATTEMPTS = 3;
 const SHOWN_DIGEST = "sha256:".length + 12;
 
@@ -71,8 +74,8 @@ export function defineDeployment(machine: Machine) {
         const { environment, host, artifact, hasImage, hasBucket, isChecked } = await ctx.run("look", () =>
           placeOf(machine, deployment),
         );
-        // Do this before entering the environment, so that a rollback stays possible while a registry or the store is
-        // unavailable.
+        // Fetch the image or artifact before calling the environment's exclusive handler, so that a rollback stays possible
+        // while a registry or the store is unavailable.
         if (hasImage) {
           await shownStep(
             ctx,
@@ -130,8 +133,8 @@ async function awaitSource(ctx: Ctx, machine: Machine, deployment: string): Prom
 }
 
 /**
- * Returns true if the source is already known, as when it comes from an earlier deployment, and adds this deployment as a
- * holder. Returns "image" if no source is needed.
+ * Returns true if the source is already stored, as when it comes from an earlier deployment. In that case, also adds this
+ * deployment as a holder of the source. Returns "image" if no source is needed.
  */
 async function holdSource({ database, store }: Machine, deployment: string): Promise<boolean | "image"> {
   const row = await database.read
@@ -145,7 +148,7 @@ async function holdSource({ database, store }: Machine, deployment: string): Pro
   try {
     if (await store.hold(digest, deployment)) return true;
   } catch (error) {
-    if (error instanceof StoreUnavailableError) return true; // The build step waits for the store, which users can see.
+    if (error instanceof StoreUnavailableError) return true; // Let the build step wait for the store, where users see the wait.
     throw error;
   }
   throw new TerminalError(
@@ -192,7 +195,8 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       const { folder } = JSON.parse(row.source) as DeploymentSource;
       const variables = readVariables(secrets, row.variables, row.environment);
       const links = await linksFor(database.read, row.environment);
-      // A variable that became plain after the deployment started may have been secret with its earlier value.
+      // Treat a variable as plain only if its value is unchanged. If it was made plain after the deployment started, its
+      // earlier value may have been a secret.
       const plain = (await variablesOf(database.read, row.environment))
         .filter(({ isSecret }) => isSecret === 0)
         .map(({ name, value, environmentId }) => [name, secrets.open(value, environmentId)] as const);
@@ -235,7 +239,10 @@ function describeBuild({ artifact, image, isCached, warnings }: Built): string {
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
 
-/** Returns the deployment's target. Older journals lack the fields that trigger a pull, a fetch or a check. */
+/**
+ * Returns the deployment's environment and artifact, and flags that select the pull, fetch and check steps. Older journals
+ * do not have these flags.
+ */
 async function placeOf({ database, regions, baseDomain, hasBucket }: Machine, deployment: string) {
   const row = await database.read
     .selectFrom("deployment")

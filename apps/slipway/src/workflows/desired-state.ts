@@ -52,8 +52,8 @@ export class DesiredState {
   async #pass(): Promise<void> {
     const { regions, edge } = this.#parts;
     this.#generation += 1;
-    // Read this before the desired instances. A deployment that starts between the two reads then appears in both instead of
-    // neither.
+    // Read the releasing deployments before the desired instances. A deployment that starts between the two reads then
+    // appears in both results instead of neither.
     const forClusters = regions.some(({ takes }) => takes === "images")
       ? { releasing: await this.#releasing() }
       : {};
@@ -89,7 +89,7 @@ export class DesiredState {
               .select("deploymentId")
               .where("releasingSince", "is not", null)
               .where("kind", "!=", "deploy")
-              // A later request that succeeds does not stop the command.
+              // Include superseded requests, because a later request that succeeds does not stop the release command.
               .where((row) => row("endedAs", "is", null).or("endedAs", "=", "superseded")),
           ),
         ]),

@@ -22,8 +22,8 @@ import { retirementStop, type StoppedBy } from "./references.ts";
 import { hasToEndFirst, lacksCapacity, untilAbandonedStopped, untilStopped } from "./regions.ts";
 
 /**
- * How long a version's last requests may take while traffic is held for the next version. Long requests were drained
- * earlier.
+ * How long a version's remaining requests may take while traffic is held for the next version. This can be short, because
+ * long requests were drained earlier.
  */
 const DRAIN_WHILE_HELD = "2s";
 /** How long the last requests may take when an environment is stopped. */
@@ -116,7 +116,8 @@ async function look(machine: Machine, claim: Claim): Promise<View> {
   const { environment, request } = claim;
   const found = await standing(machine, claim);
   if (found.state !== "first") {
-    // A restart has started nothing yet, and another request may be starting the same deployment.
+    // A restart has not started any instances yet, so it must not stop any. Another request may be starting the same
+    // deployment.
     if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
     else await standDown(machine, claim, interrupted());
   }
@@ -217,8 +218,8 @@ async function abandon(
 }
 
 /**
- * Stops the live version to make way for the next one. From the first step on, the next version cannot start until the live
- * one has stopped.
+ * Stops the live version to make way for the next one. Once the first step has run, the next version cannot start until the
+ * live one has stopped.
  */
 async function end(
   ctx: ObjectContext,
@@ -267,11 +268,11 @@ async function lastRequests(
       retry: { attempts: 1 },
     });
   } catch (error) {
-    if (error instanceof CancelledError) throw error; // Otherwise the drain timed out.
+    if (error instanceof CancelledError) throw error; // Any other error means that the drain timed out.
   }
 }
 
-/** Returns the live deployment if it needs to be stopped. */
+/** Marks the environment as stopped, unless this is an idle stop. Returns the live deployment if it needs to be stopped. */
 async function closeEnvironment(
   { database, desired, clock }: Machine,
   environment: string,
@@ -309,8 +310,8 @@ async function closeEnvironment(
 }
 
 /**
- * If the environment has files, earlier versions are stopped too. A version that starts alongside them would not get the
- * files.
+ * Stops the live version. If the environment has files, also stops earlier versions that are still running. A version that
+ * started alongside them would not get the files.
  */
 async function stopLive(machine: Machine, environment: string, live: string): Promise<void> {
   const { database, regions, clock } = machine;
@@ -365,7 +366,10 @@ async function revive(ctx: ObjectContext, machine: Machine, live: string): Promi
   });
 }
 
-/** Runs in the exclusive handler, so a start that no request is waiting for has been abandoned. */
+/**
+ * Finds the work that an interrupted replacement left behind. This runs in the exclusive handler, so any start that no
+ * request is waiting for must have been abandoned.
+ */
 async function interruptedIn({ database }: Machine, environment: string) {
   const row = await database.read
     .selectFrom("environment")

@@ -73,7 +73,7 @@ export async function warningsAfterStart(
   if (plan.image === undefined) return [];
   const local = machine.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
-  // Only new deployments are rejected for this, because a rollback must stay possible.
+  // Files that are left behind cause only a warning here. They fail new deployments, but a rollback must stay possible.
   const leftBehind = (await filesLeftBehind(machine, deployment)) ?? [];
   return [leftBehind, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
 }

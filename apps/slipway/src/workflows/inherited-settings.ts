@@ -1,6 +1,6 @@
 /**
- * A pushed image has no slipway.json, so it inherits the settings of the version that it replaces. Settings that still
- * change are reported.
+ * A pushed image has no slipway.json, so it inherits the settings of the version that it replaces. Any settings that differ
+ * despite this are reported as warnings.
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
@@ -53,7 +53,10 @@ export async function predecessorOf(
   return undefined;
 }
 
-/** Names settings without their values, because a command can contain a password. */
+/**
+ * Returns a warning that lists the settings that changed or were removed. Omits their values, because a command can contain
+ * a password.
+ */
 export function settingsWarnings({ id, plan: before }: Predecessor, after: Plan): readonly string[] {
   const versionOf = (plan: Plan) => ({ sourceDigest: null, plan, variables: {} });
   const lost = differences(versionOf(before), versionOf(after))

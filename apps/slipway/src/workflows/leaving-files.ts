@@ -12,9 +12,9 @@ export async function refuseLeavingFiles(machine: Machine, deployment: string): 
 }
 
 /**
- * Describes the files that an image deployment would leave behind. A container sees DATA_DIR, but not the previous version's
- * working directory, so it would start without that data and appear healthy. A pod sees neither. Returns undefined if the
- * deployment has no image, needs no files, or sees them all.
+ * Describes the files that an image deployment would leave behind. A container sees DATA_DIR but not the previous version's
+ * working directory, and a pod sees neither. The application would start without that data and still appear healthy. Returns
+ * undefined if the deployment has no image, needs no files, or can see all of them.
  */
 export async function filesLeftBehind(
   { database, regions }: Machine,

@@ -92,7 +92,7 @@ async function handOver(
   await Promise.all(regions.map((region) => region.whenStopped(live)));
 }
 
-/** Resolves when a deployment has no long requests. A one-off command that runs alongside it counts as one. */
+/** Resolves when a deployment has no long requests in flight. A running one-off command counts as a long request. */
 export async function whenUnused(
   machine: Machine,
   deployment: string,

@@ -42,13 +42,16 @@ export interface Machine {
   readonly instancesMax: number;
 }
 
-/** Omits `timeout`. Each execution writes a row, so a timeout would count time spent waiting for an unavailable database. */
+/**
+ * The options for `shownStep`. `timeout` is omitted, because each execution writes a row and a timeout would count time
+ * spent waiting for an unavailable database.
+ */
 export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
   readonly deployment: string;
   readonly name: string;
   /**
-   * For steps that are slow or must not be repeated. The result is reused even if the workflow restarts. The step's name
-   * must be unique in the deployment.
+   * If true, the step's result is reused even if the workflow restarts. Set this for steps that are slow or must not be
+   * repeated. The step's name must be unique in the deployment.
    */
   readonly isOnce?: boolean;
   /** Returns a user-facing description of the result. */

@@ -57,9 +57,11 @@ export async function until(
 }
 
 /**
- * Runs `work` until the request has to yield or has ended. It then aborts the signal of `work` without waiting for it.
+ * Runs `work` until it finishes, or until the request has to yield or has ended. In the latter case, aborts the signal
+ * passed to `work` and does not wait for `work` to return.
  *
- * Crash safety: the reason to yield is stored in a row, so a step that reruns after a crash sees it before doing anything.
+ * Crash safety: the reason to yield is stored in the database, so a step that reruns after a crash sees it before doing
+ * anything.
  *
  * @throws TerminalError "interrupted".
  */
@@ -79,7 +81,8 @@ export async function whileFirst<Result>(
   try {
     return await Promise.race([overtaken.then(() => Promise.reject(interrupted())), work(both)]);
   } catch (error) {
-    // A later request may have stopped the instances, which the region can report first.
+    // The error may mean that a later request stopped the instances, and the region noticed first. Report an interruption in
+    // that case.
     if (!signal.aborted) requireFirst(await standing(machine, claim));
     throw error;
   } finally {
@@ -106,7 +109,7 @@ export async function standDown(
     await updateRequest(change, id, { isQueued: 0, wantsRelease: 0, releasingSince: null, ...failed });
     const others = await requestsToStart(change, deployment);
     const isTakenOver = own !== undefined && others.some((row) => row.kind !== "wake" && isLater(row, own));
-    // A replacement is never taken over, because the live version may start again in between.
+    // A later request never takes over the instances of a replacement, because the live version may start again in between.
     const place = await change
       .selectFrom("environment")
       .select("replacingId")

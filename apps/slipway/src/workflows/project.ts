@@ -11,8 +11,8 @@ import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
 
 /**
- * How early the purge call may arrive by the machine's clock, in milliseconds. If it arrives earlier, the deletion has been
- * postponed.
+ * The tolerance for an early purge call, in milliseconds on the machine's clock. A call that arrives even earlier means that
+ * the deletion has been postponed.
  */
 const EARLY_MS = 60_000;
 
@@ -181,7 +181,7 @@ async function noteCall({ database }: Machine, deletion: string, invocationId: s
   );
 }
 
-/** Returns null if there is nothing to restore. */
+/** Cancels a project's scheduled deletion. Returns null if there is nothing to restore. */
 async function restore(change: Change, projectId: string, actor: string, at: number) {
   const deletion = await change
     .selectFrom("deletion")

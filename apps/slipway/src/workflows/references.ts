@@ -1,6 +1,7 @@
 /**
- * References to handlers whose definitions depend on each other: an environment sends retirements, and a project restarts
- * its environments. `references.test.ts` compares them with the definitions.
+ * References to handlers whose definitions would otherwise depend on each other. For example, an environment calls the
+ * retirement service, and a project restarts its environments. `references.test.ts` checks the references against the
+ * definitions.
  */
 
 import type { HandlerRef } from "@holdfast/sdk";
@@ -13,7 +14,10 @@ export interface Retirement {
   readonly activation: string;
 }
 
-/** `request` is the id of the request's row. Stops accepted by older versions of Slipway have none. */
+/**
+ * The cause of a stop. `request` is the ID of the request's row. It is absent for stops that older Slipway versions
+ * accepted.
+ */
 export type StoppedBy = "idle" | { readonly actor: string; readonly request?: string };
 
 function reference<Args extends readonly unknown[], Output>(

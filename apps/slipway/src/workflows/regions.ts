@@ -38,7 +38,10 @@ export async function untilStopped({ regions }: Machine, deployment: string): Pr
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
 }
 
-/** A replacement that failed or yielded may still be writing the environment's files. `next` must not start before it has stopped. */
+/**
+ * Waits until an abandoned replacement has stopped. A replacement that failed or yielded may still be writing the
+ * environment's files, so `next` must not start before then.
+ */
 export async function untilAbandonedStopped(
   machine: Machine,
   environment: string,

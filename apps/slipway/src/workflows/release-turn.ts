@@ -32,7 +32,8 @@ export type RunCommand = (
  * Calls `step` once no other release command of the environment is running. If `step` fails, the caller must release the
  * lock with `standDown`.
  *
- * Crash safety: the lock is a column of the request's row, so it survives a crash, just as a command in a cluster does.
+ * Crash safety: the lock is stored in the request's row. It must survive a Slipway crash, because a command in a cluster
+ * keeps running through one.
  */
 export async function inReleaseTurn(
   ctx: Context,
@@ -53,7 +54,7 @@ export async function inReleaseTurn(
       return ended;
     });
   } catch (error) {
-    // A cancelled step throws before its function has returned.
+    // A cancelled step throws before its function has returned, so wait for the command to exit.
     await ctx.run("wait for the release command to stop", async () => void (await running));
     throw error;
   }

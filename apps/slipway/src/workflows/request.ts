@@ -82,7 +82,10 @@ export async function carryOut(
   }
 }
 
-/** "release": the request only finishes its release command, and then waits for later requests. */
+/**
+ * The work that a request must do before the switch. With "release", it only finishes its release command and then waits for
+ * later requests.
+ */
 type Preparation = "release" | "start" | "fetch" | "none";
 
 async function awaitTurn(
@@ -130,7 +133,7 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
     if (what === "release") return await resumeRelease(ctx, machine, claim);
     if (what === "start") await bringUp(ctx, machine, claim);
     if (what === "fetch") {
-      // Retries in the exclusive handler would delay later requests by their backoff.
+      // Pull the image before calling the exclusive handler, where retries and their backoff would delay later requests.
       await shownStep(
         ctx,
         machine,
@@ -141,7 +144,8 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
     }
     await ctx.run("queue", async ({ signal }) => {
       await database.change((change) => updateRequest(change, id, { isQueued: 1 }));
-      // A call that is waiting for the exclusive handler would not notice a cancellation until the release command there has ended.
+      // Wait here for any release command that is running in the exclusive handler. A call that is queued for that handler
+      // would not notice a cancellation until the command had ended.
       await whileFirst(machine, claim, signal, (inner) =>
         until(machine, inner, async () => ({
           isMet: exclusiveRelease(await requestsOf(database.read, claim.environment), id) === undefined,

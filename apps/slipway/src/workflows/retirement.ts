@@ -42,7 +42,10 @@ function placeOf({ database }: Machine, deployment: string) {
     .executeTakeFirst();
 }
 
-/** The deployment may have gone live and been replaced again since. In that case, a later call stops it on its own schedule. */
+/**
+ * Returns whether `activation` is still the latest switch that replaced the deployment. If the deployment has since gone
+ * live and been replaced again, a later call stops it on its own schedule.
+ */
 async function isStillReplaced(
   { database }: Machine,
   deployment: string,

@@ -15,7 +15,7 @@ const ERROR_FIELD = "holdfast.field.";
 type Fields = Record<string, unknown>;
 type Pairs = ReadonlyArray<readonly [string, string]>;
 
-/** Omits the named fields from messages: from values at any depth, errors, headers and state. */
+/** Removes the named fields from messages. Applies to values at any depth, errors, headers and state. */
 export class Omission {
   /** The names that have matched at least one field. */
   readonly found: Set<string> = new Set();
@@ -34,7 +34,7 @@ export class Omission {
   }
 
   from(message: Message): Message {
-    // A short value could be guessed from its hash.
+    // Drop the input hash, because a short omitted value could be guessed from it.
     const { inputHash: _hash, ...rest } = message as Message & { inputHash?: number };
     return this.#fromPart(rest) as Message;
   }
@@ -116,7 +116,10 @@ export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
   return value;
 }
 
-/** Returns true if the text contains a marker. The diff of two payloads does if they differ at a marker. */
+/**
+ * Returns true if the text contains a marker. A diff of two payloads contains one if the payloads differ in an omitted
+ * field.
+ */
 export function quotesMark(text: string | Buffer | undefined): boolean {
   return text?.includes(MARK_NAME) === true;
 }

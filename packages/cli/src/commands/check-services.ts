@@ -85,7 +85,7 @@ async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec:
   const trial = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
   const verdict = await judge(endpoint, trial, journal as JournalMessage[]);
   if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;
-  // The environment in which the code will run may have different encryption keys.
+  // Report an unreadable value as unknown, because the production environment may have different encryption keys.
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
 }
 

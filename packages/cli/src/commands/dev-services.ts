@@ -39,7 +39,7 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
   const sdk = new UsedSdk();
   const reported = new Set<string>();
   const services = await loadServices(file, (imported) => {
-    // Only the first report has the stamp of the version that was actually read.
+    // Report each file once. Only the first report carries the stamp of the version that was actually loaded.
     if (reported.has(imported)) return;
     reported.add(imported);
     void tell({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.

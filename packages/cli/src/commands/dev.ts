@@ -88,8 +88,8 @@ function adminOf({ adminFetch }: RunningServer, adminToken: string) {
 }
 
 /**
- * Returns the child's environment with color forced if appropriate. Programs print no color to a pipe, but this output ends
- * up on a terminal.
+ * Returns the child's environment variables, with `FORCE_COLOR` set if our own output is colored. The child writes to a pipe
+ * and would otherwise disable color.
  */
 function variablesFor({ variables, stdout }: Environment, out: Output): Environment["variables"] {
   const isColoured = !out.isJson && wantsColour(stdout, variables);

@@ -158,7 +158,7 @@ async function register(
   }
 }
 
-/** Exits the process without a graceful shutdown, because nothing more may be acknowledged. */
+/** Exits without a graceful shutdown, because a failed server must not acknowledge any more requests. */
 function fail(reason: Error, out: Output): void {
   if (out.isJson) out.jsonLine({ event: "failed", message: reason.message });
   process.exit(exitCodeOfFailure(reason));

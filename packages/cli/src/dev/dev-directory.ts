@@ -48,8 +48,8 @@ async function holderOf(directory: string): Promise<string | undefined> {
 }
 
 /**
- * Returns the port on which the services were last served. The address must stay the same, because invocations resume where
- * they started.
+ * Returns the port on which the services were last served. The port must stay the same, because invocations resume at the
+ * address where they started.
  */
 export function lastPort(directory: string): number | undefined {
   try {

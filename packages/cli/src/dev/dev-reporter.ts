@@ -1,4 +1,4 @@
-/** Prints what happens in `dev`: as text, or as one JSON event per line. */
+/** Prints the events of a `dev` session, either as text or as one JSON object per line. */
 import { relative } from "node:path";
 
 import {

@@ -88,7 +88,7 @@ export class DevSession {
     const stopped = untilAborted(stop).then((): Ended => ({ why: "stopped" }));
     const outcome = await Promise.race([services.started, changed, stopped]);
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
-    // If the file has an error, wait for it to change before restarting. The exit of its process needs no message.
+    // If the file failed to load, ignore the process exit and wait for the file to change before restarting.
     const isReady = "kind" in outcome && outcome.kind === "ready";
     const exited = services.exited.then((how): Ended => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);

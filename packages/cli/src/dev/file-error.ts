@@ -31,7 +31,10 @@ export function fileError(error: unknown, directory: string): FileError {
   };
 }
 
-/** Identifies the CLI's own stack frames. The single executable has one source file, which tools/package names. */
+/**
+ * Identifies the CLI's own stack frames. In the single executable, all code is in one file whose name is set by
+ * tools/package.
+ */
 const OWN_SOURCES = isSea() ? "holdfast.cjs:" : new URL("../", import.meta.url).href;
 
 function withoutUrls(line: string, directory: string): string {

@@ -12,15 +12,15 @@ import type { OnFile } from "../loader/projects.ts";
 /** The SDK's package name when installed, and its name in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
 /**
- * Imports a file through another module, because a module that the executable imports itself counts as the main program
- * (import.meta.main), and many services files then call `serve`. Typed as a string, because the bundler would otherwise include
- * the module.
+ * A helper module that imports the user's file. A module that the executable imports directly counts as the main program
+ * (`import.meta.main`), which makes many services files call `serve`. The constant is typed as `string` so that the bundler
+ * does not include the module.
  */
 const IMPORTER: string = "data:text/javascript,export const load = (url) => import(url)";
 
 /**
- * Finds the SDK that the user's file imports. The file's project may have its own copy, which must also serve the file:
- * definitions and errors are recognized by their classes.
+ * Finds the copy of the SDK that the user's file imports. That copy must also serve the file, because the SDK recognizes
+ * definitions and errors by their classes.
  */
 export class UsedSdk {
   #url: string | undefined;
@@ -55,7 +55,7 @@ export async function loadServices(file: string, onFile: OnFile = () => {}): Pro
       `${basename(file)} exports Restate SDK services, which holdfast dev cannot run and holdfast check cannot replay without executing steps. ` +
         "Start each version at its own URL and register it. In-flight invocations stay on their version until they complete",
     );
-  // A file that is compiled to CommonJS also gets all of its exports as the default export.
+  // Skip the synthetic default export of a file compiled to CommonJS, which repeats all the other exports.
   const names = Object.keys(exports).filter(
     (name) => !Object.hasOwn(Object(exports[name]) as object, "__esModule"),
   );

@@ -1,4 +1,4 @@
-/** Messages between `dev` and the process of the services file. */
+/** Defines the messages between `dev` and the services process. */
 
 /** An error in the services file, ready to be shown. */
 export type FileError = {

@@ -7,8 +7,8 @@ import type { Environment } from "../environment.ts";
 const NODE_MIN = { major: 24, minor: 15 };
 
 /**
- * Each package manager's arguments for adding development dependencies, and optional dependencies that it may skip on other
- * platforms.
+ * Each package manager's arguments for adding development dependencies and optional dependencies. An optional dependency can
+ * be skipped on other platforms.
  */
 const MANAGERS = {
   npm: { development: "install --save-dev", optional: "install --save-optional" },
@@ -48,8 +48,8 @@ function isNewEnough(version: string): boolean {
 }
 
 /**
- * Returns the Node package for one platform. Once installed, it provides the `node` that the project's scripts use. The
- * `node` package works on all platforms, but it fetches Node in an install script, which npm 12 does not run.
+ * Returns the platform-specific Node package, which provides the `node` binary for the project's scripts. The cross-platform
+ * `node` package is not used because it downloads Node in an install script, which npm 12 does not run.
  */
 function nodePackage({ platform, arch }: Machine): string {
   const name = `${platform === "win32" ? "win" : platform}-${arch}`;

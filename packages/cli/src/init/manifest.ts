@@ -22,7 +22,7 @@ export function readManifest(text: string | undefined, file: string): Manifest {
   return isNew ? { type: "module", ...manifest } : manifest;
 }
 
-/** The scripts that the project already has. `init` keeps them. */
+/** Returns the project's existing scripts, which `init` preserves. */
 export function ownScripts({ scripts = {} }: Manifest): Readonly<Record<string, string>> {
   const own = Object.entries(scripts).map(([name, script]) => [name, String(script)] as const);
   return Object.fromEntries(own.filter(([, script]) => !NO_TEST.test(script)));

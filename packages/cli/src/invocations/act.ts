@@ -91,7 +91,7 @@ async function onOne(action: Action, id: string, options: SelectionValues): Prom
       : undefined;
   const cautions = planned === undefined ? [] : planText(planned, isDryRun);
   for (const caution of cautions) out.note(shownLine(caution));
-  // A bulk request cannot have these fields.
+  // A bulk request cannot carry `input` or `result`, so with those fields the dry run uses the single-invocation plan.
   const { input, result } = fieldsFor(action, "one");
   if (isDryRun && planned !== undefined && (input !== undefined || result !== undefined)) {
     out.result(planned, () => out.print(sentence(action, planned)));
@@ -195,7 +195,8 @@ async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
     }
   };
   for (let at = 0; at < ids.length; at += LOOKUPS) await Promise.all(ids.slice(at, at + LOOKUPS).map(lookUp));
-  // Sort callers first, so that the server can skip invocations in later requests that their callers will repeat.
+  // Sort oldest first, so that callers precede their callees. The server can then skip a callee that its restarted caller
+  // will call again.
   const wholeIds = found.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1)).map(({ id }) => id);
   const requests: BulkRequest[] = [];
   for (let at = 0; at < wholeIds.length; at += IDS_MAX)

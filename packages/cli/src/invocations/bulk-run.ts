@@ -60,7 +60,7 @@ async function untilFinished(client: Client, out: Output, begun: BulkProgress): 
   } catch (error) {
     const { error: code, message, exitCode } = failureOf(error);
     if (begun.dryRun || exitCode !== ExitCode.unreachable) throw error;
-    // Repeating a bulk restart would also match the invocations that the first one created.
+    // Warn against repeating the command: a second bulk restart would also match the invocations that the first one created.
     const hint = `Do not repeat the command. The job resumes when the server is available again. To check its progress: holdfast jobs describe ${begun.id}`;
     throw new CliError(code, message, { exitCode, hint });
   }

@@ -1,6 +1,6 @@
 /**
- * Compiles TypeScript files in memory, without checking types. The compiler sees the files that a file imports, because otherwise it
- * could not remove a re-exported type or compute decorator metadata.
+ * Compiles TypeScript files in memory, without type checking. The compiler also reads each file's imports, which it needs to
+ * remove re-exported types and to compute decorator metadata.
  */
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
@@ -117,9 +117,9 @@ export class Compiler {
   }
 
   /**
-   * Returns the file that the compiler should see for an import. Declaration files can be large, so they are read only if
-   * the output depends on whether a name is a type. Otherwise the compiler removes an import that the importer does not use
-   * as a value.
+   * Returns the file that the compiler should read for an import. Declaration files can be large, so they are read only if
+   * the output depends on whether a name is a type. Without them, the compiler removes any import that is not used as a
+   * value.
    */
   #visibleFile(
     literal: TypeScript.StringLiteralLike,
@@ -155,7 +155,7 @@ function isReexported({ parent }: TypeScript.Node, { statements }: TypeScript.So
 function emitOptions({ path, options }: Project): TypeScript.CompilerOptions {
   const { JsxEmit, ModuleKind, ScriptTarget } = typescript();
   const { jsx = JsxEmit.Preserve, module = ModuleKind.None, target } = options;
-  // Before version 6, TypeScript had other defaults unless `module` was one of Node's.
+  // Before version 6, TypeScript used different defaults unless `module` was one of the Node modes.
   const hasOldDefaults = module < ModuleKind.Node16 && path !== undefined && compilerVersion(path) < 6;
   return {
     ...Object.fromEntries(INHERITED_OPTIONS.map((name) => [name, options[name]])),
@@ -164,7 +164,7 @@ function emitOptions({ path, options }: Project): TypeScript.CompilerOptions {
       options.useDefineForClassFields ??
       (target === undefined ? !hasOldDefaults : target >= ScriptTarget.ES2022),
     jsx: jsx === JsxEmit.Preserve || jsx === JsxEmit.ReactNative ? JsxEmit.ReactJSX : jsx,
-    // The newest target for which decorators are compiled. Node does not support them.
+    // The newest target for which TypeScript still transforms decorators, which Node does not support.
     target: ScriptTarget.ES2025,
     module: ModuleKind.NodeNext,
     allowJs: true,
@@ -177,7 +177,7 @@ function emitOptions({ path, options }: Project): TypeScript.CompilerOptions {
   };
 }
 
-/** The major version of the compiler that a project has installed. Infinity if it has none. */
+/** Returns the major version of the project's own TypeScript, or Infinity if none is installed. */
 function compilerVersion(tsconfig: string): number {
   try {
     const { version } = createRequire(tsconfig)("typescript/package.json") as { readonly version: string };

@@ -4,7 +4,10 @@ import type { ExportedNames } from "./compiler.ts";
 /** The name of these modules in stack traces. Their lines would otherwise be attributed to the real file. */
 export const GENERATED_SOURCE = "holdfast:generated";
 
-/** Gives an ES module the exports of a file that is compiled to CommonJS. `require` evaluates the file, so it has one instance. */
+/**
+ * Generates an ES module that re-exports a file compiled to CommonJS. The module loads the file with `require`, so the file
+ * is evaluated only once.
+ */
 export function commonJsFacade(path: string, { names, stars }: ExportedNames): string {
   const file = JSON.stringify(path);
   return [

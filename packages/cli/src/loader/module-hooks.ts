@@ -55,8 +55,8 @@ class Hooks {
   }
 
   /**
-   * Resolves an import and probes it if needed. A native file may dynamically import another native file, which the first
-   * probe did not see.
+   * Resolves an import and, if needed, probes whether Node can run it natively. A native file can dynamically import another
+   * native file that the initial probe did not cover.
    */
   readonly resolve: ResolveHookSync = (specifier, context, next) => {
     const resolved = this.#resolve(specifier, context, next);
@@ -106,7 +106,7 @@ class Hooks {
     enableSourceMaps(path);
     const format = this.#sources.format(path);
     if (isImported && format === "commonjs") {
-      // Node itself finds the names in `module.exports = { … }`.
+      // Node detects the exported names in `module.exports = { … }` without our help.
       if (this.#sources.assignsExports(path)) return next(url, context);
       const source = commonJsFacade(path, this.#compiler.exportedNames(path));
       return { format: "module", source, shortCircuit: true };

@@ -1,6 +1,6 @@
 /**
- * Determines whether Node can run a file without a compiler. Such a project may be deployed that way, so it must not be compiled: a
- * compiler removes unused imports and can initialize class fields differently.
+ * Determines whether Node can run a file without a compiler. Such a project may also run uncompiled in production, so it
+ * must not be compiled here: a compiler removes unused imports and can initialize class fields differently.
  */
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 
@@ -8,9 +8,10 @@ import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_thread
 const BLOCKED_MS_MAX = 60_000;
 
 /**
- * Links the module graph in a thread, because Node caches a failed import. The first import throws, so no user code is evaluated.
- * Node does not parse CommonJS files while linking, so they are never listed. A file that Node detects as an ES module but that uses
- * the variables of CommonJS would link and then fail.
+ * A script that links the module graph without running it. It runs in a worker thread, because Node caches failed imports.
+ * The first import throws, so no user code is evaluated. CommonJS files are never listed, because Node does not parse them
+ * while linking. The probe also rejects a file that Node detects as an ES module but that uses CommonJS variables, because
+ * such a file links and then fails at run time.
  */
 const PROBE = String.raw`
 const { enableCompileCache, registerHooks } = process.getBuiltinModule("node:module");

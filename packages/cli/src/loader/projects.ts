@@ -73,7 +73,7 @@ export class Projects {
       const path = paths.find(existsSync);
       if (path !== undefined) return this.#config(path);
       if (existsSync(join(folder, "package.json"))) this.#onFile(join(folder, "tsconfig.json"));
-      // The configuration of an application does not apply to the packages that it installs.
+      // An application's tsconfig does not apply to its installed packages.
       const isTop = dirname(folder) === folder || folder.endsWith("node_modules");
       return isTop ? undefined : this.#nearestConfig(dirname(folder));
     });
@@ -112,7 +112,7 @@ export class Projects {
     const fatal = ts
       .getConfigFileParsingDiagnostics(parsed)
       .find(({ code }) => code < FIRST_SEMANTIC_CODE || FATAL_CODES.has(code));
-    // A package that is published with its sources often extends a file that is not published.
+    // Ignore errors in installed packages. Their tsconfig often extends a file that was not published.
     if (fatal !== undefined && !isInstalled(path)) throw sourceError(fatal, path);
     return parsed;
   }

@@ -39,8 +39,9 @@ export class Resolver {
   }
 
   /**
-   * Resolves an import with the importer's tsconfig and then with that of the services file, because a shared directory may
-   * rely on the aliases of the application that compiles it. Pass "types" as `wanted` to also find declaration files.
+   * Resolves an import with the importer's tsconfig, falling back to the services file's tsconfig. The fallback is needed
+   * because a shared directory may rely on the aliases of the application that compiles it. Pass "types" as `wanted` to also
+   * find declaration files.
    */
   resolve(
     specifier: string,

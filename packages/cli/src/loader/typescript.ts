@@ -6,7 +6,10 @@ import { compileFunction } from "node:vm";
 
 import type TypeScript from "typescript";
 
-/** The module hooks must not need the compiler for the imports of this file. */
+/**
+ * The URL of this module. The module hooks must resolve its imports without the compiler, because this module loads the
+ * compiler.
+ */
 export const COMPILER_IMPORTER: string = import.meta.url;
 
 let loaded: typeof TypeScript | undefined;

@@ -1,9 +1,9 @@
 /**
- * Prints the output of commands. Results go to stdout; progress, notes, questions and errors go to stderr, so that a pipe
- * receives only results. With --json, stdout has only JSON.
+ * Prints the output of commands. Results go to stdout. Progress, notes, questions and errors go to stderr, so that a pipe
+ * receives only results. With --json, stdout contains only JSON.
  *
- * Any text may come from a caller, so every method escapes control characters. Only the colors of `paint` and `paintNote` reach
- * the terminal. The escapes are those of JSON, so JSON output keeps its values.
+ * Any text may come from a caller, so every method escapes control characters. Only the color codes from `paint` and
+ * `paintNote` reach the terminal. Escaping uses JSON syntax, so it does not change the values in JSON output.
  */
 import { randomUUID } from "node:crypto";
 import { createInterface } from "node:readline";
@@ -76,7 +76,7 @@ export class Output {
     this.#environment.stdout.write(`${shownLines(text)}\n`);
   }
 
-  /** Prints a line of the user's own program after `prefix`, and keeps its tabs and colors. */
+  /** Prints `prefix` followed by a line of output from the user's program. Tabs and colors are preserved. */
   printProgramLine(prefix: string, line: string): void {
     // oxlint-disable-next-line no-control-regex
     const parts = line.split(/(\t|\u001b\[[\d;]*m)/);

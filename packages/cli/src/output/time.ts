@@ -16,7 +16,7 @@ export function relativeTime(iso: string | undefined, now: number): string | und
   return `${formatDuration(seconds * SECOND, 1)} ago`;
 }
 
-/** Formats a time both ways, such as "2026-11-23T07:41:00.000Z (3m ago)". */
+/** Formats a time in both absolute and relative form, such as "2026-11-23T07:41:00.000Z (3m ago)". */
 export function fullTime(iso: string | undefined, now: number): string | undefined {
   const relative = relativeTime(iso, now);
   return relative === undefined ? undefined : `${iso} (${relative})`;

@@ -16,7 +16,7 @@ export type LogSink = {
 
 /**
  * Creates the sink. With --json, log lines are interleaved with the events on stdout. They are buffered until `release`,
- * because scripts read the first line. `format` is the `logging.format` setting.
+ * because scripts expect the first line to be an event. `format` is the `logging.format` setting.
  */
 export function logSink(
   format: string,

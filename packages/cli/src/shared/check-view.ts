@@ -19,7 +19,7 @@ const IDS_SHOWN = 3;
 type Lines = Pick<Output, "print" | "paint">;
 
 export function printCheck(out: Output, report: CheckReport): void {
-  // The report of an older server has no schedules.
+  // Reports from older servers do not include schedules.
   const { total, goOn, groups, otherServices, schedules, alreadyFailing } = report as Omit<
     CheckReport,
     "schedules" | "alreadyFailing"

@@ -61,8 +61,8 @@ function parseSyntax(text: string, what: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch (error) {
-    // Suggested commands use VALUE as a placeholder. The usual hint to quote it would make the user submit that literal
-    // string as a decision.
+    // Suggested commands use VALUE as a placeholder. Skip the usual hint to quote it, which would lead the user to submit
+    // the literal string "VALUE".
     if (text === "VALUE")
       throw usageError("VALUE is a placeholder", {
         hint: `Replace it with a JSON value, such as true or '"yes"'.`,

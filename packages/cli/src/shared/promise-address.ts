@@ -80,8 +80,8 @@ export function statusCell(status: PromiseInfo["status"]): Cell {
 }
 
 /**
- * Reports the result of settling a promise. If it already had a different outcome, this throws an error with the exit code for
- * conflicts.
+ * Reports the result of settling a promise. Throws an error with the conflict exit code if the promise already had a
+ * different outcome.
  */
 export function reportSettled(
   { service, key, name }: PromiseAddress,

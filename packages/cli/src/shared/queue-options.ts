@@ -1,4 +1,4 @@
-/** The queueing options of calls, which rules also accept. */
+/** The queueing options for calls. Limit rules accept the same options. */
 import { queueOptionsOf, readQueueOptions, type QueueOptions } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";

@@ -57,7 +57,7 @@ export async function served(
   services: readonly Servable[],
   port?: number,
 ): Promise<ServedEndpoint & AsyncDisposable> {
-  // Tests close endpoints and then either expect the port to be unused or reopen it.
+  // Use `freePort`, because tests close an endpoint and then expect its port to stay unused, or listen on it again.
   const endpoint = await serve({ services, port: port ?? (await freePort()), log: () => {} });
   return Object.assign(endpoint, { [Symbol.asyncDispose]: () => endpoint.close() });
 }

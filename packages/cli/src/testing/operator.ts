@@ -1,4 +1,4 @@
-/** A test fixture with an in-process server, versions of handlers deployed to it, and the CLI connected to it. */
+/** A test fixture that runs an in-process server, deploys handler versions to it, and runs CLI commands against it. */
 import type { TestContext } from "node:test";
 
 import { connect, type Client, type InvocationDetail } from "@holdfast/client";

@@ -95,8 +95,8 @@ async function makeDirectory(directory: string): Promise<void> {
   outside.ship = () => new Promise(() => {});
   await post("shop/ada/order/send", { order: "half" });
   while (!executed.includes("ship half")) await wait(10);
-  // Wait for a checkpoint that contains all of the above, so that only the next call is in the log after it. On a busy
-  // machine, a checkpoint takes several seconds.
+  // Wait for a checkpoint that covers all of the above, so that the log after the checkpoint contains only the next call. On
+  // a busy machine, a checkpoint takes several seconds.
   await wait(10_000);
   await post("shop/ada/order/send", { order: "next" });
   server.kill("SIGKILL");

@@ -162,8 +162,8 @@ export class AdminClient {
   }
 
   /**
-   * Hands leadership over to another server, and returns the cluster's state once there is a new leader. A handover causes
-   * no request to fail. If no other server takes over within a few seconds, the previous leader resumes. Throws a
+   * Hands leadership over to another server and returns the cluster's state once there is a new leader. Requests do not fail
+   * during a handover. If no other server takes over within a few seconds, the previous leader resumes. Throws a
    * HoldfastClientError with the code `no-other-server` if there is no follower.
    */
   handOver(): Promise<ClusterInfo> {
@@ -183,7 +183,10 @@ export class AdminClient {
     return this.#transport.json(["incidents"]);
   }
 
-  /** Records that someone is handling an incident. This closes an incident that has `requiresAcknowledgement`. */
+  /**
+   * Acknowledges an incident to show that it is being handled. If the incident has `requiresAcknowledgement` set, this also
+   * closes it.
+   */
   acknowledgeIncident(id: string, request: AcknowledgeRequest = {}): Promise<Incident> {
     return this.#transport.exchange("POST", ["incidents", id, "acknowledge"], request);
   }
@@ -194,8 +197,8 @@ export class AdminClient {
   }
 
   /**
-   * Sends a test alert to each receiver, and returns the responses. A receiver that fails does not make this method throw: check
-   * `accepted`. Throws a HoldfastClientError `not-found` if there is no such receiver.
+   * Sends a test alert to each receiver and returns the responses. This method does not throw if a receiver fails, so check
+   * `accepted`. Throws a HoldfastClientError with the code `not-found` if there is no such receiver.
    */
   testAlerts(request: AlertTestRequest = {}): Promise<AlertTestReport> {
     return this.#transport.exchange("POST", ["alerts", "test"], request);
@@ -326,7 +329,8 @@ class DeploymentAdmin {
   }
 
   /**
-   * Registers the services at an address. New invocations go there; running ones stay on their deployment.
+   * Registers the services at an address. New invocations use the new deployment. Running invocations stay on their current
+   * one.
    *
    * @example await admin.deployments.register({ url: "http://localhost:9080" });
    */
@@ -358,8 +362,8 @@ class DeploymentAdmin {
   }
 
   /**
-   * Makes a deployment the newest again. New calls to its services are routed to it, and invocations on other deployments
-   * stay there. The server contacts the deployment's handlers first, so they must be reachable.
+   * Makes an earlier deployment the newest one again, so that new calls to its services are routed to it. Invocations on
+   * other deployments are not moved. The deployment must be reachable, because the server contacts it first.
    */
   async activate(
     id: string,

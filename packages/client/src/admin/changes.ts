@@ -68,7 +68,7 @@ async function inTime<Value>(wanted: Promise<Value>): Promise<Value> {
     return await Promise.race([wanted, late]);
   } finally {
     clearTimeout(timer);
-    // Closing the connection rejects this promise when nothing is awaiting it any more.
+    // Prevent an unhandled rejection: closing the connection rejects this promise when nothing awaits it anymore.
     wanted.catch(() => {});
   }
 }

@@ -7,8 +7,8 @@ import type { Transport } from "../transport.ts";
 /** The interval between polls for the leader, in milliseconds. */
 const LOOK_MS = 100;
 /**
- * The timeout for a new leader, in milliseconds. The old leader first makes everything that it has accepted durable. If that
- * takes longer, something is wrong.
+ * The time to wait for a new leader, in milliseconds. It is long enough for the old leader to first make all accepted work
+ * durable.
  */
 const LEAD_MS_MAX = 60_000;
 /** The time to wait for the old leader to rejoin as a follower, in milliseconds. */

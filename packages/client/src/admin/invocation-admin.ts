@@ -127,7 +127,7 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * Fetches the rest of a long journal, of which `get` returns only the beginning. Stops at `entriesMax` entries in total.
+   * Fetches the rest of a journal that `get` truncated. Stops at `entriesMax` entries in total.
    *
    * @example const { journal } = await admin.invocations.withJournal(await admin.invocations.get(id));
    */

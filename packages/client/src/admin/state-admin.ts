@@ -11,7 +11,7 @@ import type {
 
 import type { Transport } from "../transport.ts";
 
-/** The same key identifies a different object in each scope. */
+/** Selects the scope of a key. The same key identifies a different object in each scope. */
 type InScope = Pick<FlowControl, "scope">;
 
 /** Gives operators access to the state and queues of objects and workflows. */
@@ -22,7 +22,7 @@ export class StateAdmin {
     this.#transport = transport;
   }
 
-  /** Returns one page of an object's or workflow's keys that have state. */
+  /** Returns one page of the keys that have state, for the given object or workflow. */
   list(
     service: string,
     options: InScope & { readonly limit?: number; readonly cursor?: string } = {},

@@ -33,7 +33,10 @@ const PAST_TENSES: ReadonlyMap<string, string> = new Map([
   ["update", "updated"],
 ]);
 
-/** The target of the action follows the result. An action with an unknown verb is returned unchanged. */
+/**
+ * Returns the action in the past tense, worded so that the caller can append the action's target. An unknown verb is left
+ * unchanged.
+ */
 export function actionText(action: string): string {
   const [verb = "", ...rest] = action.split(" ");
   // The name of a bulk action ends with "many", and its target is a filter.

@@ -35,7 +35,10 @@ export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Eleme
 
 const OFFERED = 20;
 
-/** Lists the candidates: the runs that this one was restarted from or as, then other runs of the same handler, newest first. */
+/**
+ * Lists the runs to compare with: first this run's original and its restart, then other runs of the same handler, newest
+ * first.
+ */
 function Choice({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(async () => {

@@ -68,7 +68,7 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
 const WIDTH = 4;
 const HEIGHT = 28;
 
-/** A 24-bar histogram over time. A line marks the deployment with which the failure started. */
+/** A 24-bar histogram of failures over time. A line marks the deployment that introduced the failure. */
 function Parts({
   group: { parts, newWith },
   report,

@@ -36,7 +36,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   if (value === undefined)
     return unanswered(answer, { title: "Failures", failed: "Could not load failures" });
   const { items } = value;
-  // Include groups that started with any deployment, because other services may have been deployed since.
+  // Include groups introduced by any deployment, not only the latest, because other services may have been deployed since.
   const begun = items
     .filter(({ newWith }) => newWith !== undefined)
     .toSorted((a, b) => deployedAt(b) - deployedAt(a));

@@ -90,7 +90,7 @@ function questionOf(plan: readonly BulkProgress[] | undefined, total: number): s
 
 const REASONS_MAX = 5;
 
-/** Lists the most frequent reasons that explain where the completed invocations would restart. */
+/** Lists the most common restart points of the completed invocations, each with its reason. */
 function Reasons({ plan }: { readonly plan: readonly BulkProgress[] }): JSX.Element {
   const reasons = plan.flatMap((each) => each.reasons ?? []);
   return (

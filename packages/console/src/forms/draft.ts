@@ -123,7 +123,7 @@ function read(
       return readNumber(field, text, problem);
     case "text": {
       const { minLength = 0, maxLength = Infinity } = field.limits;
-      // Libraries count a character beyond U+FFFF as either one or two, so accept both counts.
+      // Validation libraries count a character beyond U+FFFF as either one or two characters, so accept both lengths.
       if (text.length < minLength) problem(`${shown(text)} has fewer than ${minLength} characters.`);
       if (Array.from(text).length > maxLength)
         problem(`${shown(text)} has more than ${maxLength} characters.`);

@@ -1,6 +1,6 @@
 /**
- * Derives form fields from a JSON Schema. Anything that the schema does not describe, or nests too deeply, is entered as
- * JSON.
+ * Derives form fields from a JSON Schema. A value that the schema does not describe, or that is nested too deeply, is
+ * entered as JSON.
  */
 import { exampleOf } from "./schema-example.ts";
 

@@ -15,11 +15,11 @@ const NO_PROBLEMS: Problems = new Map();
 export type ValueForm = {
   readonly fields: JSX.Element;
   /**
-   * Returns the value as a handler will receive it. If it is invalid, shows the problems at the fields and returns
+   * Returns the value as a handler will receive it. If the value is invalid, shows the errors next to the fields and returns
    * undefined.
    */
   readonly read: () => { readonly value: unknown } | undefined;
-  /** Shows the server's validation errors at the fields. Returns false if the error contains none. */
+  /** Shows the server's validation errors next to the fields. Returns false if `error` contains no validation errors. */
   readonly refuse: (error: unknown) => boolean;
 };
 
@@ -105,7 +105,7 @@ function FieldInput(props: InputProps): JSX.Element {
     case "variants": {
       const labels = field.variants.map(({ label }) => label);
       const chosen = field.variants[draft.text === "" ? -1 : Number(draft.text)];
-      // Problems with the chosen variant are shown at its own field.
+      // Validation errors for the selected variant are shown next to the variant's field, not next to the selector.
       const isAtField =
         chosen !== undefined && chosen.field.kind !== "group" && chosen.field.kind !== "choice";
       return (
@@ -301,7 +301,7 @@ function limitsOf(field: Field): string {
   return maxLength === undefined ? "" : `Up to ${maxLength} characters`;
 }
 
-/** Shows the problems with parts of the value that have no field in the form. */
+/** Shows the validation errors that do not belong to any field of the form. */
 function Elsewhere({
   problems,
   field,

@@ -49,8 +49,8 @@ type UnansweredWords = {
 };
 
 /**
- * Renders a page before its first response. This is deliberately not a component, because the heading has the focus and must
- * remain the same element when the response arrives.
+ * Renders a page that has no data yet. This is deliberately not a component, because the focused heading must remain the
+ * same DOM element when the data arrives.
  */
 export function unanswered({ error, isSlow }: Answer<unknown>, words: UnansweredWords): JSX.Element {
   const { title, heading = title, failed, slow = "Loading…" } = words;

@@ -3,14 +3,14 @@ import { useEffect, useState } from "preact/hooks";
 
 import { isUnauthorized, useSession } from "./session.ts";
 
-/** After this delay, users start to wonder whether anything is happening. */
+/** The delay before a loading message is shown, in milliseconds. */
 const SLOW_MS = 300;
 /**
- * A live page waits this many times the duration of its last request before refetching, so that it cannot keep a server
- * busy.
+ * The minimum wait before a refetch, as a multiple of the last request's duration. It limits the load that a live page puts
+ * on the server.
  */
 const LIVE_REST = 20;
-/** The cap on that wait. Otherwise one slow response would delay updates for too long. */
+/** The maximum wait that `LIVE_REST` can cause. Without it, one slow response would delay updates for too long. */
 const REST_MS_MAX = 10_000;
 /** The polling interval while no change notifications are available. */
 const UNKNOWN_MS = 5_000;

@@ -87,7 +87,7 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
   );
 }
 
-/** Adds a filter. A tag is added to the tags with other names. Any other filter replaces its previous value. */
+/** Adds a filter, replacing its previous value. A tag filter replaces only the tag with the same name. */
 function withFilter(filters: Filters, name: FilterName, value: string): Filters {
   const tag = name === "tags" ? splitTag(value) : undefined;
   if (tag === undefined) return { ...filters, [name]: value };

@@ -218,7 +218,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
     <SortedHeading sort={sort} text={text} list={list} onSort={onSort} />
   );
   return (
-    // The roles are explicit because the `display` override removes them when the table is laid out as a list.
+    // Set the ARIA roles explicitly, because overriding `display` for the list layout removes the implicit table roles.
     <table class="list" role="table" aria-label="Invocations">
       <thead role="rowgroup">
         <tr role="row">

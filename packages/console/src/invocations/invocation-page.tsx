@@ -1,4 +1,4 @@
-/** The page of one invocation: why it is waiting, the available actions, and everything that it has done. */
+/** The invocation details page. Shows why the invocation is waiting, the available actions, and its history. */
 
 import type { InvocationDetail } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
@@ -25,7 +25,7 @@ import { RunAgain, type Restart } from "./run-again.tsx";
 import { StartTime } from "./start-time.tsx";
 import { TimeSpent } from "./time-spent.tsx";
 
-/** Short enough to watch the invocation make progress. */
+/** The refresh interval. It is short so that the user can watch the invocation make progress. */
 const EVERY_MS = 400;
 const AUDIT_ENTRIES_SHOWN = 10;
 

@@ -75,7 +75,7 @@ export function journalRows(
     }
   };
   for (const entry of entries) {
-    // A completion is shown in its command's row, and so is a callee's id.
+    // Skip completions and callee ids, which are shown in the row of their command.
     if (completions.has(entry.index) || entry.type === "CallInvocationIdCompletion") continue;
     addEventsUntil(Date.parse(entry.at));
     const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);

@@ -118,7 +118,7 @@ type RowsProps = {
   readonly entries: readonly JournalEntryInfo[];
   readonly scale: Scale;
   readonly now: number;
-  /** Absent while the invocation is in flight, and for callees. */
+  /** The restart callback. Absent while the invocation is in flight, and for callees. */
   readonly onRestart?: OnRestart;
 };
 

@@ -47,13 +47,19 @@ function tagsAre(text: string): string | undefined {
   );
 }
 
-/** Restate's status "pending" covers both "queued" and "ready", so the filter must include both or neither. */
+/**
+ * Returns the condition for a status filter. In SQL, "pending" covers both "queued" and "ready", so the filter must include
+ * both or neither.
+ */
 function statusIs(statuses: readonly string[]): string | undefined {
   if (statuses.includes("queued") !== statuses.includes("ready")) return undefined;
   return `status IN (${statuses.map((status) => quoted(status === "queued" ? "pending" : status)).join(", ")})`;
 }
 
-/** The excluded reasons depend on whether a deployment is reachable, which SQL queries cannot see. */
+/**
+ * Returns the condition for a reason filter. Returns undefined for reasons that depend on deployment reachability, which is
+ * not available in SQL.
+ */
 function reasonIs(reasons: readonly string[]): string | undefined {
   if (reasons.some((reason) => ["no-process", "retry", "running"].includes(reason))) return undefined;
   return `reason IN (${reasons.map(quoted).join(", ")})`;

@@ -38,7 +38,7 @@ export function RunAgain({ detail: { id }, asked, onClose }: RunAgainProps): JSX
   const dialog = useRef<HTMLDialogElement>(null);
   const [plan, setPlan] = useState<InvocationActionResponse>();
   const [problem, setProblem] = useState<string>();
-  // The kept steps depend on the input, so the plan for an edited input is shown before the restart.
+  // The input determines which steps are kept, so after an edit the new plan is previewed before the restart.
   const [isTyped, setIsTyped] = useState(false);
   const { title, fromCommand, result, input, isDirect = false } = asked;
 

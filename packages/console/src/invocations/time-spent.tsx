@@ -22,7 +22,7 @@ const FILLS: Readonly<Record<TimeKind, string>> = {
 type TimeSpentProps = { readonly detail: InvocationDetail; readonly now: number };
 
 export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
-  // If fetching fails, the bar shows the remaining time as unread.
+  // If the journal cannot be fetched, the bar shows the unaccounted time as "unread".
   const { entries } = useEntries(detail, TIMED_ENTRIES_MAX);
   if (detail.breaks === undefined || !detail.journalKept) return null;
   const { totalMs, parts } = timeSpent(detail, entries, now);

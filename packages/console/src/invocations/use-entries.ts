@@ -1,4 +1,4 @@
-/** Fetches an invocation's journal beyond the first entries that its details include. */
+/** Fetches the journal entries that are not included in an invocation's details. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { useEffect, useState } from "preact/hooks";
 

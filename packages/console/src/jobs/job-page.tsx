@@ -1,4 +1,4 @@
-/** The page of one job: its progress, who started it, and a line for each rejected invocation. */
+/** The job details page. Shows the job's progress, who started it, and each rejected invocation. */
 import type { BulkProgress } from "@holdfast/client";
 import { tagTexts } from "@holdfast/protocol";
 import { errorText, linkTo, Name, shownCount } from "@holdfast/ui";

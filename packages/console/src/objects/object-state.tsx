@@ -93,7 +93,7 @@ type EntryProps = {
 
 function Entry({ name, value, onEdit }: EntryProps): JSX.Element {
   const text = textOf(value);
-  // A viewer receives this placeholder instead of the value.
+  // For a token with the viewer role, the server sends this placeholder instead of the value.
   const hidden = (value as { readonly $hidden?: unknown } | null)?.$hidden;
   if (onEdit === undefined)
     return (

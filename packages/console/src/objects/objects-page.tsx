@@ -129,7 +129,7 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
 
 function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly now: number }): JSX.Element {
   return (
-    // The roles are explicit because the `display` override removes them when the table is laid out as a list.
+    // Set the ARIA roles explicitly, because overriding `display` for the list layout removes the implicit table roles.
     <table class="list" role="table" aria-label="Keys">
       <thead role="rowgroup">
         <tr role="row">

@@ -1,6 +1,6 @@
 /**
- * The overview page. Lists the incidents, most severe first, followed by low-priority and resolved incidents and by what
- * in-flight invocations are waiting for.
+ * The overview page. Lists open incidents, most severe first, then low-priority and resolved incidents, then in-flight
+ * invocations by wait reason.
  */
 import { OPEN_STATUSES, type Incident, type WaitReason } from "@holdfast/protocol";
 import { errorText, linkTo, shownCount, StateMark } from "@holdfast/ui";
@@ -14,7 +14,7 @@ import { waitState } from "../parts/invocation-state.ts";
 import { IncidentCard, IncidentLine, Said } from "./incident.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
-/** Counting requires a checkpoint, and a busy server writes one this often anyway. */
+/** The refresh interval for the counts. Counting requires a checkpoint, which a busy server writes at this interval anyway. */
 const COUNT_EVERY_MS = 10_000;
 const HEALED_SHOWN = 5;
 

@@ -12,8 +12,8 @@ const EVERY_MS = 2_000;
 export const OnIncidentsChange: Context<() => void> = createContext<() => void>(() => {});
 
 /**
- * The server caches its last incident scan for a few seconds, so a response can miss the change that triggered the request.
- * If a response repeats the previous scan, this hook fetches again.
+ * Returns the incident report. The server caches its last incident scan for a few seconds, so a response can miss the change
+ * that triggered the request. If a response repeats the previous scan, this hook fetches again.
  */
 export function useIncidents(): Answer<IncidentReport> {
   const { admin } = useSession();

@@ -27,7 +27,7 @@ type PlotProps = {
 };
 
 const SIZE = 100;
-/** Leaves headroom, because a line at the very top would look like a border. */
+/** The percentage of the height that the lines can use. A line at the very top would look like a border. */
 const HEIGHT_USED = 88;
 const MOVES: Readonly<Record<string, number>> = {
   ArrowLeft: -1,

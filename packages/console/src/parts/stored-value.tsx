@@ -1,4 +1,4 @@
-/** Shows an input or a result, to the extent that the server includes it. */
+/** Shows the server's preview of an input or a result, which may be truncated or hidden. */
 import { counted, type ValuePreview } from "@holdfast/protocol";
 import { shownLine, shownLines } from "@holdfast/protocol";
 import type { JSX } from "preact";

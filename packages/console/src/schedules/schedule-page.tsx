@@ -1,4 +1,4 @@
-/** The page of one schedule: its settings, its next occurrences, and the outcomes of past occurrences. */
+/** The schedule details page. Shows the settings, the next occurrences, and the outcomes of past occurrences. */
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
 import { linkTo, Name, shownCount } from "@holdfast/ui";

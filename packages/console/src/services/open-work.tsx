@@ -1,4 +1,4 @@
-/** Shows what in-flight invocations require of the code: versions that no deployment serves, and `ctx.since` names. */
+/** Shows the code that in-flight invocations still depend on: versions that no deployment serves, and `ctx.since` names. */
 import type { SinceName } from "@holdfast/client";
 import { sinceVerdict, unservedHeadline } from "@holdfast/protocol";
 import { linkTo, Name } from "@holdfast/ui";

@@ -1,4 +1,4 @@
-/** The page of one service: its handlers with their effective options, and a form to call each handler. */
+/** The service details page. Shows each handler with its effective options and a form to call it. */
 import {
   counted,
   formatDuration,

@@ -1,6 +1,6 @@
 /**
- * The rollback and pause buttons, for use on any page. The app frame owns their dialog, because the problem and its button
- * may disappear from the page while the dialog is still showing the result.
+ * The rollback and pause buttons, for use on any page. The app frame owns their dialog, because a button disappears once its
+ * problem is resolved, while the dialog must stay open to show the result.
  */
 import { Name } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
@@ -10,7 +10,7 @@ import { useMay } from "../frame/session.ts";
 import { PauseForm } from "../limits/pause-form.tsx";
 import { RollBackDialog, type RollBackAsked } from "./roll-back-dialog.tsx";
 
-/** "billing", "billing/charge" or "cart/ada/*". */
+/** The target to pause, such as "billing", "billing/charge" or "cart/ada/*". */
 type PauseAsked = { readonly handler: string };
 type Asked = { readonly rollBack: RollBackAsked } | { readonly pause: PauseAsked };
 

@@ -100,7 +100,7 @@ function Names({ words, chosen, onTake }: NamesProps): JSX.Element {
           id={`name-${index}`}
           role="option"
           aria-selected={index === chosen}
-          // `mousedown` fires before the field loses focus, which closes the list.
+          // Use `mousedown` instead of `click`. It fires before the field loses focus and the list closes.
           onMouseDown={(event) => {
             event.preventDefault();
             onTake(word);

@@ -30,7 +30,7 @@ for (const { name, path, awaited, height, colorScheme = "light" } of shots) {
   });
   await page.goto(`${server.adminUrl}/#/${path}`);
   await page.locator(awaited).first().waitFor();
-  // The page's remaining requests have no common marker to wait for.
+  // Use a fixed delay, because no single element indicates that the page's remaining requests have finished.
   await page.waitForTimeout(2_000);
   const subject = name === "plots" ? page.getByRole("region", { name: "History" }) : page;
   await subject.screenshot({ path: join(DIRECTORY, `${name}.png`) });

@@ -17,7 +17,7 @@ export function checkReady(tables: Tables, row: Readonly<Invocation>): string | 
     (claim && idAt(tables, placeOfClaim(claim)) !== row.id)
   )
     return "is ready, but not in the queue for a concurrency slot, so it would never start";
-  // If the invocation is queued after one that holds a claim, checking the claim's holder is enough.
+  // If an earlier invocation in the queue holds a claim, it is enough to check that invocation.
   const isParked = pathTo(placeOf(row).bucket).some((bucket) => tables.buckets.get(bucket)?.isParked);
   if (isParked && claim === undefined) return undefined;
   const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);

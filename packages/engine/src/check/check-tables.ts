@@ -187,7 +187,7 @@ function checkSchedule(tables: Tables, row: Readonly<ScheduleRow>): string | und
 }
 
 function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): string | undefined {
-  // The workflow may have started, or been removed, since the timer was set.
+  // Skip `promises` timers, because the workflow may have started or been removed since the timer was set.
   if (timer.kind === "promises") return undefined;
   if (timer.kind === "schedule")
     return tables.schedules.get(timer.id)?.timer === key

@@ -1,7 +1,7 @@
 /**
  * Compact binary encoding for records and rows: varints, and length-prefixed strings and bytes. Only Holdfast servers read
- * it, always after a version byte that the caller writes. Messages between separately deployed programs have their own codec
- * in `protocol`.
+ * this encoding. The caller always writes a version byte first. Messages between separately deployed programs have their own
+ * codec in `protocol`.
  */
 import { AssertionFailedError } from "../assert.ts";
 
@@ -16,7 +16,10 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
-/** Longer strings are converted by the runtime. A string that is built by concatenation takes 32 bytes per character. */
+/**
+ * Longer strings go through `TextEncoder` and `TextDecoder`, because a string built by concatenation takes 32 bytes per
+ * character.
+ */
 const SHORT_TEXT_BYTES = 64;
 /** The number of characters to join at a time when the runtime cannot decode a string. */
 const JOINED_CHARACTERS = 4096;
@@ -108,7 +111,7 @@ export class BinaryWriter {
         return;
       }
     }
-    // JavaScript callers can pass any value, and the bytes written here must stay readable forever.
+    // Reject non-strings. JavaScript callers can pass any value, but stored bytes must always remain decodable.
     if (typeof value !== "string")
       throw new TypeError(`Expected a string, but got a value of type ${typeof value}`);
     this.bytes(
@@ -139,9 +142,9 @@ export class BinaryWriter {
   }
 
   /**
-   * Like `take`, but small results share blocks of memory. A block stays allocated as long as any result in it. Use this for
-   * results that are created by the thousand and released together: the overhead of a separate buffer exceeds the size of
-   * most rows, and adds work for the garbage collector.
+   * Like `take`, but small results share blocks of memory. A block stays allocated while any result in it is referenced. Use
+   * this for results that are created in large numbers and released together. A separate buffer has more overhead than the
+   * size of most rows, and it adds work for the garbage collector.
    */
   takeShared(): Uint8Array {
     const length = this.#length;

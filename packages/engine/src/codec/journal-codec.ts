@@ -1,7 +1,8 @@
 /**
  * Encodes journals in chunks. The formats are:
  * - 1: the original format.
- * - 2: usually stores an entry's origin in one byte. Deployment names and causes made up a third of a journal of steps.
+ * - 2: usually stores an entry's origin in one byte. In format 1, deployment names and causes take up a third of a journal
+ *   that consists of steps.
  * - 3: omits the result's bytes from the Output command, because the invocation row has them. The row outlives its journal.
  */
 import { MessageType, type Result } from "@holdfast/protocol";
@@ -23,7 +24,7 @@ const NO_DEPLOYMENT = 0;
 const SAME_DEPLOYMENT = 1;
 const NEW_DEPLOYMENT = 2;
 const DEPLOYMENT_BITS = 2;
-/** The high bits hold the code of the cause plus one, or 0 if the cause follows as a string. */
+/** The high bits hold the cause's index in `CAUSES` plus one, or 0 if the cause follows as a string. */
 const CAUSE_FOLLOWS = 0;
 
 const writer = new BinaryWriter();
@@ -41,7 +42,10 @@ type ResultPlace = {
   readonly length: number;
 };
 
-/** `result` is the outcome in the invocation row, if there is one. `decodeChunk` must be given the same result. */
+/**
+ * Encodes a journal chunk. `result` is the outcome in the invocation row, if there is one. `decodeChunk` must be given the
+ * same result.
+ */
 export function encodeChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
   const place = placeOfResult(entries, result);
   // Discard the remains of any failed write.
@@ -74,8 +78,8 @@ export function encodeChunk(entries: readonly JournalEntry[], result?: Result): 
 }
 
 /**
- * Locates a result that is a view into the Output command it was decoded from. A result that is only an equal copy is stored
- * twice.
+ * Locates the result within the Output command. This works only if the result is a view into the command's bytes. A result
+ * that is a separate copy is not found and is stored twice.
  */
 function placeOfResult(
   entries: readonly JournalEntry[],
@@ -90,7 +94,7 @@ function placeOfResult(
   return offset >= 0 && offset + length <= body.length ? { index, body, offset, length } : undefined;
 }
 
-/** `result` is the outcome in the invocation row, as it was passed to `encodeChunk`. */
+/** Decodes a journal chunk. `result` is the outcome in the invocation row, as it was passed to `encodeChunk`. */
 export function decodeChunk(value: Uint8Array, result?: Result): JournalEntry[] {
   const reader = new BinaryReader(value);
   const version = checkVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");

@@ -183,7 +183,10 @@ const NO_REST: BucketRest = {
   timer: "",
 };
 
-/** A `resumeStreak` of 0 is omitted, so a row without one has the same bytes as in format 6. */
+/**
+ * Serializes a bucket's extra fields. A `resumeStreak` of 0 is omitted, so that such a row has the same bytes as before that
+ * field was added.
+ */
 function restText({
   lines,
   startsInTurn,

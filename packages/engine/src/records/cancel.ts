@@ -5,7 +5,7 @@ import type { Fold } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
 import { previewKill } from "./kill.ts";
 
-/** `by` is the id of the cancelling invocation, if the cancel comes from a handler. */
+/** Cancels an invocation. If the cancel comes from a handler, `by` is the id of the cancelling invocation. */
 export function cancelInvocation(fold: Fold, id: string, by = ""): Outcome {
   const outcome = previewCancel(fold.tables, id);
   if (!outcome.ok) return outcome;

@@ -80,8 +80,8 @@ function recount(tables: Tables, id: string): void {
 }
 
 /**
- * Moves the ready invocations of these services to their new queues. Reads every invocation that waits for one of these
- * services or in any scope.
+ * Moves the ready invocations of these services to their new queues. This reads every invocation in the queues of these
+ * services and in all scope queues.
  */
 function requeue(fold: Fold, services: ReadonlySet<string>): void {
   const { tables } = fold;

@@ -65,8 +65,8 @@ function refuseUnknown(tables: Tables, promise: PromiseName): Refusal | undefine
 
 /**
  * Returns the promise names that a workflow accepts, each with the `CertainSchema` that identifies definitely invalid
- * values. Returns undefined if any name is accepted. The result covers both the newest revision and the deployment that the
- * run is pinned to, because the run may wait for a promise that the newest revision no longer declares.
+ * values. Returns undefined if the workflow accepts all names. The result covers both the newest revision and the deployment
+ * that the run is pinned to, because the run may wait for a promise that the newest revision no longer declares.
  */
 export function declaredPromises(
   tables: Tables,

@@ -10,7 +10,10 @@ import { hasCompleted, notFound } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./resume.ts";
 
-/** Messages from a paused invocation's attempts are rejected, so the step's own result cannot race with this one. */
+/**
+ * Records the operator's result for the step. The step's own result cannot race with it, because messages from a paused
+ * invocation's attempts are rejected.
+ */
 export function completeStep(fold: Fold, record: ActionRecords["complete-step"]): Outcome {
   const outcome = previewCompleteStep(fold.tables, record);
   if (!outcome.ok) return outcome;

@@ -4,8 +4,8 @@ import type { ConfigureServiceRecord } from "../record.ts";
 import type { Fold } from "../rules/fold.ts";
 
 /**
- * The overrides belong to the revision. A newer revision starts with the options in its manifest, and so does this revision
- * if its deployment is replaced. Running attempts keep the options that they started with.
+ * Sets the overrides on the service's newest revision. They are not carried over to a newer revision, and they are dropped
+ * if the deployment is replaced. Running attempts keep the options that they started with.
  */
 export function configureService(fold: Fold, record: ConfigureServiceRecord): Outcome {
   const { tables } = fold;

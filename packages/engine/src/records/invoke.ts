@@ -10,7 +10,7 @@ import { isStrict } from "../rules/restate.ts";
 import { isRefusal, resolveTarget, submit } from "../rules/submit.ts";
 
 export function invoke(fold: Fold, record: InvokeRecord): Outcome {
-  // The proposer resolved the target earlier, and a deployment may have been registered since.
+  // Resolve the target again, because a deployment may have been registered since the proposer resolved it.
   const { service, handler, key } = record.target;
   const target = resolveTarget(fold, service, handler, key, record.target);
   if (isRefusal(target)) return { ok: false, ...target };
@@ -35,7 +35,10 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
   return { ok: true, detail: row.result === undefined ? detail : { ...detail, result: row.result } };
 }
 
-/** The id in the record was chosen for a different kind of handler, because a workflow run does not use an idempotency key. */
+/**
+ * Rejects a call whose handler has changed to or from a workflow run. The id in the record is no longer valid, because
+ * workflow runs do not derive their ids from an idempotency key.
+ */
 function refuseChangedKind({ service, handler, kind }: Target): Outcome {
   return {
     ok: false,

@@ -39,8 +39,8 @@ export function previewMove(tables: Tables, record: MoveRecord): Outcome {
 }
 
 /**
- * A suspended invocation also gets a new attempt, because the new code may wait for more notifications than the old code
- * did.
+ * Returns true if the move starts a new attempt. This includes a suspended invocation, because the new code may wait for
+ * more notifications than the old code did.
  */
 function starts({ status }: Readonly<Invocation>, { resumes }: MoveRecord): boolean {
   return status === "suspended" || status === "backing-off" || (status === "paused" && resumes);

@@ -16,8 +16,8 @@ export function registerDeployment(fold: Fold, record: RegisterDeploymentRecord)
   const manifest = asStored(record.manifest);
   if (known !== undefined && !isRollBack(tables, known, record)) {
     const isSame = isSameRegistration(known, record, manifest);
-    // The same services may have been restarted with a newer runtime or SDK, which can describe the same schemas in more
-    // detail.
+    // Ignore differences that come from restarting the same services on a newer runtime or SDK, which can describe the same
+    // schemas in more detail.
     const shown = isFifthEdition(tables.settings) ? withoutAbilities : withoutSdk;
     if (isSame || (isThirdEdition(tables.settings) && isSameRegistration(known, record, manifest, shown))) {
       if (!isSame && !record.dryRun) {

@@ -32,7 +32,8 @@ function describeUse(tables: Tables, { id, live }: Readonly<DeploymentRow>): str
   const served = isThirdEdition(tables.settings)
     ? [...tables.services].filter(([, { deployment }]) => deployment === id).map(([name]) => name)
     : [];
-  // The order of the services depends on whether the tables were loaded from a checkpoint.
+  // Sort to keep the message deterministic. The order of `tables.services` depends on whether the tables were loaded from a
+  // checkpoint.
   served.sort();
   if (served.length > 0) {
     const isElsewhere = (name: string): boolean => isServedByAnother(tables, id, name);

@@ -6,7 +6,7 @@ import { notFound } from "../rules/refusals.ts";
 import { clearTimer, setTimer } from "../rules/timers.ts";
 import type { Tables } from "../tables/tables.ts";
 
-/** If `startAt` is 0 or in the past, the invocation starts immediately. */
+/** Sets a new start time. If `startAt` is 0 or in the past, the invocation starts immediately. */
 export function rescheduleInvocation(fold: Fold, id: string, startAt: number): Outcome {
   const outcome = previewReschedule(fold.tables, id);
   if (!outcome.ok) return outcome;

@@ -21,7 +21,10 @@ export type Unanswered = {
   readonly callee: string | undefined;
 };
 
-/** Returns false if whatever would complete the command no longer exists, or is not recorded in the journal. */
+/**
+ * Returns true if the new invocation can wait for the command. That is not possible if the source of its result no longer
+ * exists or is not recorded in the journal.
+ */
 export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): boolean {
   switch (command.type) {
     case MessageType.Run:

@@ -68,7 +68,7 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
       inputHash: record.input === undefined ? known.inputHash : 0,
       inherited: record.carryOver?.inherited,
     }),
-    // Replayed commands can depend on random numbers that were drawn before them.
+    // Keep the old seed if any commands are kept, because they can depend on the handler's random numbers.
     seedId: record.fromCommand === 0 ? (record.carryOver?.inherited.seedId ?? record.newId) : known.seedId,
     restateVersion: record.fromCommand === 0 ? 0 : known.restateVersion,
   };
@@ -106,8 +106,9 @@ function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRec
   const { fromCommand } = record;
   const refusal = refuseRestart(tables, known, record);
   if (refusal !== undefined) return refusal;
-  // Keep only the caller's input, because signals that arrived before the first command may be the reason for the restart. A
-  // restart that reuses the seed does need those signals, as well as the schema's result for the input.
+  // Keep only the caller's input. Signals that arrived before the first command are dropped, because they may be the reason
+  // for the restart. A restart that reuses the seed skips this shortcut, because it needs those signals and the input's
+  // schema validation result.
   if (fromCommand === 0 && record.carryOver?.inherited.seedId === undefined)
     return { entries: tables.journal(known, 1), unanswered: new Map() };
   const copied = copyPrefix(carriedOver(tables.journal(known), record), fromCommand);
@@ -167,7 +168,7 @@ function refuseRestart(
   const { deployment } = record;
   if (deployment !== undefined)
     return refuseDeployment(tables, deployment, { target: known.target, restateVersion });
-  // If the newest deployment no longer has the handler, the attempt fails with that error.
+  // The handler is not checked here. If the newest deployment no longer has it, the first attempt fails and reports that.
   return refuseVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 

@@ -70,7 +70,7 @@ function plan(row: ScheduleRow, { next, problem }: ScheduleTick): void {
   row.ended = problem === undefined ? { why: "over" } : { why: "unreadable", detail: problem };
 }
 
-/** Drops the earlier timings whose occurrences all have an outcome. */
+/** Drops each earlier timing (a replaced cron expression or interval) once all of its occurrences have an outcome. */
 function forgetEarlier(row: ScheduleRow): void {
   const next = row.next?.due ?? Number.POSITIVE_INFINITY;
   const remaining = row.earlier?.filter(({ until }) => until >= next) ?? [];
@@ -111,8 +111,8 @@ const isBackfill = ({ kind }: ScheduleRun): boolean => kind === "backfill";
 const isOnTime = ({ kind }: ScheduleRun): boolean => kind === undefined;
 
 /**
- * Admits a regular occurrence. An outage or a backfill does not cause it to be skipped. Instead it waits, and is marked as
- * delayed.
+ * Admits a regular occurrence. If it overlaps other runs only because of an outage or a backfill, it is marked as delayed
+ * and waits instead of being skipped.
  */
 function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boolean): void {
   const { overlap = "skip", catchUp } = settingsOfSchedule(row);
@@ -126,9 +126,9 @@ function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boole
 }
 
 /**
- * Applies `skip` to an occurrence that is on time. A delayed run is exempt from the overlap check for one such occurrence.
- * If the run is still in flight at the next one, it takes longer than the interval, so the delayed occurrences are skipped
- * too. A backlog therefore always drains.
+ * Applies the `skip` overlap policy to an on-time occurrence. A delayed run is exempt from the overlap check for one such
+ * occurrence. If the run is still in flight at the next occurrence, then runs take longer than the interval, and the waiting
+ * delayed occurrences are skipped too. A backlog therefore always drains.
  *
  * The rule does not measure durations, because the state machine cannot distinguish run time from downtime.
  */
@@ -173,7 +173,7 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
   const entry = fold.tables.schedules.addEntry(row, { ...asked, at: fold.at, outcome: "waiting" });
   const run = { ...time, entry, ...(kind === undefined ? {} : { kind }) };
   if (overlap === "allow") return start(fold, row, run);
-  // Backfills wait after all other runs.
+  // Backfills are always at the end of the queue.
   row.waiting.splice(kind === "backfill" ? row.waiting.length : peers.length, 0, run);
   startWaiting(fold, row);
 }
@@ -183,7 +183,7 @@ function admit(fold: Fold, row: ScheduleRow, time: DueTime, { overlap, isRival, 
  * newest.
  */
 function makeRoom(fold: Fold, row: ScheduleRow): void {
-  // Backfills wait after all other runs.
+  // Backfills are always at the end of the queue.
   const last = row.waiting[SCHEDULE_RUNS_MAX - 1];
   if (last === undefined || isBackfill(last)) return;
   const oldest = row.waiting.find(({ kind }) => kind === "catch-up");

@@ -6,8 +6,8 @@ import type { Fold } from "../rules/fold.ts";
 import { recordReleases } from "../rules/releases.ts";
 
 /**
- * Services keep their revisions, so newer deployments remain the newest. A service that the deployment did not serve before
- * gets a new revision. Running attempts end when their connection closes.
+ * Applies the update. Existing services keep their revisions, so the update does not change which deployment is the newest.
+ * A service that the deployment did not serve before gets a new revision. Running attempts end when their connection closes.
  */
 export function updateDeployment(fold: Fold, record: UpdateDeploymentRecord): Outcome {
   const { tables } = fold;

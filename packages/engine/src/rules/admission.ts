@@ -1,6 +1,6 @@
 /**
  * Admission control for new calls. The delay and the debounce apply first. When the call is due, its group's singleton
- * policy applies, and the deadline for starting begins to run.
+ * policy applies and its expiry timer starts.
  */
 import { formatDuration, type Failure, type Queueing } from "@holdfast/protocol";
 
@@ -18,7 +18,8 @@ import { setTimer, timeAfter } from "./timers.ts";
 export function begin(fold: Fold, row: Invocation, wanted: number): void {
   const queueing = row.extras?.queueing;
   const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
-  // The invocation is not in an object's inbox, which the status "queued" would imply if it completed here.
+  // Leave the status "queued" now. If the invocation completed in this record with that status, it would be removed from an
+  // object inbox that it never joined.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
   const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing, wanted)) : wanted;
   if (startAt <= fold.at) {
@@ -31,11 +32,11 @@ export function begin(fold: Fold, row: Invocation, wanted: number): void {
 }
 
 /**
- * Supersedes the group's waiting call, and returns the time at which this call's debounce ends. `delayedUntil` is the end of
+ * Supersedes the group's waiting call and returns the time at which this call's debounce ends. `delayedUntil` is the end of
  * this call's delay.
  *
- * Once `debounceMax` has passed, only a call that is due immediately supersedes. A delayed call would postpone the start
- * again, so it leaves the waiting call alone and starts a new series.
+ * Once `debounceMax` has passed, only a call without a delay supersedes the waiting call. A delayed call would postpone the
+ * start again, so it leaves the waiting call alone and starts a new series.
  */
 function debounce(fold: Fold, row: Invocation, queueing: Queueing, delayedUntil: number): number {
   const { debounceMs = 0, debounceMaxMs = Number.POSITIVE_INFINITY } = queueing;
@@ -72,8 +73,8 @@ export function becomeDue(fold: Fold, row: Invocation): void {
 }
 
 /**
- * True if the call will cancel a singleton that has started or cannot expire. If the replacement then expired, for example while it waits
- * for the cleanup, neither call would complete.
+ * Returns true if the call will cancel a singleton that has started or cannot expire. Such a replacement must not expire,
+ * for example while it waits for the cleanup, because then neither call would succeed.
  */
 function replacesUnexpiring({ tables }: Fold, key: string, { singleton }: Queueing): boolean {
   if (singleton !== "replace" || !isSixthEdition(tables.settings)) return false;

@@ -1,4 +1,4 @@
-/** Ends attempts without an outcome: failure, pause, suspension. */
+/** Handles attempts that end without an outcome, because they fail, pause or suspend. */
 import { ErrorBehavior } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
@@ -48,7 +48,7 @@ export type AttemptFailure = {
   readonly retryDelayMs: number;
   /** False for failures that the handler did not cause. */
   readonly counted: boolean;
-  /** The other notifications that the handler is waiting for. */
+  /** The notifications that the handler is waiting for besides the result of the failed step. */
   readonly awaiting?: AwaitingSet | undefined;
   /** True if the SDK had received a cancellation before the attempt failed. */
   readonly sawCancel?: boolean;
@@ -104,9 +104,9 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
 }
 
 /**
- * Returns true if a cancellation arrived during the attempt and the handler may not have received it. The invocation must
- * not back off or pause in that case, because a cancellation that arrived after the failure would have started the next
- * attempt. This applies to at most one attempt per cancellation.
+ * Returns true if a cancellation arrived during the attempt and the handler may not have received it. The next attempt must
+ * then start immediately instead of backing off or pausing, just as it would if the cancellation had arrived after the
+ * failure. This applies to at most one attempt per cancellation.
  */
 function missedCancel({ tables }: Fold, row: Invocation, { counted, sawCancel }: AttemptFailure): boolean {
   return (
@@ -146,7 +146,7 @@ function giveUp(fold: Fold, row: Invocation, failure: AttemptFailure, how: "paus
       failure.code,
       `Paused after ${row.retryCount} failed attempts: ${failure.message}`,
     );
-    // The failing step may have lost a race, so the other operations can still wake the handler.
+    // The handler may be racing the failing step against other operations, so those operations can still wake it.
     row.awaiting = failure.awaiting;
   }
 }

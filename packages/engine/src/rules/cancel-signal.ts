@@ -2,8 +2,9 @@
  * The signal that notifies a handler of a cancel. A Holdfast SDK handler receives it only once, unless the handler ignores
  * it and continues its work.
  *
- * Restate's SDKs throw on every cancel signal, but a Restate handler may also wait for a second one, and the server cannot
- * tell which applies. The state machine therefore holds a repeated cancel until it can no longer interrupt a cleanup.
+ * Restate's SDKs throw on every cancel signal, so a second signal would interrupt a cleanup. However, a Restate handler may
+ * also be waiting for a second signal, and the server cannot distinguish the two cases. The state machine therefore holds a
+ * repeated cancel until it can no longer interrupt a cleanup.
  */
 import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
@@ -32,7 +33,7 @@ export function hasGoneOn(fold: Fold, row: Invocation): boolean {
   if (row.status !== "suspended" && row.status !== "running") return false;
   const cancel = tables.journal(row).findLast(isCancel);
   if (cancel === undefined || at - cancel.at < CLEAN_UP_MS) return false;
-  // Operations that the cancel interrupted may remain open.
+  // Consider only operations started after the cancel, because the operations that it interrupted may remain open.
   const begun = begunSinceCancel(fold, row);
   return [...row.open].every(([id, { kind }]) => !begun.has(id) || (kind !== "run" && kind !== "call"));
 }
@@ -47,13 +48,13 @@ export function holdsCancel(row: Readonly<Invocation>): boolean {
 }
 
 /**
- * Delivers a held cancel if the invocation is suspended and waits for nothing that it may have started since the previous
- * cancel.
+ * Delivers a held cancel once the invocation is suspended and is not waiting for any operation that it may have started
+ * after the previous cancel.
  */
 export function releaseCancel(fold: Fold, row: Invocation): void {
   const { awaiting } = row;
   if (!holdsCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
-  // The journal does not record when a wait for a signal started.
+  // Keep holding the cancel if the handler waits for a signal, because the journal does not record when that wait started.
   if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
   const begun = begunSinceCancel(fold, row);
   if (awaiting.completions.some((completionId) => begun.has(completionId))) return;

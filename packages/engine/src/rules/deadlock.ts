@@ -84,7 +84,7 @@ function findChain(
 export type SearchBudget = { invocations: number };
 
 /**
- * Returns true if `row` holds a concurrency slot that is needed by an invocation it transitively waits for. This is not a
+ * Returns true if `row` transitively waits for an invocation that needs a concurrency slot that `row` holds. This is not a
  * deadlock, because suspending releases the slot. `budget` bounds the number of invocations visited, because this check runs
  * repeatedly and an invocation can wait for ten thousand others.
  */
@@ -124,8 +124,8 @@ function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
 }
 
 /**
- * A scheduled invocation also counts, because it will need the lock, and a holder that waits for it will not release the
- * lock first.
+ * Returns true if the invocation needs its object's lock. This includes a scheduled invocation, because a lock holder that
+ * waits for it will still hold the lock when it becomes due.
  */
 function needsLock({ status, target }: Readonly<Invocation>): boolean {
   return target.kind === "exclusive" && (status === "queued" || status === "scheduled");

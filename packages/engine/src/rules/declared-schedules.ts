@@ -1,4 +1,7 @@
-/** Keeps declared schedules in sync with the code that serves new calls, in the same record that changes that code. */
+/**
+ * Keeps declared schedules in sync with the code that serves new calls. The schedules are updated in the same record that
+ * changes the code.
+ */
 import { declaredScheduleName, type ScheduleSettings } from "@holdfast/protocol";
 
 import { isFifthEdition, isSixthEdition } from "../limits.ts";
@@ -18,13 +21,17 @@ import {
   settingsOfSchedule,
 } from "./schedules.ts";
 
-/** A schedule that is no longer declared keeps its row, so that a rollback restores its history, pause state and overrides. */
+/**
+ * Creates, updates and ends the declared schedules. A schedule that is no longer declared keeps its row, so that a rollback
+ * restores its history, pause state and overrides.
+ */
 export function followDeclaredSchedules(fold: Fold): void {
   const { schedules, settings } = fold.tables;
-  // Older servers stored the manifests of newer SDKs unchanged, and set no timers for their schedules.
+  // Servers before the fifth edition stored the manifests of newer SDKs but ignored their schedules, so a replay must ignore
+  // them too.
   if (!isFifthEdition(settings)) return;
   const wanted = declaredIn(fold.tables);
-  // The order of the services depends on whether the tables were loaded from a checkpoint.
+  // Sort for determinism. The order of `tables.services` depends on whether the tables were loaded from a checkpoint.
   for (const [name, declared] of [...wanted].sort(([a], [b]) => byCodeUnit(a, b))) {
     const known = schedules.get(name);
     if (known === undefined) insertSchedule(fold, name, { declared, set: {} });
@@ -50,7 +57,7 @@ function undeclare(fold: Fold, row: ScheduleRow): void {
   row.ended = { why: "undeclared" };
   row.modifiedAt = fold.at;
   dropWaiting(fold, row, "undeclared");
-  // If there is an earlier timing, the next tick gives its remaining occurrences their outcome.
+  // If an earlier timing still has occurrences without an outcome, the next tick handles them.
   if (row.earlier === undefined) {
     if (row.next !== undefined && row.next.due <= fold.at)
       noteNotRun(fold, row, { due: row.next.due, why: "undeclared" });

@@ -3,7 +3,7 @@ import type { Failure } from "@holdfast/protocol";
 
 import type { Invocation } from "../rows.ts";
 
-/** The status of all these outcomes. */
+/** The HTTP status of a cancelled, killed or displaced invocation. */
 const CONFLICT = 409;
 
 /** The error codes of calls that a debounce or a singleton displaced. */
@@ -24,7 +24,10 @@ export function endedByRequest({ result, cancelledInAttempt }: Readonly<Invocati
   return code === CONFLICT && (wasDisplaced(result.failure) || PROTOCOL_MESSAGE.test(message));
 }
 
-/** The engine's own failures have only a code. A user's error with the same code also has a name. */
+/**
+ * Returns true if a debounce or a singleton displaced the call. The engine's own failures have only a code in their
+ * metadata, whereas a user's error with the same code also has a name.
+ */
 function wasDisplaced({ metadata = [] }: Failure): boolean {
   const [key, code = ""] = metadata[0] ?? [];
   return metadata.length === 1 && key === "holdfast.code" && DISPLACED.has(code);

@@ -33,7 +33,10 @@ const ENTRIES_MAX = 1_000;
 /** The maximum length of a message and of a command name, in characters. `withoutValues` reads no more than this. */
 const TEXT_LENGTH_MAX = 1_000;
 
-/** The statuses in which a failure can still recur. Waiting for an event counts as progress. */
+/**
+ * The statuses in which an invocation can still be failing. A suspended invocation is excluded, because suspending counts as
+ * progress.
+ */
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
 
 /** Returns false if an invocation with this status and result cannot have a failure. */
@@ -59,10 +62,7 @@ export function newestFailure({
   return events.findLast(({ kind }) => kind === "attempt-failed") ?? lastFailure;
 }
 
-/**
- * Returns the last failure, ignoring interruptions such as a restart of the server or the handler's process, after which the
- * work continues.
- */
+/** Returns the last failure, ignoring transient interruptions such as a restart of the server or of the handler's process. */
 function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined {
   const isRunning = row.status === "running";
   const isOver = ({ code }: InvocationEvent): boolean =>
@@ -75,7 +75,7 @@ function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined 
       counted === 0
         ? undefined
         : row.events.findLast((event) => event.kind === "attempt-failed" && !isOver(event));
-  // Ignore a single lost connection. A step that crashes its process will do so again.
+  // Ignore a single lost connection. If a step crashes its process, the failure will repeat and be reported then.
   return isRunning && failure?.code === "connection-lost" && counted <= 1 ? undefined : failure;
 }
 
@@ -128,7 +128,7 @@ function whereItEnded(
   message: string,
   newestFirst: () => Iterable<JournalEntry>,
 ): string {
-  // The handler or its retry policy stopped retrying this error.
+  // If the final error matches the last failed attempt, the handler or its retry policy gave up on that attempt's step.
   const last = row.events.findLast(({ kind }) => kind === "attempt-failed");
   if (last?.message === message) return stepOf(last);
   let left = ENTRIES_MAX;

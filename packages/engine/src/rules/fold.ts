@@ -45,7 +45,7 @@ export function setExtras(
 }
 
 /**
- * The reason why a command cannot be applied. The attempt fails with this error, and neither the command nor any later
- * message is recorded.
+ * The reason why a command cannot be applied. The attempt fails with this error. Neither the command nor any later message
+ * is recorded.
  */
 export type Refusal = { readonly code: string; readonly message: string };

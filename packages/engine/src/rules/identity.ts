@@ -50,7 +50,7 @@ export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash
   return id + SUFFIX_MARK + (sentBy === undefined ? inputHash : hashText(sentBy)).toString(36);
 }
 
-/** Returns undefined if all step keys start with the invocation's id. */
+/** Returns the inherited or seed-based step keys. Returns undefined if all step keys are based on the invocation's id. */
 export function keptKeysOf({ id, seedId, inherited }: Readonly<Invocation>): KeptKeys | undefined {
   if (inherited !== undefined) return inherited.keys;
   return seedId.length > id.length && seedId.startsWith(id)

@@ -51,7 +51,7 @@ export function isOverfull(settings: FoldSettings, row: Readonly<Invocation>): b
   return row.journalLength > entries || row.journalBytes > bytes;
 }
 
-/** `bytes` is the size of the rejected entry. */
+/** Builds the rejection for a full journal. `bytes` is the size of the rejected entry. */
 export function journalTooLong(settings: FoldSettings, row: Readonly<Invocation>, bytes = 0): Refusal {
   const { journalEntriesMax, journalBytesMax } = settings;
   const message =

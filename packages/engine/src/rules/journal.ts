@@ -78,7 +78,7 @@ export type AwaitedOperation = {
   readonly id: string;
   readonly completionId: number;
   readonly kind: OpenOperation["kind"];
-  /** Called invocation, attached invocation, or promise; for a sleep, the key of its timer. */
+  /** The id of the called or attached invocation, the promise name, or the timer key of a sleep. */
   readonly source: string;
 };
 
@@ -122,8 +122,8 @@ export function recordRunResult(
 }
 
 /**
- * Returns true if the journal already contains something that the handler waits for. The invocation must not be suspended
- * then.
+ * Returns true if the journal already contains a notification that the handler waits for, in which case the invocation must
+ * not be suspended.
  */
 export function hasArrived(row: Invocation, awaiting: AwaitingSet): boolean {
   if (awaiting.completions.some((completionId) => !row.open.has(completionId))) return true;

@@ -60,7 +60,10 @@ function itemAt(bytes: Uint8Array, start: number, place: string): number {
   return NOWHERE;
 }
 
-/** Most keys are plain ASCII, and are compared without allocating a string. */
+/**
+ * Returns true if the key between `start` and `end` equals `name`. Most keys are plain ASCII and are compared without
+ * allocating a string.
+ */
 function isKey(bytes: Uint8Array, start: number, end: number, name: string): boolean {
   const length = end - start - 2;
   if (length < name.length || length > name.length * ESCAPE_BYTES) return false;

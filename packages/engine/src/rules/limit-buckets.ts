@@ -74,7 +74,7 @@ export function mayGoOn(tables: Tables, buckets: readonly string[]): boolean {
   );
 }
 
-/** Returns the rule that keeps a bucket closed, if it is closed. */
+/** Returns the rule that prevents starts in this bucket, or undefined if the bucket allows a start. */
 export function closingRule(tables: Tables, bucket: string): LimitRule | undefined {
   if (isOpen(tables, bucket)) return undefined;
   return ruleFor(tables.limitRules, bucket, isFull(tables, bucket) ? "concurrency" : "rate");

@@ -100,7 +100,7 @@ function amongLines(
       return other !== undefined && waitsSince(other) < waitsSince(row);
     };
     let [from, to] = line === own.line ? [own.seq, own.seq] : [head, tail];
-    // A line is sorted by age, so a binary search finds the part that is ahead.
+    // Each line is sorted by age, so a binary search finds the invocations that are ahead of this one.
     while (from < to) {
       const middle = Math.floor((from + to) / 2);
       if (isAhead(middle)) from = middle + 1;
@@ -117,7 +117,7 @@ function amongLines(
   return { place: place + Math.min(others, between), isExact };
 }
 
-/** Adds the starts that sibling buckets get during the round-robin rounds that it takes to reach this position. */
+/** Adjusts a position for the starts that sibling buckets get in the round-robin rounds before this invocation's turn. */
 function amongTurns(tables: Tables, bucket: string, own: string, { place, isExact }: Position): Position {
   const { turns, waiting } = tables.buckets.get(bucket) ?? { turns: new Set<string>(), waiting: 0 };
   const shareOf = (turn: string) => {

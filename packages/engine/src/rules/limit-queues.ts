@@ -1,14 +1,14 @@
 /**
  * The queues of ready invocations. Each invocation waits in a *line* (a FIFO queue) of one bucket. Normally that is the
- * bucket of its scope and limit key. If a rule applies to its handler, it is the bucket with the same names under the
- * handler's bucket. The children of a bucket are served round-robin. Nothing here scans: a change touches only the rows on
- * one path.
+ * bucket of its scope and limit key. If a rule applies to its handler, it waits under the handler's bucket instead, in a
+ * child bucket named after its scope and limit key. The children of a bucket are served round-robin. No operation scans: a
+ * change touches only the rows on one path. A bucket is *open* if its limits allow a start, and *closed* otherwise.
  *
  * If an invocation reaches the front of its handler's queue while its scope is closed, it makes a *claim*. It keeps its
  * position and gets a second one in the scope's queue. Its bucket under the handler is *parked*, which removes that bucket
  * from the round-robin. If the handler is closed when the claim reaches the front of the scope's queue, the invocation takes
  * the scope's slots and the claim moves to the front of the handler's queue. As a result, two busy limits cannot starve an
- * invocation by never being open at the same time, and a closed scope does not delay other scopes.
+ * invocation by never being open at the same time. A closed scope also does not delay other scopes.
  *
  * Invariant: a bucket is in its parent's `turns` if and only if it is not parked and its own `turns` is not empty.
  */
@@ -87,8 +87,7 @@ function exit(tables: Tables, place: Place): void {
 
 /**
  * Propagates a change from a bucket up to the root. `waiting` is the change in the number of waiting invocations. `served`
- * is the invocation that used a round-robin turn, if any. The turn passes to the next bucket after as many starts as a
- * bucket's weight.
+ * is the invocation that used a round-robin turn, if any. A bucket's turn ends when its number of starts reaches its weight.
  */
 function update(tables: Tables, lowest: string, waiting: number, served?: Readonly<Invocation>): void {
   const hadTurn = served !== undefined;
@@ -223,7 +222,8 @@ function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): stri
   const rows = heads.map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`));
   const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(byAge);
   if (oldestNew !== undefined && row.resumeStreak >= RESUME_STREAK_MAX) return oldestNew.id;
-  // There are at most two: the head of `begun`, and a claim. They alternate, so that neither starves the other.
+  // At most two of these are resuming: the head of `begun` and the head of the claims. They alternate, so that neither
+  // starves the other.
   const resuming = rows.filter(({ attempt }) => attempt > 0);
   return must(resuming[row.resumeStreak % 2] ?? resuming[0] ?? oldestNew, `a line in ${bucket}`).id;
 }

@@ -56,12 +56,15 @@ export function addStart(fold: Fold, bucket: string, row: BucketRow): void {
   watchDebt(fold, bucket);
 }
 
-/** Call this when a bucket's timer fires. Then start the waiting invocations, and call `watchDebt`. */
+/**
+ * Reduces a bucket's debt for the elapsed time. Call this when the bucket's timer fires, then start the waiting invocations
+ * and call `watchDebt`.
+ */
 export function payOff(fold: Fold, bucket: string): void {
   const row = fold.tables.buckets.edit(bucket);
   row.timer = "";
   if (row.debt === undefined) return;
-  // The debt outlives its rule, so that a short pause does not grant a second burst.
+  // Keep the debt even if its rule is gone, so that a short pause does not grant a second burst.
   const rate = rateIn(fold.tables.limitRules, bucket) ?? row.debt.rate;
   const credit = Math.min(rate.periodMs - 1, LATE_MS_MAX * rate.limit);
   row.debt = { amount: paidOff(row.debt, rate, fold.at, 0 - credit), at: fold.at, rate };

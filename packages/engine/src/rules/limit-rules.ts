@@ -24,7 +24,7 @@ type Rules = ReadonlyMap<string, LimitRule>;
 type Limit = "concurrency" | "rate" | "weight";
 
 const ANY_PART = "*";
-/** Precedes an object key in its bucket's key. No handler name starts with it. */
+/** The prefix that marks an object key within a bucket key. No handler name starts with this character. */
 const KEY_MARK = "=";
 /** The placeholder scope, under a handler's bucket, for calls without a scope. No real scope has this name. */
 export const NO_SCOPE = "~";

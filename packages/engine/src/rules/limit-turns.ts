@@ -1,8 +1,8 @@
 /**
  * Admits invocations through their limits, either immediately or when they reach the front of their queue.
  *
- * Invariant: between records, the head of every queue is blocked by at least one closed bucket. When buckets open, it is
- * therefore enough to check those buckets.
+ * Invariant: between records, the head of every queue is blocked by at least one closed bucket. After a change, it is
+ * therefore enough to check the buckets that have just opened.
  */
 import { assert } from "../assert.ts";
 import { isSixthEdition } from "../limits.ts";
@@ -54,12 +54,16 @@ export function passLimits(fold: Fold, row: Invocation): void {
   }
   joinQueue(tables, row);
   enterStatus(fold, row, "ready");
-  // If nothing was waiting in a bucket, its timer may have been set for an earlier rule.
+  // Refresh the rate timers. A bucket that had no waiting invocations may still have a timer that was set under an earlier
+  // rule.
   for (const bucket of buckets) watchDebt(fold, bucket);
   if (handlerBucket !== undefined) startWaiting(fold, [handlerBucket]);
 }
 
-/** `missing` lists the buckets in which the invocation does not hold a slot yet. */
+/**
+ * Takes the missing slots and starts the attempt. `missing` lists the buckets in which the invocation does not hold a slot
+ * yet.
+ */
 function start(fold: Fold, row: Invocation, missing: readonly string[]): void {
   const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
   takeSlots(fold.tables, missing);
@@ -76,7 +80,8 @@ export function releaseSlot(fold: Fold, row: Invocation): void {
   const isQueued = row.status === "ready" && row.inboxSeq !== 0;
   if (!row.hasSlot && !isQueued) return;
   const opened: Opened = [];
-  // Before the sixth edition, leaving the queue of a scope used up its turn, so repeated cancellations starved the scope's other calls.
+  // Before the sixth edition, leaving a scope's queue used up the scope's round-robin turn, so repeated cancellations
+  // starved its other calls.
   const costsTurn =
     !isSixthEdition(fold.tables.settings) &&
     row.extras?.handlerBucket === undefined &&
@@ -194,7 +199,8 @@ function takeTurnAtHandler(fold: Fold, row: Invocation, opened: Opened): void {
 }
 
 function startClaimed(fold: Fold, row: Invocation, claim: Claim, opened: Opened): void {
-  // Counting a reserved start now may make room for more, because the debt has decreased in the meantime.
+  // Recheck the closed buckets afterward. Counting the reserved start also updates the debt for the elapsed time, which may
+  // allow more starts.
   noteClosed(fold.tables, row, opened);
   const held = slotsOf(row);
   endClaim(fold.tables, row, claim, true);
@@ -215,8 +221,8 @@ export function isOverdue({ at }: Fold, { extras }: Invocation): boolean {
 }
 
 /**
- * Removes an overdue invocation from all queues. It stays ready until its timer expires it. `costsTurn` is needed because
- * `readyIn` continues only with a bucket that has used a turn.
+ * Removes an overdue invocation from all queues. It stays ready until its expiry timer fires. Callers that iterate over
+ * `readyIn` must set `costsTurn`, because `readyIn` revisits a bucket only after the bucket has used a turn.
  */
 function setAside(fold: Fold, row: Invocation, costsTurn: boolean, opened: Opened): void {
   const claim = row.extras?.claim;

@@ -1,7 +1,7 @@
 /**
- * Reserves the id of a workflow's next run, for a caller that requests it before the run starts. The reservation is a
- * promise with random bytes, from which the proposer derives the id. Like any promise, it is durable, the first writer wins,
- * and it is removed with its run or expires.
+ * Reserves the id of a workflow's next run, for a caller that requests the id before the run starts. The reservation is a
+ * durable promise whose value is random bytes, from which the proposer derives the id. As with any promise, the first writer
+ * wins. The reservation is removed with its run, or expires if no run starts.
  */
 import { hashBytes } from "../hash.ts";
 import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";

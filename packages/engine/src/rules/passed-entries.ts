@@ -15,8 +15,8 @@ export function tellOfPassed(
   { breaks }: Pick<Invocation, "breaks">,
   journal: readonly JournalEntry[],
 ): void {
-  // An awaited notification ends a suspension. A suspension that ends within its first millisecond is not recorded as a
-  // break.
+  // The handler has seen all entries up to its last suspension, because an awaited notification would have ended the
+  // suspension. A suspension that ends within its first millisecond is not recorded as a break.
   const suspended = breaks.findLast(({ why }) => why === "suspended");
   const passed = suspended === undefined ? 0 : journal.findLastIndex(({ at }) => at <= suspended.from) + 1;
   if (passed > 0) start.passedEntries = passed;

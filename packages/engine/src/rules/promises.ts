@@ -1,4 +1,4 @@
-/** Durable promises: named, one set per workflow, each settled once. */
+/** Implements durable promises. Each workflow has its own set of named promises, and each promise can be settled only once. */
 import { MessageType, type Failure, type Result } from "@holdfast/protocol";
 
 import { isThirdEdition } from "../limits.ts";
@@ -92,7 +92,7 @@ export function peekPromise(tables: Tables, promise: PromiseName): Result | unde
   return tables.objects.get(objectKeyOf(promise))?.promises.get(promise.name)?.result;
 }
 
-/** Call when the workflow has completed: open promises can no longer be settled, so their waiters get a failure. */
+/** Fails the waiters of all open promises, which can no longer be settled. Call this when the workflow has completed. */
 export function closePromises(fold: Fold, target: Target): void {
   const known = fold.tables.objects.get(objectKeyOf(target));
   if (known === undefined || known.promises.size === 0) return;

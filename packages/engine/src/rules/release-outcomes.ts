@@ -10,7 +10,10 @@ import { endedByRequest } from "./ended-by-request.ts";
 import { setExtras, type Fold } from "./fold.ts";
 import { releaseOn } from "./releases.ts";
 
-/** Call when the handler or one of its steps has had a retryable error. An invocation counts once per release until it recovers. */
+/**
+ * Counts the invocation as stalled. Call this when the handler or one of its steps has had a retryable error. An invocation
+ * counts once per release until it recovers.
+ */
 export function countStall(fold: Fold, row: Invocation): void {
   const found = outcomesOf(fold, row);
   if (found === undefined || row.extras?.stalledOn === found.release || row.cancelledInAttempt > 0) return;
@@ -20,8 +23,8 @@ export function countStall(fold: Fold, row: Invocation): void {
 }
 
 /**
- * Call when the invocation has made progress. Progress on another release, or after a cancellation, does not lower the
- * stalled count.
+ * Removes the invocation from the stalled count. Call this when it has made progress. Progress on another release, or after
+ * a cancellation, does not lower the count.
  */
 export function countRecovery(fold: Fold, row: Invocation): void {
   const stalledOn = row.extras?.stalledOn;
@@ -31,14 +34,14 @@ export function countRecovery(fold: Fold, row: Invocation): void {
   if (found?.release === stalledOn && row.cancelledInAttempt === 0) found.outcomes.stalled -= 1;
 }
 
-/** Call before the invocation enters the status "suspended". */
+/** Counts the invocation's first suspension. Call this before it enters the status "suspended". */
 export function countSuspension(fold: Fold, row: Invocation): void {
   if (row.breaks.some(({ why }) => why === "suspended")) return;
   const found = outcomesOf(fold, row);
   if (found !== undefined) found.outcomes.suspended += 1;
 }
 
-/** Call when the invocation has its result. */
+/** Counts the invocation's outcome. Call this once its result is set. */
 export function countCompletion(fold: Fold, row: Invocation): void {
   const isFailure = row.result?.kind === "failure";
   if (!isFailure) countRecovery(fold, row);

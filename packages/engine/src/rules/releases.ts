@@ -48,19 +48,23 @@ export function hasSameServices(a: EndpointManifest, b: EndpointManifest): boole
   return text(a) === text(b);
 }
 
-/** True if an endpoint that reports this name cannot be serving the release. A missing name proves nothing. */
+/**
+ * Returns true if the reported release name shows that the endpoint is serving a different release. Returns false if no name
+ * was reported.
+ */
 export function reportsOtherRelease(
   release: StoredRelease,
   registered: EndpointManifest,
   reported: string | undefined,
 ): boolean {
   if (reported === undefined) return false;
-  // The server that first registered a reconstructed release did not ask for its name. A later registration may have.
+  // A reconstructed release was registered by a server that did not request release names. Compare with the name from a
+  // later registration, if there is one.
   if (release.reconstructed === true) return reported !== (registered.release ?? reported);
   return reported !== release.reported && reported !== release.label;
 }
 
-/** Call after `tables.refreshServices()`. */
+/** Updates the release histories after a deployment change. Call this after `tables.refreshServices()`. */
 export function recordReleases(fold: Fold, change: DeploymentChange): void {
   const { tables } = fold;
   if (!isSixthEdition(tables.settings)) return;
@@ -91,7 +95,7 @@ export function recordReleases(fold: Fold, change: DeploymentChange): void {
         cause = before === undefined ? "registration" : "replacement";
       }
     }
-    // A deployment can outlive its entry in the bounded history.
+    // The history is bounded, so the current deployment's release may have been dropped from it. If so, add it again.
     const { number } =
       releaseOn(history, current) ??
       addRelease(history, { deployment: current, registeredAt: fold.at, reconstructed: true });

@@ -77,7 +77,10 @@ export function isStrict({ tables }: Fold, { service }: Target): boolean {
   return tables.service(service)?.usesRestateSdk !== true || !isSecondEdition(tables.settings);
 }
 
-/** Restate allows a promise to be settled after its workflow has completed, so Restate handlers do not expect that to fail. */
+/**
+ * Returns true if the handler may settle a promise after its workflow has completed. Restate allows this, so Restate
+ * handlers do not expect it to fail.
+ */
 export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): boolean {
   return usesRestateSdk(row) && isSecondEdition(tables.settings);
 }

@@ -1,9 +1,9 @@
 /**
  * Records which occurrences of a schedule have started a run, so that a backfill does not repeat them.
  *
- * An occurrence covers the period up to the next occurrence of its calendar. Adjacent periods merge, so a schedule that never skips
- * needs one period however long it runs. Invariant: every occurrence that started a run lies in a period. When there are too many
- * periods, the record loses precision but never coverage.
+ * An occurrence covers the period up to the next occurrence of its calendar. Adjacent periods merge, so a schedule that
+ * never skips an occurrence needs only one period. Invariant: every occurrence that started a run lies in a period. If there
+ * are too many periods, the oldest are merged into an imprecise period, which may also contain occurrences that did not run.
  */
 import { SCHEDULE_PERIODS_MAX } from "../limits.ts";
 import type { CoveredPeriod, DueTime, ScheduleRow } from "../schedule-rows.ts";
@@ -20,7 +20,7 @@ export function isCovered(row: Readonly<ScheduleRow>, { due, covers }: Omit<DueT
   );
 }
 
-/** Call for every run that starts, before it is counted. */
+/** Adds a run's occurrence to the covered periods. Call this for every run that starts, before the run is counted. */
 export function coverRun(row: ScheduleRow, { due, covers }: DueTime, now: number): void {
   if (covers === undefined) row.covered = coveredPeriods(row, now);
   else addPeriod(row, { from: due, ...covers }, now);

@@ -12,7 +12,7 @@ const OPEN_END = Number.MAX_SAFE_INTEGER;
 export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProfile {
   const settings = settingsOfSchedule(row);
   const { service, handler, key, scope, limitKey, input } = settings;
-  // Runs of earlier editions have no recorded periods, and are assumed to last until this time.
+  // Earlier editions did not record run periods, so their runs are assumed to cover everything up to this time.
   const lastActive = row.ended?.why === "undeclared" ? row.modifiedAt : now;
   return {
     name: row.name,
@@ -35,14 +35,14 @@ export function deletedProfile(
   return { ...profileOf(row, now), absences, runs: [period] };
 }
 
-/** Call before the schedule is marked as undeclared. */
+/** Starts a period in which the schedule is not declared. Call this before the schedule is marked as undeclared. */
 export function beginAbsence(row: ScheduleRow, now: number): void {
   const absences = [...absencesOf(row), { from: now, until: OPEN_END }];
   if (absences.length > SCHEDULE_PERIODS_MAX) absences.unshift(spanning(absences.splice(0, 2)));
   row.absences = absences;
 }
 
-/** Call before an undeclared schedule is marked as declared again. */
+/** Ends the current absence. Call this before the schedule is marked as declared again. */
 export function endAbsence(row: ScheduleRow, now: number): void {
   row.absences = absencesOf(row).map(({ from, until }) => ({ from, until: Math.min(until, now) }));
 }

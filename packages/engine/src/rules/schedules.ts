@@ -78,8 +78,8 @@ export function changeSettings(
 }
 
 /**
- * Call when `timing` stops applying. After an outage it may have any number of due occurrences without an outcome. The state
- * machine has no calendar, so it keeps the timing until the server has listed them.
+ * Appends a superseded timing to `row.earlier`. After an outage, that timing may still have overdue occurrences without an
+ * outcome. The state machine cannot compute occurrence times, so it keeps the timing until the server has listed them.
  */
 export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTiming): void {
   if (!isSixthEdition(fold.tables.settings) || row.ended !== undefined) return;
@@ -177,8 +177,8 @@ export function pauseSchedule(fold: Fold, row: ScheduleRow, reason: string): voi
 }
 
 /**
- * Call when an invocation that a schedule started has completed. An occurrence that is waiting for it is started by the
- * timer, in a separate record.
+ * Records the completion of a run that a schedule started. If another occurrence is waiting for the run, the schedule's
+ * timer starts it in a separate record.
  */
 export function endScheduledRun(fold: Fold, run: Readonly<Invocation>): void {
   const { schedules } = fold.tables;

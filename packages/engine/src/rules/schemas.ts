@@ -7,8 +7,9 @@ import { journalTooLong, limitsOf, withMargin } from "./journal-limits.ts";
 import { noteSignal, notify } from "./journal.ts";
 
 /**
- * Records a schema note as a signal. The signal also confirms to the running attempt that the note is durable, and a handler
- * that suspends for it resumes immediately. A note gets the same journal limits as an undo, which may follow it.
+ * Records a schema note as a signal. The signal also confirms to the running attempt that the note is durable. A handler
+ * that suspends to wait for that confirmation resumes immediately. A note gets the higher journal limits of an undo, because
+ * an undo may follow it.
  */
 export function recordSchemaNote(
   fold: Fold,

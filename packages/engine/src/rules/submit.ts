@@ -108,8 +108,8 @@ export function submit(fold: Fold, submission: Submission): Submitted {
 }
 
 /**
- * Returns true if an invocation with this id may already exist. Either the id is derived from a value that the caller chose,
- * or the request may arrive twice, in which case the ingress has hashed its input.
+ * Returns true if an invocation with this id may already exist. That is possible if the id is derived from a value that the
+ * caller chose, or if the request may arrive twice. The ingress marks such a request by setting its input hash.
  */
 function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission): boolean {
   const mayComeAgain = source.kind === "ingress" && inputHash !== 0;
@@ -137,8 +137,8 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
 
 /**
  * Rejects new calls if the inbox is full. The lock holder and the invocations that it waits for are exempt, because the
- * queue cannot move until they finish. Their sends are queued. Their calls fail as deadlocks, or are queued if the caller is
- * a Restate handler. The journal limits bound the number of these invocations.
+ * queue cannot move until they finish. A send from an exempt invocation is queued. A call from one fails as a deadlock, or
+ * is queued if the caller is a Restate handler. The journal limits bound how many entries they can add.
  */
 function refuseFullInbox({ tables }: Fold, { target, source }: Submission): Refusal | undefined {
   if (target.kind !== "exclusive") return undefined;

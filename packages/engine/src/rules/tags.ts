@@ -37,7 +37,7 @@ export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kep
   setTags(row, [...Object.entries(kept ?? {}), ...picked]);
 }
 
-/** Adds the tags that the handler is responsible for to an attempt's Start message. */
+/** Adds the current tags to an attempt's Start message, except those that operators defined. */
 export function tellTags(tables: Tables, start: StartMessage, row: Readonly<Invocation>): StartMessage {
   if (row.extras?.tags !== undefined || tables.tagSources(row.target) !== undefined)
     start.tags = Object.fromEntries(tagsSetBy(tables, row, "handler"));

@@ -11,7 +11,7 @@ export function timeAfter(fold: Fold, ms: number): number {
   return Math.min(Math.ceil(fold.at + ms), TIMER_DUE_MAX);
 }
 
-/** Returns the timer's key. */
+/** Sets a timer and returns its key. */
 export function setTimer(fold: Fold, due: number, row: TimerRow): string {
   const meta = fold.tables.editMeta();
   const seq = meta.nextTimerSeq;

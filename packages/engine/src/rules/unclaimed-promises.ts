@@ -22,8 +22,8 @@ const PAGE = 1_000;
  */
 export function hasBegun({ settings }: Tables, row: Readonly<Invocation>): boolean {
   if (row.source.kind === "restart") return true;
-  // A handler that rethrows a callee's input rejection has more commands than just its input and output. Once the journal is
-  // removed, the two cases are indistinguishable, so the key stays taken.
+  // Distinguish a rejected input from a handler that rethrows a callee's rejection: the former has only the Input and Output
+  // commands. Once the journal is removed, the two cases are indistinguishable, so the key stays taken.
   const isRefused = row.commandCount === 2 && isInputRefusal(row.result, row.restateVersion !== 0);
   return row.attempt > 0 && !(isRefused && isFifthEdition(settings));
 }
@@ -33,7 +33,7 @@ export function isUnclaimed({ runId, promises }: Readonly<ObjectRow>): boolean {
   return runId === undefined && [...promises.values()].some(isSettled);
 }
 
-/** Call when a promise has been settled: sets the timer if the workflow has not been called. */
+/** Sets the expiry timer if the workflow has not been called. Call this when a promise has been settled. */
 export function limitUnclaimed(fold: Fold, workflow: ObjectName): void {
   const key = objectKeyOf(workflow);
   const object = fold.tables.objects.get(key);
@@ -43,7 +43,7 @@ export function limitUnclaimed(fold: Fold, workflow: ObjectName): void {
   setTimerForFirst(fold, key, object);
 }
 
-/** Call when the timer is due: removes expired promises. */
+/** Removes the expired promises. Call this when the expiry timer fires. */
 export function forgetUnclaimed(fold: Fold, key: string): void {
   const known = fold.tables.objects.get(key);
   if (known === undefined || known.runId !== undefined) return;
@@ -63,7 +63,8 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
   const key = objectKeyOf(run.target);
   const known = fold.tables.objects.get(key);
   if (known?.runId !== run.id) return;
-  // If the service has become an object, the lock, the inbox and the state belong to its calls.
+  // If the workflow has been redeployed as an object, keep the lock, the inbox and the state, which the object's calls now
+  // use.
   const isObject =
     known.holder !== undefined || fold.tables.service(run.target.service)?.manifest.kind === "object";
   if (isObject && isSixthEdition(fold.tables.settings)) {

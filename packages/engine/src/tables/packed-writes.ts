@@ -59,7 +59,10 @@ export type Place = number;
 const BLOCK_BYTES = 256 * 1024;
 const FIRST_BLOCK_BYTES = 16 * 1024;
 
-/** Flags, table (16 bits), lengths of key and value in bytes (32 bits each). */
+/**
+ * The size of a write's header: flags (8 bits), table (16 bits), and the byte lengths of the key and the value (32 bits
+ * each).
+ */
 const HEADER_BYTES = 11;
 const DROPPED = 1;
 /** Set if the next write belongs to the same row. */
@@ -70,7 +73,10 @@ const HAS_COLUMNS = 8;
 const WIDE_KEY = 16;
 const WIDE_OBJECT_KEY = 32;
 
-/** The length of the object's key in bytes (32 bits), six names (16 bits each), five numbers (64 bits each). */
+/**
+ * The size of the columns: the byte length of the object key (32 bits), six names (16 bits each), and five numbers (64 bits
+ * each).
+ */
 const COLUMNS_BYTES = 4 + 6 * 2 + 5 * 8;
 
 class Block {

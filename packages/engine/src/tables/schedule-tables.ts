@@ -45,7 +45,7 @@ export class ScheduleTables {
     this.#profiles = jsonTable(source);
   }
 
-  /** For checkpoints. */
+  /** All underlying tables, so that checkpoints can include them. */
   get tables(): readonly unknown[] {
     return [this.#rows, this.#entries, this.#totals, this.#deleted, this.#profiles];
   }

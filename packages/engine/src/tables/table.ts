@@ -6,12 +6,12 @@
  * rows that are stored and no longer needed.
  *
  * Invariant: a frozen row that is not encoded yet is encoded before it changes (copy on write), so a checkpoint is exactly
- * the state at one log position. All changes must therefore go through `edit`, `insert` or `delete`, and a row from `get`
- * must not be modified.
+ * the state at one log position. All changes must therefore go through `edit`, `insert` or `delete`. A row from `get` must
+ * not be modified.
  *
- * A row at rest is *sealed*: it is encoded once, at the end of the record that brought it to rest, and is held as bytes
- * among the writes of the next checkpoint. This takes a tenth of the memory and leaves no objects for the garbage collector
- * to visit. `get` decodes a copy, and `edit` breaks the seal.
+ * A row is *at rest* if it is not expected to change soon. Such a row is *sealed*: it is encoded once, after the record that
+ * last changed it, and is held as bytes among the writes of the next checkpoint. This takes a tenth of the memory and leaves
+ * no objects for the garbage collector to visit. `get` decodes a copy, and `edit` breaks the seal.
  */
 import { assert, must } from "../assert.ts";
 import { byCodeUnit } from "./key-order.ts";
@@ -88,7 +88,7 @@ type Slot<Row> = {
   generation: number;
   /** True if the store may have a row with this key, so that a deletion needs a write. */
   stored: boolean;
-  /** Number of times that its seal was broken in generation `brokenIn`. */
+  /** The number of times that the row's seal was broken in generation `brokenIn`. */
   broken: number;
   brokenIn: number;
 };
@@ -239,7 +239,10 @@ export class Table<Row> {
     this.#isApplying = true;
   }
 
-  /** Call after a record has been applied. Seals the rows that came to rest, now that no code holds a reference to them. */
+  /**
+   * Seals the changed rows that are now at rest. Call this after a record has been applied, when no code holds a reference
+   * to them.
+   */
   end(): void {
     this.#isApplying = false;
     const { sealing } = this.#options;
@@ -358,7 +361,7 @@ export class Table<Row> {
   *inSteps(
     see: (key: string, columns: InvocationColumns | undefined) => void,
   ): Generator<undefined, void, void> {
-    // Rows that are added during the iteration come last.
+    // Stop after the rows that exist now. Rows added during the iteration come last in the map.
     let left = this.#slots.size;
     for (const [key, slot] of this.#slots) {
       see(key, slot.sealed === NOT_SEALED ? undefined : this.#writesWith(slot).columns(slot.sealed));
@@ -373,7 +376,8 @@ export class Table<Row> {
    * page by page.
    */
   *all(): IterableIterator<readonly [key: string, row: Readonly<Row>]> {
-    // The caller may read other rows between two steps, which can evict rows that were already yielded.
+    // Track the yielded keys, because the caller may read other rows in between, which can evict rows that were already
+    // yielded.
     const seen = new Set<string>();
     for (const [key, row] of this.loaded()) {
       seen.add(key);
@@ -447,7 +451,8 @@ export class Table<Row> {
     const { isPinned, onStored } = this.#options;
     for (let left = limit; this.#thawingCount > 0; left--) {
       if (left <= 0) return false;
-      // Rows that were added since come last, and do not belong to the checkpoint.
+      // Visit only the rows that existed when the thaw started. Rows added later come last and do not belong to the
+      // checkpoint.
       this.#thawingCount -= 1;
       const next = slots.next();
       if (next.done === true) break;

@@ -78,9 +78,12 @@ export type ServiceRow = {
 
 export type JournalPart = { readonly first: number; readonly entries: readonly JournalEntry[] };
 
-/** Separates the parts of a key. Names of services and handlers never contain it. Keys can, and are always the last part. */
+/**
+ * Separates the parts of a row key. Service and handler names never contain it. An object key can contain it, so the object
+ * key is always the last part.
+ */
 const SEPARATOR = "\u0000";
-/** Appended to a prefix, sorts after every key with this prefix. */
+/** Appending this to a prefix gives a string that sorts after every key with that prefix. */
 const AFTER_PREFIX = "\uffff";
 const META_KEY = "partition";
 const LIMIT_RULES_KEY = "limit-rules";
@@ -88,8 +91,8 @@ const TAG_PATHS_KEY = "tag-paths";
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
 /**
- * The key of the root bucket of all scopes, and the prefix of all scope bucket keys. The key is stored, so it keeps the
- * former term for buckets.
+ * The key of the root bucket of all scopes, and the prefix of all scope bucket keys. "lanes" is the former name for buckets.
+ * It cannot change because it is stored on disk.
  */
 export const ROOT_BUCKET = "lanes";
 /** The key of the root bucket of all services with limit rules. Like `ROOT_BUCKET`, it is a stored prefix. */
@@ -161,9 +164,9 @@ export class Tables {
    */
   readonly buckets: Table<BucketRow>;
   readonly groups: Table<GroupRow>;
-  /** By `documentKey`. */
+  /** Keyed by `documentKey`. */
   readonly documents: Table<DocumentRow>;
-  /** By `releaseHistoryKey`. */
+  /** Keyed by `releaseHistoryKey`. */
   readonly releases: Table<ReleaseHistoryRow>;
   readonly schedules: ScheduleTables;
   readonly #limitRules: Table<LimitRulesRow>;
@@ -547,7 +550,8 @@ function invocationTable(source: RowSource): Table<Invocation> {
     encodeDelete: (key, writes) => writes.push({ table: "invocations", key, value: undefined }),
     isPinned: (row) => row.status === "running",
     sealing: {
-      // Entries that a checkpoint is storing are not in the store yet, but must not be written again.
+      // Do not seal a row while a checkpoint is storing its entries. Those entries are not in the store yet, but they must
+      // not be written a second time.
       isAtRest: ({ status, storing }) => storing === 0 && RESTING.has(status),
       unseal: unsealInvocation,
     },

@@ -50,7 +50,10 @@ const SERVICES: readonly ServiceManifest[] = [
   workflow("flow", ["ask"], { workflowRetentionMs: 2_000 }),
   service("hasty", ["go"], { retryPolicy: { initialIntervalMs: 0, factor: 5, maxAttempts: 6 } }),
 ];
-/** Restate SDK endpoints. One may be too old or too new for a journal that the other recorded. */
+/**
+ * Restate SDK endpoints with different protocol version ranges, so that a journal recorded on one may be incompatible with
+ * the other.
+ */
 const RESTATES: readonly RestateEndpoint[] = [
   { minProtocolVersion: 5, maxProtocolVersion: 7, mode: "bidirectional", http: "2" },
   { minProtocolVersion: 5, maxProtocolVersion: 5, mode: "request-response", http: "1.1" },
@@ -76,8 +79,8 @@ export function playHistory(
 }
 
 /**
- * Kills the invocations that are not queued, one by one. Every invocation that waits for a lock or a slot must eventually
- * get it, and nothing may be left over.
+ * Kills the invocations that are not queued, one by one. Asserts that every invocation that waits for a lock or a slot
+ * eventually gets it, and that no rows are left over.
  */
 function finish(world: World): void {
   world.restart();
@@ -141,7 +144,7 @@ class History {
       idempotencyRetentionMs: this.#oneOf([5_000, 50_000, 0, 50]),
       workflowRetentionMs: this.#oneOf([5_000, 50_000, 0]),
       journalEntriesMax: this.#oneOf([40, 100, 8]),
-      // Far above the total size of failure messages. Two of the large values fit, but a third does not.
+      // Failure messages alone never reach this limit. Two of the large values fit, but a third does not.
       journalBytesMax: 100_000,
       inboxMax: this.#oneOf([1, 3]),
       stateValueBytesMax: 6,

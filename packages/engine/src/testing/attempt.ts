@@ -280,7 +280,10 @@ export class Attempt {
   }
 }
 
-/** Leaves decoding to the state machine, so that values are views into the body, as in a received message. */
+/**
+ * Encodes a message without caching its decoded form. The state machine then decodes it, so its values are views into the
+ * body, as in a received message.
+ */
 export function sessionMessage(message: SdkMessage): SessionMessage {
   return { type: message.type, body: encodeMessage(message), message: undefined };
 }

@@ -132,7 +132,7 @@ function finishOne(world: World, draws: Draws): void {
   if (running.length > 0) world.attempt(draws.oneOf(running)).end();
 }
 
-/** Two limit keys queue in a paused scope, and one call is cancelled before the scope resumes. */
+/** Queues calls for two limit keys in a paused scope, cancels one call, and then resumes the scope. */
 function cancelQueued(world: World, draws: Draws): void {
   if (idsWith(world, (status) => status !== "completed").length >= LIVE_MAX) return;
   const setConcurrency = (concurrency: number): void => {
@@ -146,7 +146,7 @@ function cancelQueued(world: World, draws: Draws): void {
   setConcurrency(1);
 }
 
-/** Running attempts fail several times in a row, so that retries compete with new calls for the rates. */
+/** Fails the running attempts several times in a row, so that retries compete with new calls for the rate limits. */
 function retryRunning(world: World, draws: Draws): void {
   for (let round = draws.below(8); round >= 0; round--) {
     for (const id of idsWith(world, (status) => status === "running")) {

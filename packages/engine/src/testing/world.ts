@@ -195,7 +195,7 @@ export class World {
     const within = scope === undefined ? "" : `${scope}:`;
     if (kind === "run") return runOf(this.tables, target)?.id ?? within + runId(service, key);
     if (idempotencyKey !== undefined) return `${within}ik:${service}/${key}/${handler}/${idempotencyKey}`;
-    // Derived from the first caller, not from the whole chain, which may be long.
+    // Derive the id from the root caller only, because the whole call chain may be long.
     return `${parent.split(".")[0]}.${this.#count()}`;
   }
 

@@ -90,14 +90,14 @@ export type BulkProgress = {
   readonly dryRun: boolean;
   readonly startedAt: string;
   readonly matched: number;
-  /** The number of invocations that were changed, and the number that were rejected. In a dry run, the numbers that would be. */
+  /** The number of invocations that were changed, and the number that were rejected. A dry run reports the expected numbers. */
   readonly done: number;
   readonly failedCount: number;
   /** The first hundred failures. */
   readonly failed: ReadonlyArray<{ readonly id: string; readonly code: string; readonly message: string }>;
   /**
-   * The number of matching invocations that were skipped to avoid repeating work. For a move, those that were already on the
-   * target.
+   * The number of matching invocations that were skipped to avoid repeating work. For a move, the number that were already
+   * on the target deployment.
    */
   readonly leftOutCount: number;
   /** The first hundred skipped invocations. */

@@ -21,7 +21,7 @@ export function withoutOtherServices(report: CheckReport): CheckReport {
   };
 }
 
-/** E.g. "1,210 open invocations: 1,204 compatible, 6 incompatible, 0 unknown." */
+/** Returns the report's headline, such as "1,210 in-flight invocations: 1,204 compatible, 6 incompatible, 0 unknown." */
 export function checkHeadline({
   total,
   goOn,
@@ -57,7 +57,7 @@ function sumOf(counts: Readonly<Record<string, number>>): number {
 
 const IDS_SHOWN = 3;
 
-/** Returns notes on the limits of the "compatible" verdicts in this report. */
+/** Returns caveats that apply to the "compatible" verdicts in this report. */
 export function checkNotes({
   upToWait = 0,
   valuesNotCompared = 0,

@@ -22,14 +22,14 @@ export type CheckReport = {
   readonly compatible: number;
   readonly incompatible: number;
   readonly unknown: number;
-  /** The same three numbers under their earlier names. */
+  /** Legacy names for `compatible`, `incompatible` and `unknown`. */
   readonly goOn: number;
   readonly stop: number;
   readonly cannotTell: number;
   /** The number of compatible invocations that were checked only up to a wait whose value is unknown. */
   readonly upToWait: number;
   /**
-   * The number of compatible invocations for which not all values used by completed steps could be compared with the current
+   * The number of compatible invocations whose completed steps used values that could not all be compared with the current
    * code.
    */
   readonly valuesNotCompared: number;
@@ -65,10 +65,10 @@ type Finding = Objection & {
 
 export type ScheduleFinding = Finding & { readonly name: string };
 
-/** The invocations of one handler that have the same objection. `detail` comes from the first of them. */
+/** A group of invocations of one handler that failed the check for the same reason. `detail` comes from the first invocation. */
 export type CheckGroup = Finding & {
   readonly count: number;
-  /** At most 1,000. */
+  /** The invocations in the group, limited to 1,000. */
   readonly invocations: readonly CheckedInvocation[];
   readonly tags: TagCounts;
 };
@@ -155,7 +155,7 @@ export class CheckTally {
 
   #addFinding(invocation: CheckedInvocation, finding: Finding): void {
     const { service, handler, kind, cause, at = "", place, reason } = finding;
-    // Steps in a loop often have a number in their name.
+    // Ignore digits when grouping, because steps in a loop often have a number in their name.
     const name = JSON.stringify([
       service,
       handler,

@@ -71,7 +71,7 @@ export type ServiceChange = {
   readonly revision: number;
   readonly handlersAdded: readonly string[];
   readonly handlersRemoved: readonly string[];
-  /** The handlers that take over compatible in-flight invocations. Absent if there are none. */
+  /** The handlers whose compatible in-flight invocations move to this deployment. Absent if there are none. */
   readonly takingOver?: readonly string[];
   /** Changes that can cause errors for callers or running invocations. */
   readonly warnings: readonly string[];

@@ -2,7 +2,10 @@
 
 import type { InvocationFilter } from "../invocation-filter.ts";
 
-/** Worst first. "page": callers are affected now. "ticket": a person must act, but it can wait. "note": planned or minor. */
+/**
+ * The severities, most severe first. "page": callers are affected now. "ticket": an operator must act, but not urgently.
+ * "note": planned or minor.
+ */
 export const INCIDENT_SEVERITIES = ["page", "ticket", "note"] as const;
 export type IncidentSeverity = (typeof INCIDENT_SEVERITIES)[number];
 
@@ -57,8 +60,8 @@ export type IncidentAcknowledgement = {
 export type AcknowledgeRequest = {
   readonly note?: string;
   /**
-   * The incident's `calls` as the operator saw it. An acknowledgement that would close the incident is rejected if the count
-   * has grown.
+   * The incident's `calls` count that the operator last saw. If the count has grown since, an acknowledgement that would
+   * close the incident is rejected.
    */
   readonly calls?: number;
 };
@@ -89,25 +92,28 @@ export type Incident = {
   /** Name of the alert receiver, if the incident is about its failure. */
   readonly receiver?: string;
   readonly since: string;
-  /** Absent while the incident is open. A resolved incident is described as it was at its worst. */
+  /**
+   * The time at which the incident was resolved. Absent while it is open. The other fields of a resolved incident describe
+   * it at its peak.
+   */
   readonly healedAt?: string;
-  /** The id of the incident that had taken over some of the affected calls when this one ended. Only with `healedAt`. */
+  /** The id of another incident that now covers some of the affected calls. Present only with `healedAt`. */
   readonly continuedIn?: string;
   /** The incident ended because its failing calls were cancelled or killed. Only with `healedAt`. */
   readonly wasCancelled?: true;
-  /** Removed when the incident gets worse. */
+  /** The operator's acknowledgement. It is removed if the incident gets worse. */
   readonly acknowledged?: IncidentAcknowledgement;
-  /** The damage is permanent, so the incident stays open until an acknowledgement closes it. */
+  /** Set if the damage is permanent. The incident then stays open until an operator acknowledges it. */
   readonly requiresAcknowledgement?: true;
-  /** "billing/charge has been failing since the release of 2030-01-31T21:41Z" */
+  /** The title, such as "billing/charge has been failing since the release of 2030-01-31T21:41Z". */
   readonly title: string;
-  /** "90 calls from 20 customers are failing; 90 calls to orders are blocked by them" */
+  /** The impact, such as "90 calls from 20 customers are failing; 90 calls to orders are blocked by them". */
   readonly impact?: string;
   /** The error, or the chain of invocations that block each other. */
   readonly cause?: string;
   /** What will happen if no action is taken. */
   readonly outlook?: string;
-  /** Affected invocations, including the ones that they block. For a schedule: affected occurrences. */
+  /** The number of affected invocations, including those that they block. For a schedule, the number of affected occurrences. */
   readonly calls: number;
   /** The first 200 invocations that need manual repair. Only for failed undo steps. */
   readonly invocations?: readonly string[];
@@ -116,7 +122,7 @@ export type Incident = {
   readonly tags: readonly HitTag[];
   /** The console page that shows the affected calls. */
   readonly page?: string;
-  /** The most likely fix comes first. */
+  /** The suggested actions. The most likely fix comes first. */
   readonly actions: readonly IncidentAction[];
 };
 
@@ -124,7 +130,7 @@ export type IncidentReport = {
   /** When the server last checked. */
   readonly at: string;
   readonly headline: string;
-  /** Worst first. */
+  /** The open incidents, most severe first. */
   readonly open: readonly Incident[];
   /** Resolved incidents, most recent first. */
   readonly healed: readonly Incident[];

@@ -56,7 +56,7 @@ export type WaitInfo = {
   readonly name?: string;
 };
 
-/** The wait reason in one sentence, with times relative to the response, such as "waits for promise `approval` since 2h". */
+/** The wait reason, with times relative to the response, such as "waiting for promise `approval` (2h so far)". */
 export type InvocationReason = { readonly kind: WaitReason; readonly text: string };
 
 export type InvokedBy =
@@ -169,7 +169,7 @@ export type JournalEntryInfo = {
    * more.
    */
   readonly executionsUnknown?: number;
-  /** Number of failed executions of a run so far, and the last failure. */
+  /** For a step, the number of failed executions so far, and the last failure. */
   readonly stepFailures?: number;
   readonly lastStepFailure?: FailureInfo;
 };
@@ -204,14 +204,20 @@ export type InvocationEvent = {
 
 /** One invocation that others wait for. */
 export type Blocker = {
-  /** What the previous invocation in the chain waits for: the key that this one holds, or this one's result. */
+  /**
+   * How this invocation blocks the previous one in the chain: it holds the key that the previous one needs, or the previous
+   * one awaits its result.
+   */
   readonly via: "key" | "call";
   readonly invocation: InvocationSummary;
 };
 
 /** The reason why an invocation is blocked by another one. */
 export type BlockedBy = {
-  /** "`cart/ada` is held by cart/ada/pay, which waits for bank/charge, whose step `charge` failed 5 times, …" */
+  /**
+   * A description of the chain, such as "`cart/ada` is held by cart/ada/pay, which waits for bank/charge, whose step
+   * `charge` failed 5 times, …"
+   */
   readonly text: string;
   /** The chain from the directly awaited invocation to the root cause. */
   readonly chain: readonly Blocker[];
@@ -257,7 +263,7 @@ export type InvocationDetail = InvocationSummary & {
     readonly from: string;
     readonly to?: string;
   }>;
-  /** Limited to the first 10,000. */
+  /** The invocations that this one has called, limited to the first 10,000. */
   readonly callees: ReadonlyArray<{
     readonly id: string;
     readonly target: string;

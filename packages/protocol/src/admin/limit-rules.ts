@@ -9,7 +9,7 @@ import type { LimitRuleOptions } from "../limit-rule.ts";
 export type LimitRuleInfo = LimitRuleOptions & {
   /** "s", "s/a" or "s/a/b", where "*" matches any single part. For a handler rule, "handler:" followed by `handler`. */
   readonly pattern: string;
-  /** "mail/*", "mail/send" or "cart/ada/*". */
+  /** For a handler rule, its target, such as "mail/*", "mail/send" or "cart/ada/*". */
   readonly handler?: string;
   /** During a pause, the limits that apply when it ends. `null` if the rule is then removed. */
   readonly afterPause?: LimitRuleOptions | null;
@@ -60,7 +60,7 @@ export type LimitRuleRequest = LimitRuleOptions &
     readonly expectedVersion?: number;
   };
 
-/** "billing/* is paused: gateway is down" */
+/** Describes a pause, for example "billing/* is paused: gateway is down". */
 export function pauseLine(rule: LimitRuleInfo): string {
   const what = rule.handler ?? `Scope ${rule.pattern}`;
   const answer = rule.refuse === true ? " and rejects calls with 503" : "";

@@ -15,8 +15,8 @@ export type RollBackRequest = {
   /** Alias of `because`. */
   readonly reason?: string;
   /**
-   * The target: a release's name or ID, or a deployment's ID. Defaults to the last healthy release or, after a rollback, to
-   * the same release again.
+   * The target: a release name, a release ID or a deployment ID. Defaults to the last healthy release. After a rollback,
+   * defaults to that rollback's target.
    */
   readonly to?: string;
   /** The release or deployment that the plan showed as current. The request is rejected if another one was registered since. */
@@ -61,7 +61,7 @@ export type RollBack = {
     readonly count: number;
     /** How many of them are sleeping or waiting. They continue to wait after a replay. */
     readonly waiting: number;
-    /** How many have an attempt in flight. They move when its current step ends. */
+    /** How many have an attempt in flight. Each of these moves when its current step ends. */
     readonly running: number;
     /** How many were paused by an operator. They stay paused. All remaining invocations are retried immediately. */
     readonly held: number;
@@ -79,8 +79,8 @@ export type RollBack = {
   /** The in-flight invocations that are not moved, grouped by reason. */
   readonly staying: readonly CheckGroup[];
   /**
-   * The invocations that have failed permanently since the release. If a caller failed as a result, the caller is listed
-   * instead of its callee.
+   * The invocations that have failed permanently since the release. If a failure propagated to a caller, only the caller is
+   * listed.
    */
   readonly failed: {
     readonly count: number;
@@ -210,7 +210,7 @@ export function uncheckable({ staying }: RollBack): number {
   return staying.reduce((sum, group) => sum + (isUncheckable(group) ? group.count : 0), 0);
 }
 
-/** " (customer: ada, bo and 18 more)" */
+/** Formats tag values as a suffix, such as " (customer: ada, bo and 18 more)". */
 function whoseText(tags: TagCounts): string {
   const each = tags.map(({ name, distinct, values }) => {
     const shown = values.slice(0, VALUES_SHOWN).map(({ value }) => value);

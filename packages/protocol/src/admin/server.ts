@@ -79,7 +79,7 @@ export type HealthInfo = {
 
 /** The servers that share a log. */
 export type ClusterInfo = {
-  /** The number of times that a server has become the leader. */
+  /** The leadership epoch. It increases each time a server becomes the leader. */
   readonly epoch: number;
   /** The position of the newest log entry. */
   readonly position: number;

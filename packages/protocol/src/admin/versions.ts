@@ -4,7 +4,10 @@ import { counted, numberText } from "../counted.ts";
 import { type CheckReport } from "./check.ts";
 import type { RegisterDeploymentResponse } from "./deployments.ts";
 
-/** A name that the newest code passes to `ctx.since`. Those calls can be deleted once `neededBy` and `cannotTell` are both 0. */
+/**
+ * A name that the newest code passes to `ctx.since`. The `ctx.since` calls with this name can be deleted once `neededBy` and
+ * `cannotTell` are both 0.
+ */
 export type SinceName = {
   readonly name: string;
   /** The handlers that use the name, as "service/handler". */
@@ -17,7 +20,7 @@ export type SinceName = {
   readonly examples: readonly string[];
 };
 
-/** E.g. "needed by 3". */
+/** Describes whether a name is still needed, for example "needed by 3". */
 export function sinceVerdict({ neededBy, cannotTell }: SinceName): string {
   const parts = [
     ...(neededBy > 0 ? [`needed by ${numberText(neededBy)}`] : []),

@@ -30,7 +30,10 @@ export function idempotencyKeyFrom(value: unknown, option: "id" | "idempotencyKe
   return key;
 }
 
-/** Ids come from external input and can be invalid without any bug in the handler, so this throws a TerminalError. */
+/**
+ * Validates an awakeable id. An invalid id throws a TerminalError instead of a UsageError, because ids come from external
+ * input and can be invalid without a bug in the handler.
+ */
 export function awakeableIdFrom(value: unknown, what: string): string {
   const id = textFrom(value, what);
   if (parseAwakeableId(id) !== undefined) return id;

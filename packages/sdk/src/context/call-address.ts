@@ -25,8 +25,8 @@ export interface CallAddress<Options> {
 }
 
 /**
- * Splits the arguments of a call into key, input and options. The key is an argument only for objects and workflows that do not
- * derive it.
+ * Splits the arguments of a call into key, input and options. A key argument is expected only for objects and workflows that
+ * do not derive their key from the input.
  */
 export function addressOf<Options extends FlowControl & QueueOptions>(
   session: Session,

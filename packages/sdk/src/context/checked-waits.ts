@@ -26,7 +26,7 @@ interface Source {
   readonly place: ValuePlace;
   /** Set for a value that the handler supplies, rather than one that it waits for. */
   readonly isOffer?: true;
-  /** Whether a different schema was in effect for the sender. "maybe" if the schema cannot describe itself. */
+  /** Returns whether the value was sent under a different schema, or "maybe" if the schema's structure is unknown. */
   readonly wasOther: () => "yes" | "maybe" | "no";
 }
 
@@ -91,8 +91,8 @@ export class CheckedWaits {
   }
 
   /**
-   * Earlier SDKs did not apply the schema in `peek` and `resolve`. What they recorded after such a call is based on the
-   * unvalidated value.
+   * Earlier SDKs did not apply the schema in `peek` and `resolve`, so any entries they recorded after such a call are based
+   * on the unvalidated value.
    */
   #wasUnchecked(subject: string): boolean {
     const { notes, start } = this.#session;
@@ -129,11 +129,11 @@ export class CheckedWaits {
     if (!session.notes.isReplaying || session.isCancelAhead) {
       const answer = wasOther();
       const misfits = answer === "no" ? [] : issuesOfForm(issues, value, answer === "yes");
-      // Leave the wait open, so that the cancel ends it.
+      // Leave the wait pending, so that the cancellation interrupts it.
       if (misfits.length > 0 && session.isCancelAhead) throw new AttemptOver();
       if (misfits.length > 0) waitForPerson(session, what, misfits);
     }
-    // An earlier SDK recorded no note. Only the replay can show whether its schema also rejected the value.
+    // Earlier SDKs recorded no note, so only the replay can show whether the original schema also rejected the value.
     if (session.notes.isReplaying) session.notes.suspicion = misfitOf(session, what, issues);
     const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
     return new TerminalError(message, { status: 400, code: "payload-invalid" });
@@ -152,7 +152,10 @@ function never(): "no" {
   return "no";
 }
 
-/** Includes a hash of the value, because a restart can keep a note and replace its value. */
+/**
+ * Returns the note subject for a value. The subject includes a hash of the value, because a restarted invocation can keep
+ * the note but receive a different value.
+ */
 function subjectOf(what: string, bytes: Uint8Array): string {
   return `${what} (${hash32(bytes).toString(16)})`;
 }

@@ -221,8 +221,8 @@ export class HandlerContext implements Context {
         invocationIdCompletionId: idId,
         completionId,
       }) as const;
-    // Register the id before the call. Its notification arrives first, including on replay, so the id is known when the
-    // output is read.
+    // Start waiting for the callee's id before issuing the call. The id notification always arrives first, even on replay,
+    // so the id is known when the output is read.
     let invocationId: string | undefined;
     const readId: Reader<unknown> = (result) => {
       if (result.kind === "invocation-id") invocationId = result.id;

@@ -1,6 +1,6 @@
 /**
- * Earlier versions of the SDK read "1M" as one minute. It is now rejected as ambiguous, but a journal that already has the command must
- * still replay. So the arguments of a recorded command keep their old meaning, and only a new command is rejected.
+ * Earlier versions of the SDK parsed "1M" as one minute. That duration is now rejected as ambiguous, but existing journals
+ * must still replay. Recorded commands therefore keep the old meaning. Only new commands are rejected.
  */
 import { parseDuration, parseStoredDuration } from "@holdfast/protocol";
 

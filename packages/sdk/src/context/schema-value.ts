@@ -40,7 +40,10 @@ export interface StoredValue {
   refused(issues: readonly StandardIssue[]): TerminalError | { readonly value: unknown };
 }
 
-/** The size in bytes up to which a value is copied into its note without checking whether only its encoding differs. */
+/**
+ * Values up to this size, in bytes, are copied into the note even if the schema's output differs from the input only in
+ * encoding.
+ */
 const COPIED_BYTES_MAX = 256;
 const AS_IT_WAS: Result = { kind: "void" };
 /** The failure message that is recorded when a cancellation interrupts a pending schema. */
@@ -86,8 +89,8 @@ class Reading {
   readonly #stored: StoredValue;
   readonly #traits: SchemaTraits;
   /**
-   * For a schema that cannot be described, this includes the process, because only that process knows that the schema is
-   * unchanged.
+   * The schema's fingerprint. If the schema's structure is unknown, the fingerprint includes the process identity, because
+   * the schema is only known to be unchanged within one process.
    */
   readonly #fingerprint: string;
   #isAsync = false;
@@ -106,8 +109,8 @@ class Reading {
       return this.#run(
         (checked) => this.#judge(checked),
         (error) => this.#threw(error),
-        // Yield to a cancellation only if that can be recorded in a note and no recorded command may depend on the schema's
-        // result.
+        // Let a cancellation interrupt the schema only if a note can record the interruption and no recorded command may
+        // depend on the schema's result.
         start.takesSchemaNotes === true && !notes.isReplaying && !notes.isOutputNext,
       );
     const { note, result } = noted;
@@ -117,8 +120,8 @@ class Reading {
         (error) => (this.#session.isCancelAhead ? this.#stored.decode() : this.#failed(error)),
         false,
       );
-    // Skip revalidation if a cancellation is pending. The work that it must clean up used the recorded value, regardless of
-    // the current schema.
+    // Skip revalidation if a cancellation is pending. The cleanup must see the recorded value that the earlier work used,
+    // regardless of the current schema.
     if (note.schema !== this.#fingerprint && result.kind !== "failure" && !this.#session.isCancelAhead)
       return this.#run(
         (checked) => this.#compare(noted, checked),
@@ -176,7 +179,10 @@ class Reading {
     return refusal instanceof Error ? this.#threw(refusal) : refusal.value;
   }
 
-  /** A `TerminalError` is the schema's result. Any other error is not a verdict on the value, so the schema runs again. */
+  /**
+   * Records a `TerminalError` as the schema's result. Other errors do not mean that the value is invalid, so they are not
+   * recorded and the schema runs again.
+   */
   #threw(error: unknown): never {
     if (error instanceof NoAnswer) return this.#giveUp(error);
     const terminal = terminalErrorOf(error);

@@ -3,12 +3,12 @@
  * otherwise. The result is stored as a note rather than a command, so code that no longer makes the call still matches the
  * journal.
  *
- * A crash can lose a note, along with everything that the attempt sent after it. Evidence therefore counts only if code that
- * makes the call would have recorded its note first. There are two kinds:
+ * A crash can lose a note, along with everything that the attempt sent after it. A missing note therefore counts as evidence
+ * only if code that makes the call would already have recorded it. There are two kinds of evidence:
  *
- * - A recorded command that the handler has not issued yet, or a suspension after the call site.
- * - An attempt received the results that precede the call site, and the journal does not show that its code contained
- *   the name. When a handler starts, it records the names that appear in its own source.
+ * - The journal has a command that the handler has not issued yet, or a suspension after the call site.
+ * - An earlier attempt received the results that precede the call site, but did not record the change name.
+ *   (When a handler starts, it records the change names that appear in its own source.)
  */
 import { sinceSubject, type SinceState } from "@holdfast/protocol";
 

@@ -58,8 +58,8 @@ export class StateOfKey implements OpenState {
     const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
     const isReplay = session.peekRecorded() !== undefined;
     session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
-    // The state sent with this attempt already includes the writes of earlier attempts, and other handlers may have written
-    // since.
+    // Do not cache a replayed write. The state sent with this attempt already includes it, and other handlers may have
+    // overwritten it since.
     if (!isReplay) this.#known.set(key, bytes);
   }
 

@@ -47,7 +47,7 @@ export class Waits {
     return this.#session.request("sleep", name ?? shownAs, build, nothing, entry);
   }
 
-  /** Waits for the operation. A cancellation throws. A rejection or a timeout is returned as a value. */
+  /** Waits for the operation. Throws on cancellation. Returns a rejection or a timeout as a value. */
   settle<Value>(
     operation: Operation<Value>,
     timeout: Duration | undefined,

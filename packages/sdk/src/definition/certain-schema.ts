@@ -134,7 +134,10 @@ function objectSchema(
   };
 }
 
-/** Values that JSON cannot represent arrive in a different form, so no constraint is derived for them. */
+/**
+ * Returns an `enum` constraint, or undefined if JSON cannot represent one of the values, because that value would arrive in
+ * a different form.
+ */
 function oneOf(values: readonly unknown[]): Certain | undefined {
   const isJson = (value: unknown): boolean =>
     value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
@@ -170,7 +173,7 @@ function bounds(def: ZodDefinition): JsonSchema {
   for (const check of checks) {
     const bound = boundOf(check, def.type === "array" ? "Items" : "Length");
     if (bound === undefined) break;
-    // Only the last bound of each kind is kept. All of them apply, so this never rejects a valid value.
+    // A later bound overwrites an earlier bound of the same kind. A valid value satisfies both, so it is never rejected.
     Object.assign(found, bound);
   }
   return found;

@@ -1,6 +1,6 @@
 /**
- * Converts user-supplied durations to non-negative whole milliseconds, the only form that the engine accepts. Programs also
- * pass numbers, dates, and computed durations that are negative, fractional or NaN.
+ * Converts user-supplied durations to non-negative whole milliseconds, the only form that the engine accepts. Besides
+ * duration strings, callers may pass numbers, dates, and computed values that are negative, fractional or NaN.
  */
 import { durationAmbiguity, parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
 

@@ -28,7 +28,7 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends E
     input: Input,
   ) => Readonly<Record<string, string | number | boolean | bigint | Date | null | undefined>>;
   /**
-   * Calls the handler on this schedule, for as long as the newest code declares it.
+   * Calls the handler on this schedule. The schedule stays active as long as the most recently deployed code declares it.
    *
    * @example schedule: { cron: "0 2 * * *", zone: "Europe/Berlin" }
    */
@@ -114,7 +114,7 @@ export function shared<Context, Input = undefined, Output = void, CallerInput = 
   return { spec: options, runShared: called };
 }
 
-/** JavaScript programs may omit the options, or pass them last. */
+/** Normalizes the arguments, because JavaScript callers may omit the options or pass them last. */
 function inOrder<Spec extends object, Run>(spec: Spec, run: Run): readonly [spec: Spec, run: Run] {
   return typeof spec === "function" ? [(run ?? {}) as Spec, spec as unknown as Run] : [spec, run];
 }

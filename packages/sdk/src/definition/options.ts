@@ -92,7 +92,7 @@ function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {
   });
 }
 
-/** The manifest is JSON, which cannot represent Infinity. */
+/** Clamps the value, because the manifest is JSON, which cannot represent Infinity. */
 function finite(value: number | undefined): number | undefined {
   return value === undefined ? undefined : Math.min(value, Number.MAX_SAFE_INTEGER);
 }

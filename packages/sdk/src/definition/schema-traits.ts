@@ -48,7 +48,7 @@ export function isOwnCheck(issue: StandardIssue): boolean {
   const field = (name: string): unknown => Reflect.get(issue, name);
   // A date bound is usually computed from the clock when the process starts.
   if (OWN_CHECKS.has(field("code") ?? field("type")) || field("origin") === "date") return true;
-  // A union reports the issues of each branch. The shape is valid if it matches one branch.
+  // A union reports issues for each branch. If one branch has only user-defined issues, the value has a valid shape.
   const branches = field("errors") ?? field("unionErrors") ?? field("issues");
   return (
     Array.isArray(branches) &&

@@ -6,7 +6,7 @@ import { formatJsonPath, parseJsonPath, TAG_NAME, TAG_NAME_RULE, TAGS_MAX } from
 
 export type TagsFunction = (input: never) => unknown;
 
-/** Undefined for the result of a method call. */
+/** The path of an input field. Undefined for the result of a method call. */
 type Path = readonly string[] | undefined;
 
 /**
@@ -19,7 +19,7 @@ export function tagPathsOf(tags: TagsFunction, what: string): Record<string, str
   try {
     entries = entriesOf(tags(probe.standIn([]) as never));
   } catch {
-    // The function needs a real input.
+    // The function does not work with a proxy, so its paths cannot be determined.
     return {};
   }
   const invalid = entries.find(([name]) => !TAG_NAME.test(name));

@@ -15,7 +15,7 @@ const VALUES_MAX = 50;
 const VISITS_MAX = 500;
 const FUNCTIONS_MAX = 4;
 const METHODS_MAX = 20;
-/** Each instance requires a read of its private fields. */
+/** Limits the number of class instances, because reading an instance's private fields needs an inspector call. */
 const INSTANCES_MAX = 10;
 const PATH_LENGTH_MAX = 80;
 const TEXT_LENGTH_MAX = 10_000;
@@ -39,8 +39,8 @@ export class CapturedValues {
   /** Hashes by path, such as "item.sku". */
   readonly hashes: Map<string, number> = new Map();
   /**
-   * True if the `this` of a function could not be found, or if instances may have used up the limits before other values
-   * were hashed.
+   * True if the hashes may be incomplete: a function's `this` could not be found, or class instances may have exhausted the
+   * limits before other values were hashed.
    */
   isPartial: boolean = false;
   readonly #sources: Sources;
@@ -123,7 +123,7 @@ export class CapturedValues {
     // A built-in method, as in `items.map(…)`, may use the whole value.
     if (isNative(code) || hasJson(value)) return [[path, value]];
     if (!this.#addMethod(inner)) return [];
-    // The variables that an injected function captures are process configuration.
+    // An injected function captures process configuration, so its variables are not followed.
     const isInjected = path.startsWith("this.") && this.#sources.isShared(code);
     // A function stored in a field may have captured variables of the invocation. Assume that its `this` is the object, as
     // for a method.
@@ -157,7 +157,8 @@ export class CapturedValues {
       for (const item of value) if (parts.push([`${path}[${parts.length}]`, item]) === VALUES_MAX) break;
       return parts;
     }
-    // The fields of a date, a URL or a decimal number include caches and the time zone of the process.
+    // Use the JSON form. The internal fields of a date, a URL or a decimal number can include caches and the local time
+    // zone.
     if (hasJson(value)) return [[path, value.toJSON() ?? null]];
     for (const field of Object.keys(value).slice(0, VALUES_MAX))
       parts.push([`${path}.${field}`, Object.getOwnPropertyDescriptor(value, field)?.value]);
@@ -193,7 +194,7 @@ function primitiveText(value: unknown): string | undefined {
   return isPrimitive ? String(value) : undefined;
 }
 
-/** Also returns true for a bound function. */
+/** Returns true for a built-in or bound function. */
 function isNative(fn: unknown): boolean {
   return textOf(fn).endsWith("[native code] }");
 }

@@ -9,7 +9,7 @@ const OPENING = /\b(?:(catch)\s*(?:\([^()]*\)\s*)?\{|(finally)\s*\{)$|\.(catch)\
 /** Long enough for `catch (error: unknown) {`. */
 const OPENING_LENGTH_MAX = 80;
 
-/** Returns the kind of the innermost such block that encloses the call or one of its callers. */
+/** Returns the kind of the innermost `catch` or `finally` block that encloses the call or one of its callers. */
 export function errorBlockOf(trace: Trace, labels: CallLabels): "catch" | "finally" | undefined {
   for (const text of labels.textsBefore(trace)) {
     const code = text.replaceAll(LITERAL_OR_COMMENT, " ");

@@ -46,7 +46,7 @@ function connect(): ScopeReader | undefined {
     // Some runtimes have the module, but do not expose scopes.
     return reader.scopesOf(connect).length > 0 ? reader : undefined;
   } catch {
-    // The verdict then reports that the values were not compared.
+    // Without a reader, the verdict reports that the values were not compared.
     return undefined;
   }
 }

@@ -1,10 +1,10 @@
 /**
  * Serves handlers as `(Request) => Promise<Response>`, for a route in the user's own app or a serverless function.
  *
- * Each attempt is one request. The request body contains the Start message and the journal, and the response contains the
- * messages that the handler produces. The engine sends nothing in between. The handler therefore suspends at the first wait
- * whose result is not in the journal, including the wait for a step's result to be recorded. The response is streamed, so
- * the messages that arrive are recorded even if the response never completes.
+ * Each attempt is one request. The request body contains the Start message and the journal. The response contains the
+ * messages that the handler produces. The engine cannot send anything else during the attempt. The handler therefore
+ * suspends at the first wait whose result is not in the journal, including the wait for a step's result to be recorded. The
+ * response is streamed, so the engine records the messages it has received even if the response never completes.
  */
 import {
   ACCEPTS_RELEASE_HEADER,
@@ -180,7 +180,7 @@ class FetchEndpoint {
     return new Response(body, {
       headers: {
         "content-type": FRAMES_MEDIA_TYPE,
-        // A proxy that buffers the response delays its messages, and loses them if the connection breaks.
+        // Disable proxy buffering, which would delay the messages and lose them if the connection breaks.
         "cache-control": "no-store, no-transform",
         "x-accel-buffering": "no",
       },

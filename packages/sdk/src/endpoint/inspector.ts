@@ -1,4 +1,7 @@
-/** An in-process `node:inspector` session. A session in the same thread responds, and reports a pause, before `post` returns. */
+/**
+ * Wraps an in-process `node:inspector` session. Because the session runs on the same thread, responses and pause events
+ * arrive synchronously, before `post` returns.
+ */
 import { PauseWatchdog, type WorkerThreads } from "./pause-watchdog.ts";
 
 /** The inspector's reference to an object, or its copy of a primitive value. */
@@ -46,9 +49,9 @@ interface Timer {
 
 const GROUP = "holdfast-scopes";
 /**
- * How long the debugger stays enabled after its last use, in milliseconds. The time to enable it is proportional to the
- * amount of loaded code, so consecutive replay checks share it. V8 does not use its compilation cache while the debugger is
- * enabled.
+ * How long the debugger stays enabled after its last use, in milliseconds. Enabling the debugger takes time proportional to
+ * the amount of loaded code, so it stays enabled across consecutive replay checks. It is then disabled, because V8 does not
+ * use its compilation cache while the debugger is enabled.
  */
 const DEBUGGER_IDLE_MS = 5_000;
 
@@ -106,7 +109,8 @@ export class Inspector {
    * so a `debugger` statement in user code cannot stop the process. Returns undefined if it is not safe to pause.
    */
   whilePaused<Result>(read: (frames: never) => Result): Result | undefined {
-    // An attached debugger would show the pause and wait for its user. A watchdog can connect only to the main thread.
+    // Do not pause if an external debugger may be attached, because it would stop and wait for its user. Also do not pause
+    // in a worker, because the watchdog can connect only to the main thread.
     if (this.#builtins.getBuiltinModule("node:inspector").url() !== undefined) return undefined;
     if (!this.#builtins.getBuiltinModule("node:worker_threads").isMainThread) return undefined;
     const watchdog = this.#enableDebugger();

@@ -81,9 +81,9 @@ export class LookAheadRun {
   }
 
   /**
-   * Returns true if a pending timer now belongs to a sleep with a different duration, while the code still contains a sleep
-   * with the recorded duration. The journal stores only the end time of a sleep, so the time of the last entry is used as
-   * its start.
+   * Returns true if a pending timer is now matched to a sleep with a different duration, although the code still contains a
+   * sleep with the recorded duration. The journal stores only a sleep's wake-up time, so the sleep is assumed to have
+   * started at the time of the last entry.
    */
   hasDisplacedSleep(source: string): boolean {
     const { lookAhead, sinceLastEntryMs } = this.#session.start;
@@ -109,7 +109,10 @@ export class LookAheadRun {
     return waits;
   }
 
-  /** A recorded promise is omitted, because the replay has already compared it. */
+  /**
+   * Returns the wait identifier of an operation, if it has one. Recorded promise waits are omitted, because the replay has
+   * already compared them.
+   */
   #waitOf({ kind, name, awaits }: Operation): readonly string[] {
     if (awaits.kind === "named signal") return [signalWait(name)];
     if (awaits.kind === "signal") return [awakeableWait(awaits.index)];

@@ -31,7 +31,7 @@ import type { ProgramTable } from "./program-table.ts";
 
 /** The transport of the connection. */
 export interface BytePipe extends FrameSink {
-  /** Returns false if the connection must not write again until its `resume` is called. */
+  /** Returns false to signal backpressure. The connection must then stop writing until its `resume` method is called. */
   write(bytes: Uint8Array): boolean;
   /** Closes the transport after all written data has been sent. */
   end(): void;
@@ -90,8 +90,9 @@ interface OpenSession {
 /** The fraction of the credit that must be consumed before it is returned. This avoids a credit frame for every message. */
 const CREDIT_PORTION = 1 / 2;
 /**
- * The number of sessions that an engine may open without reading. Credit limits what each session sends but not the number
- * of sessions, and each one buffers at least a rejection. A healthy engine reads in between.
+ * The maximum number of sessions that an engine may open while it is not reading from the connection. Credit limits the data
+ * per session but not the number of sessions, and each session buffers at least a rejection. A healthy engine reads before
+ * it reaches this limit.
  */
 const OPENED_UNREAD_MAX = 10_000;
 
@@ -102,8 +103,8 @@ export class NativeConnection {
   readonly #creditBytes: number;
   readonly #sessions = new BusyMap<number, OpenSession>();
   /**
-   * Hundreds of replay checks can arrive in one read. Without this queue, they would block the process's real attempts for
-   * seconds.
+   * Spreads replay checks over event-loop ticks. Hundreds can arrive in one read, and running them together would block real
+   * attempts for seconds.
    */
   readonly #waitForTrialTurn = createLoopQueue();
   /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
@@ -298,9 +299,9 @@ export class NativeConnection {
   }
 
   /**
-   * Delays a failure while timed-out step functions are still running here. The next attempt goes to another process, which
-   * is unaware of those functions, so the failure waits as long as that attempt would have waited here. Returns false if
-   * there are no such functions.
+   * Delays reporting a failure while timed-out step functions are still running in this process. The next attempt goes to
+   * another process, which cannot wait for those functions. The failure is therefore delayed for as long as a local attempt
+   * would have waited. Returns false if there are no such functions.
    */
   #holdBack(session: OpenSession, failure: SdkMessage): boolean {
     const { left, timers, elapsed } = this.#options.environment;

@@ -36,8 +36,8 @@ export const LOOPS: Objection = {
 const MOVE = "holdfast invocations move ID --unchecked";
 
 /**
- * The verdict is "unknown", because the handler may catch the error, and the SDK does not know the invocation's scope, which
- * is part of its lock.
+ * Returns the objection for a handler that calls its own locked key. The verdict is "unknown" for two reasons: the handler
+ * may catch the deadlock error, and the lock also depends on the invocation's scope, which the SDK does not know.
  */
 export function selfDeadlock({
   service,
@@ -150,9 +150,9 @@ export function mismatchObjection({ recorded, later, now, callSite }: Mismatch, 
   }
   if (command.type === MessageType.Output)
     return stop("removed", `the new code finishes before it reaches ${was}`, keep);
-  // The journal does not show what the code would do after the mismatch. The source may show that the recorded step still
-  // exists. Otherwise the step may be in a function that the handler calls. Only the author can know, so suggest a fix for
-  // each case.
+  // The journal does not show what the code would do after the mismatch. If the handler's source contains the recorded step,
+  // the step still exists. If not, the step may have been removed or moved into a helper function. Only the author knows
+  // which, so suggest a fix for each case.
   const isKept = hasStep(code.source, recorded);
   const callsFirst = `the new code calls ${is} before ${was}`;
   if (later.some((other) => isSameStep(other, command))) {
@@ -236,13 +236,19 @@ function nameOf(command: Command): string {
     .replaceAll(" ", "-");
 }
 
-/** "deploy.ts:41:9" → "deploy.ts:41". A frame of the runtime has no file extension. */
+/**
+ * Extracts the file and line from a stack frame: "deploy.ts:41:9" → "deploy.ts:41". Runtime-internal frames have no file
+ * extension and are ignored.
+ */
 export function placed(frame: string | undefined): { readonly place?: string } {
   const place = /([^/\\()\s]+\.\w+:\d+):\d+\)?$/.exec(frame ?? "")?.[1];
   return place === undefined ? {} : { place };
 }
 
-/** An undecodable value takes precedence, because it explains any later failure. */
+/**
+ * Returns the objection for an undecodable value. It takes precedence over other objections, because it explains any later
+ * failure.
+ */
 export function unreadable({ kind }: Verdict, error: unknown): Objection {
   return {
     kind: kind === "stops" ? kind : "cannot-tell",

@@ -1,6 +1,6 @@
 /**
- * Runs a handler's `tags` function at the start of an attempt, and reports the tags if they differ from those that the
- * engine has.
+ * Runs a handler's `tags` function at the start of an attempt, and reports the tags if they differ from the engine's stored
+ * tags.
  */
 import { hasTags, isTagValue, TAG_LENGTH_MAX, TAG_NAME, TAGS_MAX } from "@holdfast/protocol";
 

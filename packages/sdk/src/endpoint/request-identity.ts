@@ -52,6 +52,7 @@ export async function isBodyOf(claims: SignatureClaims, body: Uint8Array<ArrayBu
 
 function signedPart({ method, headers, url }: Request): SignedRequest {
   const { host, pathname, search } = new URL(url);
-  // Behind a proxy, the URL may contain this server's own name instead of the name that the engine called.
+  // Prefer the Host header. Behind a proxy, the URL may contain this server's own hostname instead of the one that the
+  // engine called.
   return { method, authority: headers.get("host") ?? host, path: pathname + search };
 }

@@ -12,9 +12,9 @@ import {
 import type { Environment } from "../replay/environment.ts";
 import { messageTooLarge } from "../replay/failure.ts";
 
-/** A request has one session. */
+/** The session number. It is constant, because each request carries exactly one session. */
 const SESSION = 1;
-/** Proxies commonly close a response after a minute without data, and Bun does so after ten seconds. */
+/** Pings keep the response open. Proxies commonly close an idle response after a minute, and Bun does so after ten seconds. */
 const PING_INTERVAL_MS = 5_000;
 
 export interface AttemptRequest {
@@ -88,8 +88,8 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineEnd {
   }
 
   /**
-   * Delays the flush, because the attempt may end the next time the handler is idle. Its last messages are then sent and
-   * recorded together.
+   * Delays the flush, because the attempt may end the next time the handler is idle. The delay lets the attempt's final
+   * messages be sent and recorded together.
    */
   #flushSoon(): void {
     if (this.#isFlushScheduled) return;

@@ -1,6 +1,7 @@
 /**
- * The engine has no codec, so the input of a scheduled run is never encrypted. Two kinds of input are safe to accept
- * unencrypted, because the sender did not choose them: an empty input, and an input that the handler's own code declares.
+ * Decodes the input of a scheduled run. The engine has no codec, so this input is never encrypted. Two kinds of input are
+ * safe to accept unencrypted, because the sender cannot control their content: an empty input, and an input that is declared
+ * in the handler's own schedule.
  */
 import { decodeValue, SCHEDULE_HEADER, scheduleJson, type InputCommand } from "@holdfast/protocol";
 
@@ -13,7 +14,7 @@ export function decodeScheduledInput(
   input: InputCommand,
   decode: () => unknown,
 ): unknown {
-  // The ingress drops this header from callers' requests.
+  // Callers cannot forge this header, because the ingress strips it from their requests.
   if (!input.headers.some(([name]) => name === SCHEDULE_HEADER)) return decode();
   if (input.value.length === 0) return undefined;
   try {

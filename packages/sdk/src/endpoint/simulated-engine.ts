@@ -18,8 +18,8 @@ import {
 } from "@holdfast/protocol";
 
 /**
- * The maximum number of completions in one look-ahead, and of timers among them. A look-ahead runs in production processes
- * and does not yield to their I/O.
+ * The maximum numbers of completions and fired timers in one look-ahead. The limits are needed because a look-ahead runs in
+ * a production process and does not yield to I/O.
  */
 const COMPLETIONS_MAX = 1_000;
 const TIMERS_MAX = 100;

@@ -12,8 +12,8 @@ import { referencesIn } from "./source-text.ts";
 /** These limits bound the duration of a replay check and the size of its verdict. */
 const STEPS_MAX = 50;
 /**
- * A read copies every variable in a function's enclosing scopes, and a bundle has thousands. Copying this many takes about
- * 40 ms.
+ * The maximum number of variables copied in one replay check, which takes about 40 ms. Each read copies every variable in a
+ * function's enclosing scopes, and a bundled app has thousands.
  */
 const COPIED_VARIABLES_MAX = 50_000;
 /** The fixed cost of a read, expressed as a number of variables. */
@@ -115,7 +115,8 @@ class Surroundings {
     for (const fn of functions) {
       const all = reader.scopesOf(fn);
       const scopes = all.filter(isNotGlobal);
-      // A bound function exposes no scopes. It is usually a method, whose own scope has a name.
+      // A bound function exposes no scopes. It is usually a method, whose own scope is named, so an unnamed closure scope
+      // can be treated as the module.
       if (all.length === 0 || scopes.at(-1)?.description === "Closure") this.#modules.add("Closure");
       const variables = scopes.reduce((sum, { object }) => sum + Object.keys(object).length, 0);
       this.variables = Math.max(this.variables, variables);
@@ -140,8 +141,8 @@ class Surroundings {
   }
 
   /**
-   * A scope is a copy and has no identity. The functions in it distinguish a wrapper around a step from the same wrapper
-   * around the handler.
+   * Returns true if the scope encloses the handler. Scopes are copies, so they are compared by their variable names and the
+   * functions they hold. The functions are needed because the same wrapper may enclose both a step and the handler.
    */
   #isShared(scope: Scope): boolean {
     const own = signatureOf(scope);

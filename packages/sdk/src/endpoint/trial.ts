@@ -1,7 +1,7 @@
 /**
  * Runs a replay check, which determines whether an invocation is compatible with this code. A real session replays the
- * journal as an attempt that is draining from the start, so it never calls a step function. Its messages go to a simulated
- * engine, so no call, send or state write takes effect.
+ * journal in draining mode, so it never calls a step function. The session's messages go to a simulated engine, so no call,
+ * send or state write takes effect.
  */
 import {
   GOES_ON,
@@ -137,7 +137,8 @@ class Replay implements EngineEnd {
     this.#trial = trial;
     this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
-    // The hashes pass through the server, which must learn nothing about encrypted values.
+    // Do not hash step values if the codec encrypts them. The hashes pass through the server, which must learn nothing about
+    // those values.
     const reader = codec.isRandomized === true ? () => undefined : systemScopeReader;
     this.#stepValues = start.lookAhead && new StepValueCollector(reader, program.handler, journal);
     // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
@@ -260,7 +261,7 @@ class Replay implements EngineEnd {
     }
   }
 
-  /** Called when the session gives up the attempt because a step is due to run. */
+  /** Called when the session abandons the attempt because a step would have to run. */
   closed(): void {
     this.#end(this.#conclusion(false));
   }
@@ -302,7 +303,8 @@ class Replay implements EngineEnd {
     // If the journal still matches after an early error, the error was already recorded: earlier code had started the same
     // undo steps.
     const failed = this.#failed?.isEarly === true ? undefined : this.#failed;
-    // The code that suspended the invocation had the same journal, and did not throw.
+    // The old code replayed the same journal and suspended without throwing, so the error is certainly caused by the new
+    // code.
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
     if (failed === undefined && this.#engine.lacksData) return LACKS_DATA;

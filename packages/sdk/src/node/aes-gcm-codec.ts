@@ -136,7 +136,7 @@ function open(key: Uint8Array, { keyId, sealed }: Envelope, where: string): Uint
   try {
     return Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES, end)), decipher.final()]);
   } catch {
-    // The crypto library gives no reason. The caller reports the location.
+    // Authentication failed. The crypto library gives no reason, so the caller builds the error from the value's location.
     return undefined;
   }
 }

@@ -352,7 +352,7 @@ function refuse(socket: Duplex, status: number, message: string): void {
       "X-Content-Type-Options: nosniff\r\n" +
       `Content-Length: ${new TextEncoder().encode(body).length}\r\n\r\n${body}`,
   );
-  // A socket that is not being read does not detect that the peer has closed it.
+  // Keep reading, because a paused socket does not detect that the peer has closed it.
   socket.resume();
   setTimeout(() => socket.destroy(), SOCKET_END_MS_MAX).unref();
 }

@@ -1,4 +1,4 @@
-/** Tracks the leader of each log that several servers share, based on the term that each engine sends when it connects. */
+/** Tracks the current leader of each cluster log, using the term that an engine sends when it connects. */
 
 const TERM = /^([\w-]{1,64}) (\d{1,15})$/;
 /** The maximum number of tracked logs. An endpoint normally serves one or a few. */

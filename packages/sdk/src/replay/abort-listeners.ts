@@ -29,7 +29,7 @@ type GuardedSignal = AbortSignal & {
 export function guardedController(host: ListenerHost): AbortController {
   const controller = new AbortController();
   const signal = controller.signal as GuardedSignal;
-  // Every step that reads its signal has a controller, so the methods are shared between them.
+  // Share the method implementations between controllers, because one is created for every step that reads its signal.
   Object.defineProperties(signal, METHODS);
   Object.defineProperty(signal, HOST, { value: host });
   return controller;
@@ -103,7 +103,10 @@ export function asListener(host: ListenerHost, callback: () => void): void {
   else contexts.runAbortListener(host, callback);
 }
 
-/** "reason" includes `throwIfAborted()`. `AbortSignal.any` only copies the reason, which counts as a check. */
+/**
+ * How code used an aborted signal. `throwIfAborted()` counts as "reason". `AbortSignal.any` only copies the reason, so it
+ * counts as "check".
+ */
 export type SignalUse = "check" | "reason" | "removal";
 
 /** Calls `onUse` whenever code reads the aborted signal or removes a listener from it. */

@@ -11,11 +11,11 @@ export interface AsyncContexts {
   runHandler<Result>(session: HandlerOwner, callback: () => Result): Result;
   /** Returns the session of the handler that the calling code belongs to. */
   handler(): HandlerOwner | undefined;
-  /** Runs a step function in the context of its attempt's steps. */
+  /** Runs a step function in an asynchronous context that stores the attempt's `steps` object. */
   runStep<Step, Result>(steps: object, callback: (step: Step) => Result, step: Step): Result;
   /** Returns the `steps` of the step that the calling code belongs to, even after an `await`. */
   step(): object | undefined;
-  /** Runs an abort listener in a context that identifies the attempt's steps. */
+  /** Runs an abort listener in an asynchronous context that stores the attempt's `steps` object. */
   runAbortListener(steps: object, callback: () => void): void;
   /** Returns the `steps` of the abort listener that the calling code belongs to, even after an `await`. */
   abortListener(): object | undefined;

@@ -22,7 +22,7 @@ interface Runtime {
   captureStackTrace?: (trace: Trace, entry: unknown) => void;
 }
 
-/** Enough for a call inside two helper functions and a callback. */
+/** The number of stack frames to use. This is enough for a call nested in two helper functions and a callback. */
 const FRAMES_MAX = 4;
 const CACHED_MAX = 2_000;
 const LABEL_LENGTH_MAX = 200;

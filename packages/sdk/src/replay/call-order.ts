@@ -1,7 +1,7 @@
 /** Detects that two calls to the same `ctx` method were swapped, by comparing their recorded and current labels. */
 import { NO_SOURCE, traceOf, type CallLabels, type Label, type Trace } from "./call-labels.ts";
 
-/** Calls to a method beyond this number are not labeled, which bounds the cost of a loop. */
+/** The maximum number of labeled calls per method. This bounds the cost of calls in a loop. */
 const LABELLED_MAX = 1_000;
 /** Bounds the cost of a replay, which compares each distinct pair of labels with all others. */
 const PAIRS_MAX = 100;
@@ -9,7 +9,7 @@ const SEPARATOR = "|";
 /** Represents a repeat of the previous label. */
 const REPEATED = "=";
 
-/** The names of one call, in the journal and in the current code. */
+/** The variable and field names in one call's label, as recorded in the journal and as found in the current code. */
 interface Pair {
   readonly before: readonly string[];
   readonly now: readonly string[];
@@ -48,7 +48,10 @@ export class CallOrder {
     return labels.map((label, index) => (label === labels[index - 1] ? REPEATED : label)).join(SEPARATOR);
   }
 
-  /** Call with the recorded result of `record`, after checking that the number of calls is equal. */
+  /**
+   * Compares the current labels with `recorded`, an earlier result of `record`. The caller must first check that the call
+   * counts are equal.
+   */
   compare(recorded: string): Reordering | undefined {
     const [entries, labels] = [recorded.split(SEPARATOR), this.#takeLabels()];
     const pairs = (this.#pairs ??= new Map<string, Pair>());

@@ -16,7 +16,8 @@ export function isCalledBy(caller: object): boolean {
   Reflect.set(traces, "prepareStackTrace", countFrames);
   Reflect.set(traces, "stackTraceLimit", 1);
   try {
-    // Some runtimes keep all frames for a function that is not running.
+    // Some runtimes keep all frames if the given function is not on the stack. Detect those runtimes by also testing
+    // `countFrames`, which is never on the stack here.
     return hasFrameBelow(caller) && !hasFrameBelow(countFrames);
   } finally {
     Reflect.set(traces, "prepareStackTrace", prepareStackTrace);

@@ -14,13 +14,15 @@ import type { Operation, OperationKind, OperationTable } from "./operations.ts";
 import { queueMicrotask, type Turns } from "./turns.ts";
 
 /**
+ * Whether the handler has received the cancellation.
+ *
  * - pending: The handler has not awaited a rejected operation. New operations are rejected.
- * - uncertain: The error went to a sleep that looks like the timeout of a settled race, or code has read the aborted
- *   signal. Steps and calls may be cleanup, so they run. The next wait is rejected, because the invocation might
- *   otherwise never complete.
- * - presumed: The error went to another operation that may have lost a race. The next operation is rejected only if it
- *   is `ctx.signal`. That wait has no command, so the first replay cannot hold the cancellation until the handler
- *   reaches it.
+ * - uncertain: The error was delivered to a sleep that may be the timeout of an already settled race, or code has
+ *   read the aborted signal. Steps and calls still run, because they may be cleanup. The next wait is rejected,
+ *   because the invocation might otherwise never complete.
+ * - presumed: The error was delivered to another operation that may have lost a race. The next operation is rejected
+ *   only if it is `ctx.signal`. A signal wait has no command, so the first replay cannot hold back the cancellation
+ *   until the handler reaches that wait.
  */
 type State = "pending" | "uncertain" | "presumed" | "received";
 
@@ -29,8 +31,8 @@ const WAITS: ReadonlySet<OperationKind> = new Set(["sleep", "signal", "awakeable
 const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "reschedule"]);
 
 /**
- * The loser of a race is indistinguishable from the remainder of a `Promise.all`, because both were awaited before the last
- * outcome was received.
+ * Returns the state after the awaited operations are rejected. An operation that was awaited before the handler's last
+ * outcome is ambiguous: it may have lost a race, or it may be part of a `Promise.all` that is still pending.
  */
 function stateAfterRejecting(awaited: readonly Operation[], receipts: number): State {
   if (awaited.length === 0) return "pending";
@@ -81,9 +83,9 @@ export class CancelReceipt {
   }
 
   /**
-   * Call when code outside a step uses the aborted `ctx.cancelSignal`. Reading its reason is equivalent to receiving the
-   * thrown error. A listener might only log the reason, so its read counts only after a listener has also been removed,
-   * which suggests that the listener's wait has ended.
+   * Call when code outside a step uses the aborted `ctx.cancelSignal`. Reading the signal's reason is equivalent to catching
+   * the error. An abort listener might only log the reason, however. A read in a listener therefore counts only once a
+   * listener has also been removed, which suggests that a wait has ended.
    */
   signalUsed(use: SignalUse, isInListener: boolean): void {
     if (use === "removal") this.#isListenerRemoved = true;
@@ -102,7 +104,7 @@ export class CancelReceipt {
     if (recorded !== undefined && recorded.cancelsBefore === undefined)
       return this.#rejectsAsOlderSdk(operation, isRecorded);
     this.isPendingForOlderSdk = false;
-    // A handler that starts an operation in that round is reacting to the cancellation.
+    // If the handler starts an operation in the round that delivered the cancellation, it is reacting to the cancellation.
     if (!this.#turns.isOver(this.#turn)) this.#state = "received";
     if (this.#state === "presumed" && kind !== "signal") this.#state = "received";
     if (this.#state === "received" || (this.#state === "uncertain" && !WAITS.has(kind))) return false;
@@ -114,7 +116,7 @@ export class CancelReceipt {
     return !isMessage;
   }
 
-  /** Reproduces the behavior of an older SDK, which recorded the next command. */
+  /** Reproduces the behavior of older SDKs. Used when the next command was recorded by one of them. */
   #rejectsAsOlderSdk(operation: Operation, isRecorded: boolean): boolean {
     const isCleanup = isRecorded && (this.#state === "received" || this.#state === "presumed");
     const isRejected = this.isPendingForOlderSdk && !isCleanup;
@@ -132,6 +134,9 @@ export class CancelReceipt {
     operation.exposed.onAwaited = this.#receive;
   }
 
-  /** Deferred, so that the other operations of the same `Promise.any` are rejected too. It runs before the handler's `catch`. */
+  /**
+   * Marks the cancellation as received. This is deferred by a microtask, so that the other operations in the same
+   * `Promise.any` are also rejected. It still runs before the handler's `catch` block.
+   */
   readonly #receive = (): void => queueMicrotask(() => (this.#state = "received"));
 }

@@ -5,11 +5,11 @@
  * A replay delivers notifications without waiting for promises that do not come from `ctx`, such as a library's timer. A
  * result that arrives early is kept until its command is issued. A cancellation that arrives early would interrupt a
  * different wait than it did originally. A cancellation is therefore held until the handler has reissued every command that
- * it originally issued before receiving it. The handler must also have started the recorded number of waits without a
- * command. That number is stored in the first command after the cancellation.
+ * it originally issued before receiving the cancellation. The handler must also have started the same number of waits that
+ * have no command, such as signal waits. That number is stored in the first command after the cancellation.
  *
- * A failure outside a step is not recorded, so a replay after a crash may fail elsewhere, or not at all. The recorded undo
- * steps and the recorded output therefore take precedence over what the code does at their position.
+ * A failure outside a step is not recorded, so a replay after a crash may fail elsewhere, or not at all. Recorded undo steps
+ * and a recorded output therefore take precedence over the commands that the code issues at those positions.
  */
 import {
   completionIdsOf,
@@ -48,7 +48,10 @@ interface Queued {
   readonly laterResults: Set<number>;
 }
 
-/** Derived completion ids for undo steps start here, above the ids of any journal. Undoing a transaction takes several steps. */
+/**
+ * The first completion id that is derived for undo steps. It is above any regular completion id. Each undo gets a range of
+ * ids, because undoing a transaction takes several steps.
+ */
 const UNDO_IDS_FROM = 1_000_000_000;
 const IDS_PER_UNDO = 10;
 
@@ -67,7 +70,10 @@ export class Cancellations {
   readonly #queued: Queued[] = [];
   /** The receipt of the last cancellation that interrupted the handler. */
   #receipt: CancelReceipt | undefined = undefined;
-  /** Identifies the synchronous part of abort listeners in a runtime without asynchronous contexts. */
+  /**
+   * True while abort listeners are running synchronously. Used to detect listeners in runtimes without asynchronous
+   * contexts.
+   */
   #isAborting = false;
   #highestSkippedId = 0;
   #newest: Queued | undefined = undefined;
@@ -129,15 +135,15 @@ export class Cancellations {
   hold(): boolean {
     const { commandsBefore = 0, waitsBefore = 0 } = this.#queued[0] ?? {};
     const { replayed } = this.#commands;
-    // A replay that has issued a later command after fewer waits will never start the remaining waits.
+    // Check the wait count only until the replay issues a later command. After that, it will never start the missing waits.
     const lacksWaits = replayed === commandsBefore && this.#operations.waitsWithoutCommand < waitsBefore;
     this.isHeld = !this.isEnding && (replayed < commandsBefore || lacksWaits);
     return this.isHeld;
   }
 
   /**
-   * Call when the replay is stuck. Returns true if this releases a held cancellation. When an older SDK delivered a
-   * cancellation early during a replay, it marked the next command as if it had been in flight.
+   * Call when the replay is stuck. Returns true if this releases a held cancellation. This handles journals from older SDKs,
+   * which could deliver a cancellation early during a replay and then mark the next command as if it had been in flight.
    */
   releases(): boolean {
     const next = this.#queued[0];
@@ -207,13 +213,14 @@ export class Cancellations {
    * cancels the calls that it knows about, but this call was still in flight.
    */
   lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
-    // An attempt that failed before it reached the call has recorded its undo steps without that command.
+    // Skip the cancel if an undo step is next in the journal. An earlier attempt then failed before it reached the call, and
+    // recorded its undo steps without a cancel command.
     return result.kind === "invocation-id" && call?.isCancelled === true && !this.isUndoNext
       ? result.id
       : undefined;
   }
 
-  // -- the end after a failure ------------------------------------------------------------------------------------------
+  // -- ending a cancelled invocation after a failure --------------------------------------------------------------------
 
   /**
    * Returns "final" if this failure outside a step ends the invocation. Otherwise only the attempt fails, with the returned
@@ -229,8 +236,9 @@ export class Cancellations {
     if (start.isTrial === true && unreached.length > 0) return undefined;
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
-    // The handler had started its own cleanup. Restoring the code lets the cleanup finish, whereas ending here would skip
-    // the rest of it. A recorded undo step or output shows that an earlier attempt has already ended the handler.
+    // If the handler had started its own cleanup, fail only the attempt. Restoring the old code then lets the cleanup
+    // finish, whereas ending the invocation would skip the rest of it. This does not apply if an undo step or an output is
+    // recorded, because an earlier attempt has then already ended the handler.
     const { replayed, recorded } = this.#commands;
     const isCleaningUp =
       replayed + unreached.length === recorded && recorded > (this.#newest?.commandsBefore ?? 0);
@@ -246,8 +254,8 @@ export class Cancellations {
   }
 
   /**
-   * Call after a final failure. Returns the outcome if the undo steps can start. They wait until the cancellation is
-   * delivered, so that they see the same step results whether or not a later replay fails at this point again.
+   * Call after a final failure. Returns the outcome if the undo steps can start now. Undo steps wait until the cancellation
+   * is delivered, so that they see the same step results whether or not a later replay fails at this point again.
    */
   beginEnding(error: ErrorMessage): CancelledError | undefined {
     const outcome = cancelledAfter(error);
@@ -271,8 +279,8 @@ export class Cancellations {
   }
 
   /**
-   * Skips the commands that a failed handler has not reached. Returns the recorded output of an attempt that was interrupted
-   * before it ended, if that output takes precedence over this attempt's outcome.
+   * Skips the commands that a failed handler has not reached. If an earlier attempt recorded an output before it was
+   * interrupted, and that output takes precedence over this attempt's outcome, returns it.
    */
   skipToRecordedOutput(): OutputCommand | undefined {
     this.#skipUnreached();
@@ -304,12 +312,14 @@ export class Cancellations {
   }
 
   /**
-   * A crash can lose the command of a step that has run, and the next attempt may stop at a different point. The next free
-   * id, and therefore the idempotency key, would then differ. After a cancellation, the id of an undo step is therefore
-   * derived from the step that it undoes.
+   * Returns the completion id that precedes the id of a new undo step.
    *
-   * The next free id is still used where a lost undo step may already have used it: if the handler threw a TerminalError
-   * before the delivery, or if an older SDK started the invocation.
+   * A crash can lose the command of an undo step that has already run, and the next attempt may stop at a different point.
+   * The next free id would then differ, and so would the idempotency key. After a cancellation, the id of an undo step is
+   * therefore derived from the step that it undoes.
+   *
+   * The next free id is still used in two cases, because a lost undo step may already have used it: the handler threw a
+   * TerminalError before the cancellation was delivered, or an older SDK started the invocation.
    */
   #idBeforeNewUndo(lastId: number, undoneId: number): number {
     const isDerived = this.#steps.hasBegunUndo
@@ -345,7 +355,7 @@ export class Cancellations {
   }
 }
 
-/** The maximum length, in characters, of the message and the stack that are stored as the cause of a cancellation. */
+/** The maximum length, in characters, of the message and the stack that are stored in a CancelledError's `cause`. */
 const CAUSE_LENGTH_MAX = 1_000;
 
 /**

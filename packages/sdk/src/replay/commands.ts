@@ -111,7 +111,8 @@ export class Commands {
     if (this.waitsBeforeCancel > 0)
       (command as { waitsBeforeCancel?: number }).waitsBeforeCancel = this.waitsBeforeCancel;
     if (this.#environment.callSites && entry !== undefined) addCallSite(command, this.#callSites, entry);
-    // Commands that the SDK issues itself, such as undo steps, can follow a failure that a replay does not reproduce.
+    // Do not record positions for commands that the SDK issues itself, such as undo steps. They can follow a failure that a
+    // replay does not reproduce.
     const positions = entry === undefined ? undefined : this.#positions.record();
     if (positions !== undefined) (command as { positions?: readonly Header[] }).positions = positions;
     const hash = inputHash(command);
@@ -125,7 +126,7 @@ export class Commands {
   match(recorded: Command, command: IssuedCommand, entry: Entry | undefined): ErrorMessage | undefined {
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
-    // A shifted value also explains different arguments, so it is reported first.
+    // Report a position shift first, because it would also explain different arguments.
     const isComparable = entry !== undefined && (difference === undefined || isSameStep(recorded, command));
     const shift = isComparable ? this.#positions.compare(recorded, command, this.beganOnOlderSdk) : undefined;
     if (difference !== undefined || shift !== undefined)
@@ -214,7 +215,7 @@ function withPayloadOf(recorded: Command, now: Command): Command {
   return now;
 }
 
-// -- the line of user code that issues a command -----------------------------------------------------------------------
+// -- call sites --------------------------------------------------------------------------------------------------------
 
 /**
  * Caches the call sites of one handler, by command kind and name. Reading a stack costs far more than recording a command,
@@ -281,7 +282,7 @@ function siteName(command: Command): string | undefined {
   return "key" in command ? command.key : undefined;
 }
 
-// -- the hash of a command's input -------------------------------------------------------------------------------------
+// -- input hashes ------------------------------------------------------------------------------------------------------
 
 /**
  * Returns a hash of the value that the user passed to a command, or `undefined` for a command without a value. The hash is

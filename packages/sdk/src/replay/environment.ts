@@ -22,8 +22,8 @@ export interface Environment {
   /** Whole milliseconds since an arbitrary point in this process. Used to measure all durations. */
   readonly elapsed: () => number;
   /**
-   * The time at which the endpoint was created, on the `elapsed` clock, and the state that `SchemaNotes.process` shares
-   * across its attempts.
+   * Per-endpoint state. `startedAt` is the endpoint's creation time on the `elapsed` clock. `firstFence` is set by
+   * `SchemaNotes.process` and shared by all attempts.
    */
   readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
@@ -36,8 +36,8 @@ export interface Environment {
   /** A handler that is waiting only for sleeps of at least this length suspends without a request from the engine. */
   readonly suspendSleepMs: number;
   /**
-   * How long the code may take to issue the remaining recorded commands after the journal has been replayed. It may be
-   * awaiting a promise of its own.
+   * How long the code may take to issue the remaining recorded commands after all notifications have been replayed. The
+   * delay is needed because the code may be awaiting a non-`ctx` promise.
    */
   readonly replayGraceMs: number;
   /** True if commands record the line of code that issued them. */

@@ -141,8 +141,8 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 }
 
 /**
- * The minimum time for which an execution is kept. Retention is limited, because the next attempt may run in another
- * process, and an aborted function may never finish.
+ * The minimum time for which an execution is kept after its attempt ends. It is not kept indefinitely, because the next
+ * attempt may run in another process, and an aborted function may never finish.
  */
 const KEPT_MS = 15 * 60_000;
 
@@ -170,12 +170,12 @@ export function groupOf(
  * Tracks the step executions whose attempt has ended, for all handlers in this process.
  *
  * A running function cannot be stopped from outside. Its signal can only ask it to stop. A step is therefore retried or
- * undone only after its earlier executions have finished. A step of an object also waits for the executions of earlier calls
- * for the same key. If an attempt ended because another step failed, the function keeps running, and the next attempt uses
- * its result.
+ * undone only after its earlier executions have finished. A step in an object handler also waits for the executions of
+ * earlier calls for the same key. If an attempt ends because one step failed, the other step functions keep running, and the
+ * next attempt uses their results.
  *
- * Executions are grouped by object key, or otherwise by invocation. A group's name starts with the deployment, because the
- * ids of workflows and of calls with an idempotency key are the same in every engine.
+ * Executions are grouped by object key, or otherwise by invocation. A group's name starts with the deployment id, because
+ * workflows and calls with an idempotency key have the same invocation ids in every engine.
  */
 export class LeftExecutions {
   /**
@@ -258,7 +258,10 @@ export class LeftExecutions {
     this.#left.delete(group);
   }
 
-  /** Runs when another execution is added. A timer would keep the process alive. */
+  /**
+   * Drops expired executions. This runs when an execution is added rather than on a timer, which would keep the process
+   * alive.
+   */
   #dropOverdue(now: number): void {
     for (const left of this.#left.values()) {
       const overdue = left.filter(({ overdueAt }) => overdueAt <= now);

@@ -189,7 +189,10 @@ export function markUnsure(failure: Failure): Failure {
   return { ...failure, metadata: [...(failure.metadata ?? []), [UNSURE, "true"]] };
 }
 
-/** Marks the failure of a step that had failed before. A restart then keeps its idempotency key, because a request may have arrived. */
+/**
+ * Marks the failure of a step that was retried. A restart then keeps the step's idempotency key, because an earlier request
+ * may have reached the external system.
+ */
 export function markRetried(failure: Failure): Failure {
   return { ...failure, metadata: [...(failure.metadata ?? []), ["holdfast.retried", "true"]] };
 }
@@ -270,7 +273,7 @@ export function messageTooLarge(cause: unknown): ErrorMessage {
   };
 }
 
-// -- the log: failures that will be retried are reported nowhere else --------------------------------------------------
+// -- logging (retried failures are reported nowhere else) --------------------------------------------------------------
 
 /** The maximum logged length of an error message, in characters. Some messages contain whole documents. */
 const SHOWN_MAX = 1_000;

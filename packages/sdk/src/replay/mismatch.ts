@@ -29,7 +29,7 @@ export interface Mismatch {
   readonly recorded: Command;
   /** The recorded commands that follow `recorded`. */
   readonly later: readonly Command[];
-  /** What the current code does at this position. */
+  /** The current code's behavior at this position: the command that it issues, or the operation that it waits for. */
   readonly now:
     | {
         readonly command: Command;

@@ -1,4 +1,4 @@
-/** Operations are the things that a handler can wait for. A `ctx` call creates an operation, and a notification settles it. */
+/** An operation is anything that a handler can wait for. A `ctx` call creates an operation, and a notification settles it. */
 import {
   CANCEL_SIGNAL,
   type AwaitingSet,
@@ -54,7 +54,10 @@ function ignore(): void {
   // A later `await` of the promise still throws the rejection.
 }
 
-/** Returns the result of every `ctx` call after the attempt has ended. The handler never resumes, and is garbage-collected. */
+/**
+ * Returns a promise that never settles. Every `ctx` call returns one after the attempt has ended, so the handler never
+ * resumes and is garbage-collected.
+ */
 export function neverSettles(): Promise<never> {
   return new DurablePromise<never>(ignore);
 }
@@ -81,7 +84,7 @@ export type OperationKind =
  */
 export type Reader<Value> = (result: NotificationResult) => Value | Promise<Value>;
 
-/** What an operation waits for, in the form used in a suspension message. */
+/** The notification that an operation waits for, in the form used in a suspension message. */
 export type Awaited =
   | { readonly kind: "completion"; readonly id: number }
   | { readonly kind: "signal"; readonly index: number }
@@ -298,7 +301,8 @@ export class OperationTable {
     if (this.#earlyCompletions.size === 0) return;
     const early = this.#earlyCompletions.get(id);
     if (early === undefined) return;
-    // A call registers its id before its command is compared. After a mismatch, an undo step may need this result.
+    // Keep the result if it is a callee id. A call starts waiting for that id before its command is compared with the
+    // journal, and after a mismatch an undo step may need this result.
     if (operation.kind !== "call id") this.#earlyCompletions.delete(id);
     this.complete(id, early);
   }
@@ -318,10 +322,10 @@ export class OperationTable {
 /**
  * Decides which wait receives a named signal.
  *
- * A wait that lost a `Promise.race` is indistinguishable from any other. A signal therefore goes to the waits of the newest
- * round, not to those of an earlier round. Waits in the same round receive signals in creation order. Signals that arrive
- * before their wait are delivered one at a time, like notifications. If several waits race for signals that have already
- * arrived, only the winner consumes one.
+ * A wait that lost a `Promise.race` is indistinguishable from one that is still needed. A signal therefore goes to the waits
+ * from the newest round. Waits in the same round receive signals in creation order. Signals that arrive before their wait
+ * are delivered one at a time, like notifications. If several waits race for signals that have already arrived, only the
+ * winner consumes one.
  *
  * A signal that an older engine recorded without `toNewest` goes immediately to the oldest wait, as it originally did.
  */

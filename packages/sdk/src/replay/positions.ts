@@ -25,7 +25,7 @@ import type { NamedSignals } from "./operations.ts";
 /** The methods of `ctx` whose result depends on the number of earlier calls. */
 type Method = "uuid" | "random" | "awakeable";
 
-/** A difference that an attempt accepts, but that prevents a check from reporting the code as compatible. */
+/** A difference that does not fail an attempt, but prevents a replay check from reporting the code as compatible. */
 export type Doubt =
   /** Values were generated before a command from an SDK that did not record positions, and no later command covers them. */
   | { readonly kind: "older-sdk" }
@@ -136,9 +136,9 @@ export class Positions {
   }
 
   /**
-   * Reports a signal that the code no longer consumes. A pending wait does not count, because it will consume the signal.
-   * Such a wait can lag behind the first execution if another branch of the handler awaits a promise that does not come from
-   * `ctx`.
+   * Reports a signal that the code no longer consumes. A signal with a pending wait is not reported, because that wait will
+   * consume it. The replay can lag behind the original run in this way if another branch of the handler awaits a non-`ctx`
+   * promise.
    */
   #signalLeft(name: string, before: number): Shift | undefined {
     const now = this.#signals.consumed(name);

@@ -2,9 +2,9 @@
  * Manages a journal's schema notes, which record the result of validating a value. A note must be recorded before anything
  * that depends on the value, so the session calls `flush` before it sends a message.
  *
- * A new note is not sent until the handler sends a message or becomes idle, so a handler that returns immediately records
- * none. It is also not sent until the replay has matched the journal, because a note from incompatible code would outlive
- * that code.
+ * A new note is not sent until the handler sends a message or becomes idle, so a handler that returns immediately records no
+ * notes. A note is also held back until the replay has matched the journal. Otherwise, a note from incompatible code would
+ * stay in the journal after that code is replaced.
  */
 import {
   JOURNAL_MISMATCH,
@@ -69,7 +69,10 @@ export function isNote(message: EngineMessage): message is NoteSignal {
 export class SchemaNotes {
   /** True if a schema has run in this attempt. */
   hasJudged = false;
-  /** A change that a schema made in this attempt and may not have made in earlier ones. It is used to explain a mismatch. */
+  /**
+   * Set if a schema's result in this attempt may differ from its result in earlier attempts. Used to explain a journal
+   * mismatch.
+   */
   suspicion: Misfit | undefined = undefined;
   /** Set if a schema has failed the attempt. */
   misfit: Misfit | undefined = undefined;
@@ -101,16 +104,16 @@ export class SchemaNotes {
   }
 
   /**
-   * Identifies this endpoint across restarts without using a random number. It is the fence of the endpoint's first attempt
-   * that used a schema.
+   * An id that distinguishes this endpoint process from earlier and later ones. To avoid random numbers, it is the fence of
+   * the endpoint's first attempt that used a schema.
    */
   get process(): number {
     return (this.#environment.process.firstFence ??= this.#start.fence ?? 0);
   }
 
   /**
-   * Runs a schema. Like a step, a schema may use the clock or random numbers, so it counts as a step when a test watches for
-   * such use.
+   * Runs a schema. A schema may use the clock or random numbers, as a step may. When a test watches for nondeterminism, the
+   * schema therefore runs in a step context.
    */
   validate(schema: StandardSchema, value: unknown): ReturnType<typeof validate> {
     const { isWatched, contexts } = this.#environment;
@@ -118,7 +121,10 @@ export class SchemaNotes {
     return contexts.runStep(this, () => validate(schema, value), undefined);
   }
 
-  /** Rejects with NoAnswer if the schema takes too long, or when `yieldsToCancel` reports that it is delaying a cancellation. */
+  /**
+   * Waits for an asynchronous schema. Rejects with `NoAnswer` if the schema takes too long, or if `yieldsToCancel` reports
+   * that a cancellation is waiting.
+   */
   inTime<Value>(answer: Promise<Value>, what: string, yieldsToCancel?: () => boolean): Promise<Value> {
     const { timers, elapsed, awaitedSchemas } = this.#environment;
     const end = elapsed() + ANSWER_MS_MAX;
@@ -143,8 +149,8 @@ export class SchemaNotes {
   }
 
   /**
-   * True while a note is not yet durable and its schema might return a different result after a crash. No step may act on
-   * that value.
+   * True while a note is not yet durable and its schema might return a different result after a crash. Steps must not start
+   * until then, because they could act on a value that later changes.
    */
   get holdsSteps(): boolean {
     return this.#holdsSteps;

@@ -237,16 +237,16 @@ export class Session implements SdkEnd {
   /** Delivered entries are cleared immediately, because a journal can contain a million of them. */
   readonly #queue: Array<Incoming | undefined> = [];
   #next = 0;
-  /** The number of known notifications that have not been delivered. */
+  /** The number of notifications from the stored journal that have not been delivered. */
   #known = 0;
-  /** The number of notifications that have been delivered, and the 1-based journal positions of the known ones. */
+  /** The number of delivered notifications. `#places` holds the 1-based journal position of each stored notification. */
   #delivered = 0;
   #places: number[] | undefined = undefined;
   #hasHandlerStarted = false;
   #isDeliveryScheduled = false;
   /** The round of `Turns` in which the handler last received something. */
   #turn = 0;
-  /** The number of promises passed to `inTurn` that are still waiting for their round, and the wait of the last one. */
+  /** The number of `inTurn` calls that are waiting for their round. `#lastHold` resolves when the latest may continue. */
   #holds = 0;
   #lastHold: Promise<unknown> | undefined = undefined;
 
@@ -366,8 +366,8 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Pauses deliveries until `work` has settled, and then lets the handler continue with its outcome in a separate round.
-   * This way, the duration of an asynchronous schema never decides a race.
+   * Pauses deliveries until `work` has settled, and then resumes the handler with the outcome in a separate round. This
+   * ensures that the duration of an asynchronous schema cannot change the winner of a race.
    */
   async inTurn<Value>(work: Promise<Value>): Promise<Value> {
     this.#holds += 1;
@@ -383,7 +383,7 @@ export class Session implements SdkEnd {
 
   /** Resumes after a schema has blocked deliveries, or its note has blocked steps. */
   #resume(): void {
-    // Release immediately. A suspension in between would wait for a step that no attempt is executing.
+    // Release the steps now. Otherwise the attempt could suspend and wait for a step that no attempt is executing.
     if (this.#steps.mayStart) this.#steps.release();
     this.#checkReplayWhenQuiet();
   }
@@ -400,7 +400,7 @@ export class Session implements SdkEnd {
   #hasAddedEntries = false;
   #stopGrace: (() => void) | undefined = undefined;
 
-  /** True while the handler is only repeating what earlier attempts did. */
+  /** True while the handler is replaying the work of earlier attempts. */
   get isReplaying(): boolean {
     return this.#commands.remaining > 0 || this.#known > 0;
   }
@@ -514,8 +514,8 @@ export class Session implements SdkEnd {
       keptKey: this.#steps.keyOf(name, completionId),
       commandIndex: this.#commands.nextIndex,
       failures: valueFor(this.start.stepFailures, completionId),
-      // If the engine acknowledges results within the attempt, attempts rarely start before the backoff is over, so the step
-      // runs immediately.
+      // Ignore the remaining backoff if the engine acknowledges results within the attempt. In that mode, an attempt rarely
+      // starts before the backoff is over.
       delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays ?? [], completionId),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
@@ -560,9 +560,9 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Runs after every known notification has been delivered. If the code has also issued all recorded commands, steps without
-   * a result start now. Otherwise the code may still be awaiting a promise of its own, so it gets `replayGraceMs` before
-   * this counts as a mismatch.
+   * Runs after every notification from the stored journal has been delivered. If the code has also issued all recorded
+   * commands, steps without a result start now. Otherwise the code may still be awaiting a non-`ctx` promise, so the session
+   * waits for `replayGraceMs` before it reports a mismatch.
    */
   #checkReplay(): void {
     if (this.#isOver || this.#holds > 0) return;
@@ -692,7 +692,7 @@ export class Session implements SdkEnd {
     }
   }
 
-  /** The handler has no waits left, so a cancellation takes effect here if the result cannot be recorded. */
+  /** Records the result. If that fails and a cancellation has arrived, ends the invocation as cancelled. */
   async #succeedOrCancel(value: unknown): Promise<void> {
     try {
       // An undo that has started continues, even if the result is now valid.
@@ -738,7 +738,8 @@ export class Session implements SdkEnd {
   #output(result: Result): void {
     const { beforeOutput } = this;
     const recorded = this.#cancellations?.skipToRecordedOutput();
-    // If a step is recorded here, the output is a mismatch and the undo steps follow. They need the rows that `beforeOutput` deletes.
+    // If the next recorded command is a step, the output is a mismatch and the undo steps will run. Skip `beforeOutput` in
+    // that case, because it deletes rows that the undo steps need.
     if (beforeOutput === undefined || (this.#isCancelled && this.peekRecorded()?.type === MessageType.Run)) {
       if (this.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) this.#complete();
     } else {
@@ -817,7 +818,7 @@ export class Session implements SdkEnd {
     else if (decision.kind === "end") this.#endForStep(decision);
     else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
     else if (awaited.length === 0) {
-      // The handler is awaiting a promise of its own. This hook is the only way to learn when it awaits an operation again.
+      // The handler is awaiting a non-`ctx` promise. This hook is the only way to detect when it awaits an operation again.
       for (const { promise } of this.#operations.unsettled()) promise.onAwaited = () => this.#reconsiderEnd();
     }
   }
@@ -838,9 +839,9 @@ export class Session implements SdkEnd {
   }
 
   /**
-   * Ends an attempt without a failure, so that the next attempt starts immediately. Every engine version does that after a
-   * suspension on a completion id that is not pending. Engines reject such a suspension if the attempt added nothing to the
-   * journal, so in that case the session is closed instead.
+   * Ends an attempt without a failure, so that the next attempt starts immediately. This suspends on a completion id that is
+   * not pending, which makes every engine version start a new attempt. Engines reject such a suspension if the attempt added
+   * nothing to the journal, so in that case the session is closed instead.
    */
   #handOver(awaited: readonly Operation[]): void {
     if (this.#hasAddedEntries) {
@@ -859,7 +860,7 @@ export class Session implements SdkEnd {
 
   // -- 7. failure and closing -----------------------------------------------------------------------------------------
 
-  /** The error that the handler threw, held while the steps that it left behind are still running. */
+  /** The error that the handler threw. It is held until the steps that are still running have finished. */
   #failure: ErrorMessage | undefined = undefined;
   /** Created when the handler first reads its signal, because most handlers never do. */
   #abortController: AbortController | undefined = undefined;

@@ -64,7 +64,7 @@ export class Steps {
   cancelReason: TerminalError | undefined = undefined;
   /** Called when a later attempt cancels a function that this one started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
-  /** While the notes hold steps, the steps keep waiting even after the replay. `release` starts them. */
+  /** While `holdsSteps` is true on the notes, steps wait even after the replay is over. `release` starts them. */
   readonly #notes: SchemaNotes;
   /** Steps that have started and are neither settled nor dropped. */
   readonly #active = new Set<RunStep>();
@@ -97,7 +97,7 @@ export class Steps {
     logFailedListener(this, error);
   }
 
-  /** True once the attempt has ended or is only waiting for its output. */
+  /** True once the attempt has ended, or has nothing left to do but send its output. */
   get isClosed(): boolean {
     return this.#isClosed;
   }
@@ -124,7 +124,7 @@ export class Steps {
     const held = this.#held;
     this.#held = [];
     for (const step of held) {
-      if (this.#isClosed) return; // A step that was started here has ended the attempt.
+      if (this.#isClosed) return; // Starting an earlier step in this loop ended the attempt.
       if (!step.operation.isSettled && step.state === "held") this.#start(step);
     }
   }
@@ -222,7 +222,7 @@ export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopT
 /** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
 export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
-/** The default `stopTimeout` in milliseconds. It is longer with an undo, because a blocked undo needs an operator. */
+/** The default `stopTimeout` in milliseconds. It is longer with an undo, because a blocked undo pauses the invocation. */
 const STOP_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_BEFORE_UNDO_MS = 30_000;
 
@@ -339,7 +339,7 @@ export class RunStep {
     else this.#startAfter(blocking, undone);
   }
 
-  /** Returns the executions that must finish first: earlier ones of this step, and those of earlier calls for the key. */
+  /** Returns the earlier executions that must finish first, from this step or from earlier calls for the same key. */
   #blocking(): readonly Execution[] {
     const { environment, group, invocationId } = this.#steps;
     const now = environment.elapsed();
@@ -361,8 +361,9 @@ export class RunStep {
   }
 
   /**
-   * Executes the step once earlier executions, and those of the step to undo, have finished. A function that ignores its
-   * signal delays the next execution until its `blocksUntil`, and delays an undo until an operator resumes the invocation.
+   * Executes the step once the `blocking` executions and the executions of the step being undone have finished. A function
+   * that ignores its signal delays the next execution until its `blocksUntil`. It delays an undo until an operator resumes
+   * the invocation.
    */
   #startAfter(blocking: readonly Execution[], undone: readonly Execution[]): void {
     this.state = "waiting";
@@ -522,7 +523,7 @@ export class RunStep {
     this.#steps.changed(this);
   }
 
-  /** Defers the end of the attempt, because other steps may be about to finish and the handler may not need this one. */
+  /** Fails the step. The attempt ends later, because other steps may soon finish and the handler may not need this one. */
   #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
     this.state = "failed";
     const since = this.#steps.environment.elapsed();

@@ -13,8 +13,8 @@ import { AttemptOver, errorOf } from "./failure.ts";
 import type { Reader } from "./operations.ts";
 
 /**
- * The kinds of values that other parties send. If such a value cannot be decoded now, it never can be, and it is not resent.
- * State, in contrast, can be corrected.
+ * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
+ * resent. State, in contrast, can be corrected.
  */
 const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "awakeable",

@@ -23,7 +23,10 @@ interface Waiting {
 }
 
 export type EndDecision =
-  /** `lookAgainMs` is the delay after which the decision can change without any event. */
+  /**
+   * The attempt continues. If `lookAgainMs` is set, the decision must be reevaluated after that delay even if no event
+   * occurs.
+   */
   | { readonly kind: "stay"; readonly lookAgainMs?: number }
   | { readonly kind: "suspend" }
   /** A step was deferred, so the next attempt is due immediately. */
@@ -51,8 +54,8 @@ export function decideEnd(waiting: Waiting): EndDecision {
   if (active.some(({ state }) => state === "put off")) return { kind: "hand over" };
   if (awaited.length === 0 || isBusy) return STAY;
   if (waiting.isRequested) return whenRequested(waiting);
-  // If the last delivery started no new wait, the handler may be busy with work of its own, and all awaited operations may
-  // have lost a race. In that case the attempt continues.
+  // If the last delivery started no new wait, the handler may be doing non-`ctx` work, and all awaited operations may have
+  // lost a race. In that case the attempt continues.
   return awaited.some(({ round }) => round === waiting.round) ? whenWorthwhile(waiting) : STAY;
 }
 
@@ -63,7 +66,10 @@ const STAY: EndDecision = { kind: "stay" };
  * during that time are recorded.
  */
 const FAILURE_DELAY_MS = 1_000;
-/** Like `FAILURE_DELAY_MS`, but before a pause. It is longer, because an operator has to act anyway. */
+/**
+ * Like `FAILURE_DELAY_MS`, but for a failure that pauses the invocation. It is longer, because the invocation has to wait
+ * for an operator anyway.
+ */
 const PAUSE_DELAY_MS = 60_000;
 
 type FailedStep = RunStep & { readonly failure: NonNullable<RunStep["failure"]> };
@@ -127,7 +133,7 @@ function whenWorthwhile({ awaited, active, environment }: Waiting): EndDecision 
   };
 }
 
-/** Handles a suspension request from the engine. At this point, the only possible activity is a step's backoff. */
+/** Handles a suspension request from the engine. At this point no step is running, although some may be backing off. */
 function whenRequested({ awaited, active, environment, isDraining }: Waiting): EndDecision {
   const first = earliest(active.filter(({ state }) => state === "backing off"));
   // A result was sent, but its acknowledgement cannot arrive in this attempt. The handler receives the result in the next

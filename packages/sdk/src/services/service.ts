@@ -71,8 +71,8 @@ export interface ObjectOptions<Schemas extends SchemaRecord> extends ExecutionOp
 }
 
 /**
- * Defines a virtual object, which has handlers and separate state for each key. One handler runs at a time per key, in call
- * order. Handlers defined with `shared` run concurrently with it and can only read state.
+ * Defines a virtual object, which has handlers and separate state for each key. One exclusive handler runs at a time per
+ * key, in call order. Handlers defined with `shared` run concurrently and can only read state.
  *
  * @param name The name in the address: `POST /{name}/{key}/{handler}`.
  * @param handlers The handlers by name. Each is an async function or the result of `handler` or `shared`.

@@ -166,7 +166,7 @@ export class FakeEngine {
     const { service, handler, key, partialState, deployments } = this.#options;
     return startOf({
       knownEntries,
-      // Like the real engine: all of the state, or none.
+      // Send either all of the state or none of it, as the real engine does.
       state: partialState === true ? [] : [...this.#state()],
       partialState: partialState ?? false,
       key: key ?? "",

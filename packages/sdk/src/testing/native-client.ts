@@ -42,7 +42,10 @@ export class NativeClient {
     socket.on("error", () => {}); // A "close" event follows.
   }
 
-  /** `engine` is the engine's instance id. Sending it requests the instance id of the process. By default, it is not sent. */
+  /**
+   * Connects to an endpoint. If `engine` is given, it is sent as the engine's instance id, and the endpoint responds with
+   * its own instance id.
+   */
   static async dial(url: string, engine?: string, term?: string): Promise<NativeClient> {
     const asking = {
       ...(engine === undefined ? {} : { [INSTANCE_HEADER]: engine }),

@@ -60,12 +60,14 @@ export async function callFunction(plan: TransactionPlan, open: OpenTransaction)
     const cause = await gate.abandon();
     // In MySQL a rollback does not restore the settings.
     if (db.dialect === "mysql") await restoreSettings(db, tx, settings).catch(() => db.discard?.(tx));
-    // Any other error is likely to be a consequence, such as "current transaction is aborted".
+    // Unless the function threw deliberately, prefer the cause that the gate recorded. The function's error is probably only
+    // a consequence, such as "current transaction is aborted".
     const isDeliberate =
       terminalErrorOf(error) !== undefined || isPauseError(error) || isRetryableError(error);
     throw isDeliberate && !isPauseError(cause) ? error : (cause ?? error);
   } finally {
-    // The function had no chance to release session state that outlives the commit, such as a role or LOCK TABLES locks.
+    // Discard the connection, because the function had no chance to release session state that outlives the commit, such as
+    // a role or LOCK TABLES locks.
     if (gate.hasEndedEarly) db.discard?.(tx);
     step.signal.removeEventListener("abort", abort);
   }

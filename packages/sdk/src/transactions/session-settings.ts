@@ -42,8 +42,8 @@ const NONE: Settings = { role: null, path: null };
 const known = new WeakMap<Adapter, Defaults>();
 
 /**
- * Returns the settings of one of the pool's sessions, which are read once. Call this outside a transaction, because it may
- * need its own connection.
+ * Returns the pool's default session settings, which are read once and cached. Call this outside a transaction, because it
+ * may need its own connection.
  */
 export async function defaultsOf(db: Adapter): Promise<Defaults> {
   return known.get(db) ?? (await readDefaults(db));
@@ -69,8 +69,8 @@ export async function readSettings(db: Adapter, tx: unknown, isFirst = false): P
 }
 
 /**
- * Reverts the settings to `before`. Returns a statement to send before COMMIT, if one is needed, because PostgreSQL's
- * deferred triggers must run with the settings that the function left.
+ * Reverts the settings to `before`. For PostgreSQL, returns a statement that must be sent just before COMMIT. It reapplies
+ * the function's settings locally, so that deferred triggers run with them.
  */
 export async function restoreSettings(
   db: Driver,
@@ -81,7 +81,7 @@ export async function restoreSettings(
   if (db.dialect === "mysql") {
     if (current.role !== before.role) await db.query(`SET ROLE ${mysqlRoles(before.role)}`, tx);
     if (current.path === before.path) return undefined;
-    // MySQL cannot return to a session without a database.
+    // MySQL cannot deselect the current database, so the connection must be discarded.
     if (before.path === null) db.discard?.(tx);
     else await db.query(`USE ${quoteName(db, before.path)}`, tx);
     return undefined;

@@ -245,7 +245,10 @@ export class StatementGate {
     }
   }
 
-  /** A retry could apply a statement twice, so an operator has to decide. */
+  /**
+   * Creates the error that pauses the invocation when statements may have been autocommitted. A retry could apply them
+   * twice, so an operator has to decide.
+   */
   #mayHaveLeaked(cause: unknown): UsageError {
     return new UsageError(
       `the database rolled transaction ${this.#name} back (${messageOf(cause)}) while its library had several statements in flight, so ` +
@@ -255,8 +258,8 @@ export class StatementGate {
   }
 
   /**
-   * A failure prevents the commit unless the function could have handled it, meaning that it awaited the statement and had
-   * not returned yet.
+   * Tracks a statement until it settles. A failed statement prevents the commit unless the function could have handled the
+   * error, that is, unless it awaited the statement and had not returned yet.
    */
   #watched<Result>(statement: Promise<Result>): Promise<Result> {
     const promise = new DurablePromise<Result>((resolve) => resolve(statement));

@@ -63,7 +63,8 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
   if (state.kind === "committed") return resultOf(use, state.result);
-  // In an old attempt, this error never reaches the journal. The newest attempt records it and issues a new ticket.
+  // If this attempt has been superseded, the error never reaches the journal. If it is the newest attempt, it records the
+  // error and issues a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
   if (state.kind === "taken") throw committedInPart(name);
   // This runs before the commit, so that a result that cannot be stored rolls the work back.
@@ -77,9 +78,9 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
 }
 
 /**
- * An error does not prove that nothing was committed, because the response to COMMIT may be lost or another execution may
- * have won. The ticket is therefore closed before a failure becomes the step's outcome. Until that succeeds, the step has no
- * outcome.
+ * Returns the ticket's state after an error. An error does not prove that nothing was committed, because the response to
+ * COMMIT may have been lost or another execution may have committed first. The ticket is therefore closed before a failure
+ * becomes the step's outcome. Until that succeeds, the step has no outcome.
  */
 async function stateAfter(
   use: TicketUse,
@@ -108,7 +109,10 @@ export function resultOf(
   return session.environment.codec.decode(bytes, placeOf(ticket));
 }
 
-/** A codec binds the bytes to the ticket. No journal step has this location. */
+/**
+ * Returns a location that lets a codec bind the stored result to the ticket. It cannot collide with the location of a
+ * journal step.
+ */
 function placeOf(ticket: string): ValuePlace {
   return { kind: "step", journal: ticket, completionId: 0 };
 }

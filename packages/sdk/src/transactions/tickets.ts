@@ -63,7 +63,10 @@ export class Tickets {
     return tickets;
   }
 
-  /** Inserts an open ticket. Creates the table only if that fails, because the user may lack the privilege. */
+  /**
+   * Inserts an open ticket. Creates the table only if the insert fails, because the database user may lack the privilege to
+   * create tables.
+   */
   async issue(): Promise<string> {
     const ticket = await this.#insert().catch(async () => {
       await readDefaults(this.db);
@@ -95,7 +98,10 @@ export class Tickets {
     return schema === null ? TABLE : `${quoteName(this.db, schema)}.${TABLE}`;
   }
 
-  /** Reads first, because a DELETE with this condition would lock every row in MySQL. */
+  /**
+   * Deletes expired open tickets. Selects their ids first, because a DELETE with the same condition would lock every row in
+   * MySQL.
+   */
   async #sweep(): Promise<void> {
     const table = await this.#table();
     const old = `result IS NULL AND created_ms < ${Date.now() - OPEN_MS_MAX}`;
@@ -191,8 +197,8 @@ export class Tickets {
   }
 
   /**
-   * Given a list of ids, MySQL and MariaDB may scan a table this small. They would then wait for every open transaction and
-   * block new ones.
+   * Returns a DELETE statement for the tickets. For MySQL and MariaDB it forces the primary key, because they may scan a
+   * small table when given a list of ids. The scan would wait for every open transaction and block new ones.
    */
   #delete(table: string, tickets: readonly string[]): string {
     if (this.db.dialect !== "mysql" || tickets.length === 1)

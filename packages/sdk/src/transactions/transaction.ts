@@ -38,8 +38,8 @@ export interface TransactionOptions<Tx, Output> extends Limits {
 }
 
 /**
- * A step needs a new ticket after an operator restarts it, or after a crash while it is failing. Reaching this limit means
- * that rows are being lost.
+ * The maximum number of tickets per transaction. A step needs a new ticket only after an operator restarts it, or after a
+ * crash while it is failing. Reaching this limit therefore means that ticket rows are being lost.
  */
 const TICKETS_MAX = 100;
 /** How long a completing invocation waits for its rows to be deleted, in milliseconds. */
@@ -102,7 +102,7 @@ function optionsFrom(given: object | undefined): Options {
 
 type Plan = Omit<TicketUse, "ticket" | "attempts">;
 
-/** The state that an undo needs about a transaction's use of one ticket. */
+/** A ticket and, once recorded, the result that the transaction committed with it. The undo needs both. */
 type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
 
 /** Awaiting the returned promise counts as awaiting the step that is in flight. */
@@ -166,8 +166,9 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
 }
 
 /**
- * Deletes a row while the handler continues. The invocation completes only after the deletion, so if the process dies first, the
- * replay repeats it. `holdfast check` does not touch the database.
+ * Deletes a ticket row in the background while the handler continues. The invocation waits for the deletion before it
+ * completes, so if the process dies first, the replay repeats the deletion. Does nothing in a replay check, because
+ * `holdfast check` must not touch the database.
  */
 function cleanUp(session: Session, remove: () => Promise<void>): void {
   if (session.start.isTrial === true) return;

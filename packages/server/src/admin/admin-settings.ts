@@ -53,7 +53,10 @@ export type AdminSettings = {
   readonly incidents?: {
     report(): Promise<IncidentReport>;
     counts(): IncidentCounts;
-    /** An undefined `request` removes the acknowledgement. `documents` are stored in the same record, unless nothing changes. */
+    /**
+     * Acknowledges an incident, or removes the acknowledgement if `request` is undefined. `documents` are stored in the same
+     * record as the change. They are not stored if nothing changes.
+     */
     setAcknowledgement(
       id: string,
       request: (AcknowledgeRequest & { readonly by?: string }) | undefined,

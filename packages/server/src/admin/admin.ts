@@ -180,7 +180,7 @@ export function createAdmin(
     };
     const refuse = (error: unknown): void => {
       onRefused(error);
-      // A request can outlive a shutdown, and then finds the store closed.
+      // Do not report internal errors during shutdown, because a request that is still in flight may find the store closed.
       const report = settings.closing?.aborted === true ? () => {} : onDefect;
       if (form === "ours") sendError(res, error, "admin", report);
       else sendRefusal(res, error, report);

@@ -9,7 +9,10 @@ import { HoldfastError } from "@holdfast/protocol";
 import { noteReading } from "./audit/noted-reading.ts";
 import { readQuery, type AdminExchange } from "./exchange.ts";
 
-/** The read timeout. Until a backup has been read, no other backup can be made, and changed store pages take up extra space. */
+/**
+ * How long the client may go without reading. An unfinished backup blocks other backups, and makes changed store pages take
+ * up extra space.
+ */
 const READER_MS_MAX = 10 * 60_000;
 
 export async function getBackup(exchange: AdminExchange): Promise<undefined> {
@@ -37,7 +40,7 @@ export async function getBackup(exchange: AdminExchange): Promise<undefined> {
   }
 }
 
-/** Calls `onStalled` if the next piece is not requested in time. */
+/** Yields the pieces, and calls `onStalled` if the consumer does not request the next piece in time. */
 export async function* whileRead(
   pieces: AsyncIterable<Uint8Array>,
   onStalled: () => void,

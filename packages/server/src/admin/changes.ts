@@ -41,7 +41,7 @@ export function getChanges(exchange: AdminExchange): AdminAnswer | undefined {
   const timer = setInterval(() => {
     silentMs += LOOK_MS;
     const hasChanged = watch.look();
-    // A client that is not reading receives only the newest line later.
+    // Skip the line if the client is not reading. It receives only the latest line once it catches up.
     if (!res.writableNeedDrain && (hasChanged || silentMs >= CHANGES_ALIVE_MS)) send();
   }, LOOK_MS);
   const end = (): void => void res.end();
@@ -94,7 +94,10 @@ class Watch {
     return true;
   }
 
-  /** Reachability and disk status can change without a record. */
+  /**
+   * Returns a fingerprint of the engine's health. It is polled separately, because reachability and disk status can change
+   * without a log record.
+   */
   #healthNow(): string {
     const { status, reason, deploymentsUnreachable } = this.#engine.health();
     return `${status} ${reason} ${deploymentsUnreachable.join(" ")}`;

@@ -23,10 +23,10 @@ export type AdminScope = {
 };
 
 export type AdminExchange = AdminScope & {
-  /** Every change made through this engine is audited with the operator. See `auditedEngine`. */
+  /** An engine wrapper that writes an audit entry, naming the operator, for every change. See `auditedEngine`. */
   readonly engine: EngineAccess;
   readonly operator: Operator;
-  /** Call with an error for which the route sends the response itself. */
+  /** Reports a rejected request. A route must call this if it sends the error response itself. */
   readonly onRefused: (error: unknown) => void;
   readonly req: HttpRequest;
   readonly res: HttpResponse;
@@ -52,8 +52,8 @@ export function jsonOf(exchange: AdminExchange): unknown {
 }
 
 /**
- * Like `jsonOf`, but for a body that contains user values. They are used in parsed form, so an integer that parsing would
- * round is rejected.
+ * Like `jsonOf`, but for a body that contains user values. Rejects an integer that JSON parsing would round, because the
+ * parsed value is used rather than the original text.
  */
 export function exactJsonOf(exchange: AdminExchange): unknown {
   const value = jsonOf(exchange);

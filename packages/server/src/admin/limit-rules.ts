@@ -1,6 +1,6 @@
 /**
- * The `/limits/rules` routes, which manage concurrency limits, rate limits and pauses. This file also has the code that both
- * forms of the API share.
+ * The `/limits/rules` routes, which manage concurrency limits, rate limits and pauses. This file also contains the code that
+ * is shared with the Restate-compatible routes.
  */
 
 import { setImmediate } from "node:timers/promises";
@@ -145,7 +145,10 @@ export async function resumeLimitRule(exchange: AdminExchange): Promise<AdminAns
   return { body: (rule === undefined ? {} : { rule: ruleInfo(rule) }) satisfies ResumeResponse };
 }
 
-/** Accepts both fields if they agree, because a rule returned by the API has both. */
+/**
+ * Returns the rule's pattern from either `pattern` or `handler`. Both may be given if they agree, because a rule returned by
+ * the API contains both.
+ */
 function nameIn(given: {
   readonly pattern?: string | undefined;
   readonly handler?: string | undefined;
@@ -206,8 +209,8 @@ async function usesOf(tables: Tables): Promise<ReadonlyMap<string, Use>> {
 }
 
 function addUse(uses: Map<string, Use>, tables: Tables, bucket: string, row: Readonly<BucketRow>): void {
-  // Invocations queued after a claim are in their handler's queue, but are waiting for a rule of their scope. The claim
-  // itself is already counted in the scope.
+  // Invocations that are queued behind a claim are in their handler's queue, but are blocked by a rule of their scope, so
+  // count them for that rule. The claim itself is already counted in the scope's bucket.
   const parked = row.isParked ? scopeBucketFor(bucket) : undefined;
   const limits = ["concurrency", "rate"] as const;
   for (const rule of new Set(limits.map((limit) => ruleFor(tables.limitRules, parked ?? bucket, limit)))) {

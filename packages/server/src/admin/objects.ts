@@ -23,11 +23,11 @@ const SHOWN_DEFAULT = 100;
 const SHOWN_MAX = 1_000;
 /** The number of rows to read between pauses. */
 const STEP_ROWS = 20;
-/** No service name starts with a character before this one. The keys of limit queues do. */
+/** The lower bound for scanning object keys. Limit queue keys sort before this character, and service names do not. */
 const FIRST_NAME = "\u0002";
 const LAST_KEY = "\uffff\uffff";
 
-/** Omits the object's row, which contains all of its state. */
+/** A search result. It omits the object's row, which contains all of the object's state. */
 type Found = readonly [name: ObjectName, info: ObjectInfo];
 type IsWanted = (name: ObjectName) => boolean;
 

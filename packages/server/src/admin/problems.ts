@@ -10,7 +10,7 @@ import { sample, type Sample } from "../metrics/sample.ts";
 
 export type Problem = HealthInfo["problems"][number];
 
-/** The offset at which users start to notice that the engine's clock differs from theirs. */
+/** The minimum clock offset that is reported, in milliseconds. Users are unlikely to notice a smaller offset. */
 const CLOCK_AHEAD_MS_MIN = 60_000;
 const SERVICES_SHOWN = 5;
 const CERTIFICATE_ENDS_MS_MAX = 14 * 86_400_000;
@@ -38,8 +38,8 @@ export function problemsOf(
 }
 
 /**
- * Returns a key that identifies a problem. Most messages are excluded, because they contain changing numbers. The message of
- * "degraded" is included, because it is the reason.
+ * Returns a key that identifies a problem. Most messages are excluded from the key, because they contain changing numbers.
+ * The message of a "degraded" problem is included, because it identifies the cause.
  */
 export function identityOf({
   code,

@@ -33,7 +33,7 @@ export function listPromises(exchange: AdminExchange): AdminAnswer {
   const workflow = workflowOf(exchange);
   requireRun(findService(tables, workflow.service));
   const object = tables.objects.get(objectKeyOf(workflow));
-  // A misspelled key must be an error here. A single promise, in contrast, can be "pending" for any key.
+  // Reject an unknown key, which is probably misspelled. The single-promise route differs: it reports "pending" for any key.
   if (object === undefined) throw new HoldfastError("workflow-not-found", { ...workflow });
   const names = new Set([
     ...(declaredPromises(tables, workflow) ?? new Map<string, unknown>()).keys(),

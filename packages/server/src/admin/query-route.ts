@@ -68,7 +68,10 @@ async function freshStore(engine: EngineAccess, timeMs: number): Promise<void> {
   }
 }
 
-/** Matches Restate's server: JSON if the Accept header is exactly the JSON type, and otherwise Arrow. */
+/**
+ * Chooses the response format as Restate's server does: JSON if the Accept header is exactly the JSON type, and Arrow by
+ * default.
+ */
 function formatOf(accept: string | undefined): QueryFormat {
   if (accept === JSON_TYPE) return "json";
   return accept === TABLE_TYPE ? "table" : "arrow";

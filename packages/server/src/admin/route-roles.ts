@@ -1,6 +1,6 @@
 /**
- * The role that each route requires, in both Holdfast's and Restate's API, with any version prefix. A route that is not
- * listed here requires the admin role, and fails a test.
+ * Defines the role that each route requires, in both Holdfast's and Restate's API, with any version prefix. An unlisted
+ * route defaults to the admin role. A test verifies that every route is listed.
  */
 
 import { HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/protocol";
@@ -66,7 +66,7 @@ const OPERATOR = [
   "POST /limits/rules/pause",
   "POST /limits/rules/resume",
   "POST /limits/rules/bulk-delete",
-  // A check sends journals to an address.
+  // A check needs the operator role, because it sends journals to an address that the caller chooses.
   "POST /check",
   "POST /journals",
   "PUT /tags",
@@ -117,9 +117,9 @@ const OPERATOR = [
 const ADMIN = [
   // A backup contains every payload, and the key that signs requests to handlers.
   "GET /backup",
-  // This controls how long results are kept, and who may call a service.
+  // This route sets retention periods, and whether a service is public.
   "PATCH /services/{service}",
-  // `force` is in the body, which only the route can see.
+  // This route takes `force` in the body, which the role check cannot see, so it always needs the admin role.
   "POST /deployments/bulk-delete",
 ] as const;
 
@@ -129,12 +129,12 @@ const ROLES_OF: ReadonlyMap<string, Role> = new Map<string, Role>([
   ...ADMIN.map((operation) => [operation, "admin"] as const),
 ]);
 
-/** With `force`, invocations lose the deployment that they need. */
+/** This route needs the admin role when `force` is set, because in-flight invocations can then lose their deployment. */
 const NEEDS_ADMIN_BY_FORCE = "DELETE /deployments/{id}";
 
 /** `operation` has the format of `Router.operations`. Returns undefined if the route has no assigned role. */
 export function decidedRole(operation: string): Role | undefined {
-  // A query has the same body in every version.
+  // Ignore the version prefix, as in "POST /v3/query". The required role is the same in every version.
   return ROLES_OF.get(operation.replace(/ \/v\d+(?=\/)/, " "));
 }
 

@@ -67,7 +67,7 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
   };
   const show = seesPayloads(exchange.operator) ? shown : hidden;
   const pieces: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
-  // Iterate over a copy, because the state may change during a pause.
+  // Iterate over a copy, because the state may change while the loop yields to other work.
   for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
     pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), show(value));
     await exchange.engine.pause();

@@ -1,4 +1,4 @@
-/** The `/tags` routes, which show the sources of the tags on new invocations, and manage the tag paths that operators set. */
+/** The `/tags` routes, which show where the tags on new invocations come from, and manage operator-defined tag paths. */
 
 import type { Tables } from "@holdfast/engine";
 import {

@@ -1,9 +1,9 @@
 /**
  * The alert queue of one receiver, grouped into one thread per incident. It performs no I/O.
  *
- * Invariant: every incident that the receiver may know about has a thread until the receiver has responded to its
- * resolution. This covers the incidents that are marked as delivered, the incident of the first alert, and the incident of
- * the alert in flight.
+ * Invariant: if the receiver may know about an incident, the incident keeps its thread until the receiver has responded to
+ * the resolution alert. The receiver may know about incidents that are marked as delivered, the incident of the first queued
+ * alert, and the incident of the alert in flight.
  */
 
 import type { Alert } from "./alert.ts";
@@ -92,7 +92,8 @@ export class AlertQueue {
 
   append(alert: Alert): void {
     const thread = this.#threads.get(alert.incident) ?? this.#newThread(alert, false);
-    // Repeated acknowledgements must not grow a thread without bound. Its first alert stays, because the receiver may have it.
+    // Replace earlier alerts for the same event, so that repeated acknowledgements do not grow a thread without bound. Keep
+    // the first alert and the alert in flight, because the receiver may already have them.
     const kept = thread.pending.filter(
       (entry, index) => index === 0 || entry.alert === this.inFlight || entry.alert.event !== alert.event,
     );

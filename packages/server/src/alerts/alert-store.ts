@@ -61,7 +61,10 @@ export class AlertStore {
     this.#put(LEGACY_KEY, legacyDocument.write(state));
   }
 
-  /** Writes all changes in one record, together with `others`. If the engine rejects it, the next call includes them. Does not wait. */
+  /**
+   * Writes all pending changes and `others` in one record, without waiting for it. If the engine rejects the record, the
+   * next call retries the changes.
+   */
   flush(others: readonly DocumentChange[] = []): void {
     for (const { key, text } of others) this.#unwritten.set(key, text);
     const changes = Array.from(this.#unwritten, ([key, text]) => ({ key, text }));
@@ -75,9 +78,9 @@ export class AlertStore {
   }
 
   /**
-   * Resolves to true when an alert may be sent: it is in the log, and this server is still the leader. If the disk is full
-   * or the engine is overloaded, the alert may be sent before it is stored, because operators must be notified of that
-   * incident.
+   * Resolves to true when an alert may be sent, which means that it is in the log and this server is still the leader. If
+   * the disk is full or the engine is overloaded, the alert may be sent before it is stored, because operators must be
+   * notified of those problems too.
    */
   whenStored(signal: AbortSignal): Promise<boolean> {
     if (signal.aborted) return Promise.resolve(false);

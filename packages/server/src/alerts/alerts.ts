@@ -58,7 +58,7 @@ export class Alerts {
     const known = new Set(began.map(({ incident }) => incident));
     for (const { queue, testing } of this.#senders) {
       for (const alert of events) queue.offer(alert);
-      // An incident with `healedAt` has stopped, and is only waiting to be resolved.
+      // Do not announce an incident that has `healedAt`. Its problem has stopped, and it will be resolved shortly.
       for (const alerts of open)
         if (!queue.has(alerts[0].incident) && alerts[0].healedAt === undefined)
           for (const alert of alerts) queue.offer(alert);
@@ -129,7 +129,10 @@ export class Alerts {
     return this.#senders.find(({ receiver }) => receiver.name === DEFAULT_RECEIVER)?.queue;
   }
 
-  /** The queue of release 0.1.0 belongs to `incidents.webhook`. If that setting is gone, all receivers get it. */
+  /**
+   * Migrates the alert queue stored by release 0.1.0 to the `incidents.webhook` receiver, or to all receivers if that
+   * setting was removed.
+   */
   #takeOverLegacyQueue(): void {
     if (this.#legacy.queue.length === 0 || this.#senders.length === 0) return;
     const own = this.#defaultQueue();

@@ -122,6 +122,7 @@ function pagerDutyBodies(alert: Alert, { routingKey }: Receiver): readonly objec
     client_url: url,
     links: [{ href: url, text: LINK_LABEL }],
   };
-  // A trigger for an open alert only adds a log entry, and notifies no responder. After a resolve, the same key opens a new alert.
+  // Resolve first to notify responders again. A trigger for an open alert only adds a log entry, whereas a trigger after a
+  // resolve opens a new alert.
   return event === "worsened" || event === "unacknowledged" ? [action("resolve"), trigger] : [trigger];
 }

@@ -28,7 +28,7 @@ export type Attempt = {
   readonly status?: number;
   /** The response body, truncated and with secrets redacted. */
   readonly body?: string;
-  /** What happened and what to check, as two sentences. Absent if the alert was accepted. */
+  /** An error message that describes the failure and suggests what to check. Absent if the alert was accepted. */
   readonly error?: string;
   readonly retryAfterMs?: number | undefined;
   /** True if the failure may be specific to this alert, as when a firewall blocks its text or the receiver throws on its event. */
@@ -113,7 +113,7 @@ async function readBeginning({ body }: Response): Promise<string> {
 }
 
 function classify({ status, headers }: Response, text: string, receiver: Receiver): Attempt {
-  // The body of a redirect repeats the new location, which can contain another secret.
+  // Omit the body of a redirect. It repeats the new location, which can contain another secret.
   const isRedirect = status >= 300 && status < 400;
   const body = isRedirect ? "" : inOneLine(truncated(redact(text, receiver), SHOWN_BYTES_MAX));
   const effective = receiver.format === "teams" && status === 200 ? connectorStatus(text) : status;

@@ -126,12 +126,12 @@ function readReceiver(name: string, text: string, where: string, warn: (text: st
     );
   if (format !== "pagerduty" && routingKey !== undefined)
     throw invalid(
-      `${where} has the option key, but its format is ${format}`,
+      `${where} sets the "key" option, which does not apply to the format ${format}`,
       "Use https://events.pagerduty.com/v2/enqueue, or add format=pagerduty for a proxy.",
     );
   if (format !== "webhook" && signingKeys.length > 0)
     throw invalid(
-      `${where} has the option secret, but the format ${format} is not signed`,
+      `${where} sets the "secret" option, but the format ${format} is not signed`,
       "Remove the option, or add format=webhook.",
     );
   if (productOfHost(url) === "pagerduty" && format === "webhook" && options.one("format") === undefined)
@@ -166,7 +166,7 @@ function isEncoded({ username, password, hash }: URL): boolean {
   } catch {
     return false;
   }
-  // In "user:123#abc@host", the parser mistakes the user for the host.
+  // Detect an unencoded "#" in the password. In "user:123#abc@host", the parser mistakes the user for the host.
   return !hash.includes("@");
 }
 
@@ -179,7 +179,8 @@ function readOptions(words: readonly string[], where: string) {
   const all = (name: string): string[] =>
     words.filter((word) => word.startsWith(`${name}=`)).map((word) => word.slice(name.length + 1));
   const one = (name: string): string | undefined => {
-    if (all(name).length > 1) throw invalid(`${where} has the option ${name} twice`, "Remove one of them.");
+    if (all(name).length > 1)
+      throw invalid(`${where} sets the "${name}" option twice`, "Remove one of them.");
     return all(name)[0];
   };
   const choice = <Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined => {

@@ -2,7 +2,10 @@
 
 import type { Receiver } from "./receivers.ts";
 
-/** Shorter parts of a URL are only removed together with their context, because they occur in ordinary text. */
+/**
+ * URL parts shorter than this are not redacted on their own, because they also occur in ordinary text. They are redacted
+ * only as part of the whole path or parameter.
+ */
 const PART_LENGTH_MIN = 6;
 /** Fixed parts of the products' URLs that also occur in their error messages. */
 const PUBLIC_WORDS = /^(services|webhooks?|spaces|messages|workflows|triggers|manual|invoke|enqueue)$/i;

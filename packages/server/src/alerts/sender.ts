@@ -29,7 +29,10 @@ import type { Receiver } from "./receivers.ts";
 const RETRY_MS_MIN = 2 * SECOND;
 const RETRY_MS_MAX = MINUTE;
 const CLOSE_GRACE_MS = 2 * SECOND;
-/** The number of consecutive failures after which health reports the receiver and later alerts may overtake the first. */
+/**
+ * The number of consecutive failures after which the receiver is reported as a health problem, and later alerts may overtake
+ * the failing one.
+ */
 const FAILURES_REPORTED = 3;
 /** A lost alert stays in the health report for at least this long, even if the receiver accepts the next one. */
 const REJECTION_REPORTED_MS = HOUR;
@@ -54,7 +57,7 @@ export class Sender {
   #sending: Promise<void> | undefined;
   #cancelRetry: (() => void) | undefined;
   #failures = 0;
-  /** How often each alert has failed while overtaking. */
+  /** The number of times that each alert has failed when sent out of order. */
   readonly #overtakeFailures = new WeakMap<Alert, number>();
   /** The latest attempt to deliver the first alert in the queue. */
   #last: Attempt | undefined;

@@ -8,7 +8,7 @@ import { ALERT_FORMATS, INCIDENT_SEVERITIES, type AlertFormat } from "@holdfast/
 import { shape, StoredDocument } from "../base/stored-document.ts";
 import { ALERT_EVENTS, type Alert } from "./alert.ts";
 
-/** Followed by "FINGERPRINT/INCIDENT". */
+/** The key prefix of thread documents. The full key is "alerts/FINGERPRINT/INCIDENT". */
 export const THREAD_PREFIX = "alerts/";
 export const LEGACY_KEY = "webhook/incidents";
 
@@ -29,7 +29,10 @@ export type Thread = {
   readonly removedAt?: number | undefined;
 };
 
-/** Release 0.1.0 had one receiver, stored only its queue, and did not record which alerts it had delivered. */
+/**
+ * The state that is migrated from release 0.1.0. That release had one receiver, stored only its queue, and did not record
+ * which alerts it had delivered.
+ */
 export type LegacyState = {
   /** Alerts queued by release 0.1.0 that no receiver has taken over yet. */
   readonly queue: Alert[];

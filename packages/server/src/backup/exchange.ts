@@ -14,9 +14,9 @@ export type Sent = {
 };
 
 /**
- * Like `fetch`, but does not follow redirects, which would need a new signature. Node 24's `fetch` crashes the process with
- * a failed assertion if the server closes the connection after its response while the reader is lagging. That happens when a
- * large object is written to disk.
+ * Sends a request like `fetch`, but does not follow redirects, which would need a new signature. `fetch` itself is not used
+ * because of a Node 24 bug: it crashes the process with a failed assertion if the server closes the connection while the
+ * reader is still behind. That happens when a large object is being written to disk.
  */
 export function exchange(url: URL, { method, headers, body, signal }: Sent): Promise<Response> {
   const request = url.protocol === "https:" ? secureRequest : plainRequest;

@@ -15,8 +15,8 @@ export type S3Options = Pick<S3Settings, "firstRetryMs" | "attemptsMax" | "respo
   /** The environment that supplies the credentials, under the standard AWS variable names. Default: `process.env`. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
   /**
-   * A file in the format of `~/.aws/credentials` to use instead. It is read for every request, so another program can
-   * refresh the credentials.
+   * A credentials file to use instead of the environment, in the format of `~/.aws/credentials`. It is read for every
+   * request, so another program can refresh the credentials.
    */
   readonly credentialsFile?: string;
   /** Aborts the requests in flight. */

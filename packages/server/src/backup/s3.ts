@@ -16,8 +16,8 @@ const PART_BYTES_MIN = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 const ATTEMPTS = 5;
 /**
- * The attempt limit in the middle of an upload or download, which may already have taken hours. With backoff, the attempts
- * span about ten minutes.
+ * The attempt limit for a request in the middle of an upload or download. It is higher because the transfer may already have
+ * taken hours. With backoff, the attempts span about ten minutes.
  */
 const ATTEMPTS_UNDER_WAY = 26;
 const FIRST_RETRY_MS = 500;

@@ -90,8 +90,8 @@ export class ScheduledBackups {
       this.#making = undefined;
     }
     this.#state = { ...this.#state, lastAt: now };
-    // Prune only after a successful backup. Names dated in the future come from a wrong clock. They are removed first,
-    // because a restore picks the last name.
+    // Prune only after a successful backup. Backups dated in the future were made with a wrong clock. Remove them first,
+    // because a restore would otherwise pick one of them as the newest.
     const known = [...names.slice(past.length), ...past, name];
     for (const old of known.slice(0, -keep)) await place.remove(old);
     return Math.max(0, now + intervalMs - clock.now());

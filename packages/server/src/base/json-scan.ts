@@ -1,6 +1,6 @@
 /**
- * Validates JSON request bodies without parsing them. A body that is only stored does not need to become objects, and
- * `JSON.parse` takes several times as long to build them.
+ * Validates JSON request bodies without parsing them. A body that is only stored does not need to be converted to objects,
+ * which takes `JSON.parse` several times as long.
  */
 
 import { isUtf8 } from "node:buffer";

@@ -1,4 +1,7 @@
-/** Limits how much of an application's strings, which can be megabytes long, is shown to operators. Callers get them in full. */
+/**
+ * Truncates application-supplied strings, which can be megabytes long, for display to operators. Callers still receive the
+ * full strings.
+ */
 
 import { shortText } from "@holdfast/protocol";
 
@@ -9,7 +12,7 @@ import { shortText } from "@holdfast/protocol";
 export const LISTED_LENGTH_MAX = 4_096;
 /** The maximum length of a string in a detail view and in SQL results. It exceeds the stored length of an attempt's failure. */
 export const DETAILED_LENGTH_MAX = 20_000;
-/** A page of results ends with the item that takes it over this size. */
+/** The approximate maximum size of a page of results. The item that exceeds it is the last one on the page. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 export function listed(text: string): string {

@@ -14,7 +14,7 @@ import { HoldfastError } from "@holdfast/protocol";
 export type Shape<T> = ((value: unknown) => string | undefined) & { readonly type?: readonly [T] };
 
 export type DocumentFormat<T> = {
-  /** What the document holds, for error messages: "bulk job". */
+  /** A name for the document in error messages, such as "bulk job". */
   readonly name: string;
   /** The shape of the current version, without the `version` field. */
   readonly shape: Shape<T>;
@@ -103,7 +103,10 @@ function firstInvalid(
   return undefined;
 }
 
-/** Building blocks of shapes. The compiler rejects an `object` that omits a field of its type, so a renamed field is noticed. */
+/**
+ * The building blocks for shapes. The compiler rejects an `object` shape that omits a field of its type, which catches
+ * renamed fields.
+ */
 export const shape = {
   string: matching<string>((value) => typeof value === "string"),
   number: matching<number>((value) => typeof value === "number"),

@@ -30,7 +30,7 @@ export const JSON_KEYS_MAX = 250_000;
  * parsing, because five million brackets would block the thread for seconds. `text` need not be valid JSON.
  */
 export function excessOf(text: string, depthMax: number): "depth" | "keys" | undefined {
-  // Every level takes two characters, so a short text cannot be too deep.
+  // Each nesting level needs two characters, so a short string cannot exceed the depth limit.
   if (text.length <= 2 * depthMax) return undefined;
   let depth = 0;
   let keys = 0;

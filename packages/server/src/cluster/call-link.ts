@@ -21,8 +21,11 @@ export const MISDIRECTED = 421;
 const CONNECT_MS = 10_000;
 
 /**
- * "unreachable": the leader did not receive the request. "lost": it may have received it. "unsupported": the leader runs an
- * older version, which needs a separate connection for each request.
+ * The leader's response, or the reason why there is none:
+ *
+ * - "unreachable": The leader did not receive the request.
+ * - "lost": The leader may have received the request.
+ * - "unsupported": The leader runs an older version, which needs a separate connection for each request.
  */
 export type LinkOutcome =
   | (LinkedAnswer & { readonly body: Uint8Array })
@@ -57,7 +60,7 @@ export class CallLink {
   #stopDialing: (() => void) | undefined;
   #isUnsupported = false;
 
-  /** The link closes when `lead` is over. */
+  /** The link closes when `lead.over` aborts, which happens when the leader changes. */
   constructor(clock: Clock, client: PeerClient, lead: Lead) {
     this.#clock = clock;
     this.#client = client;

@@ -1,7 +1,7 @@
 /**
- * Determines whether a server is fit to lead. An unfit leader hands over to a fit server, and an unfit follower lets the
- * others go first when there is no leader. An unfit server still leads if no other server does, so a wrong verdict costs at
- * most one handover.
+ * Determines whether a server is fit to lead. An unfit leader hands over to a fit server. When there is no leader, an unfit
+ * follower delays its takeover so that a fit server can win. An unfit server still leads if no other server does, so a wrong
+ * verdict costs at most one handover.
  */
 
 import { shownBytes } from "@holdfast/protocol";
@@ -13,7 +13,7 @@ import type { Engine } from "../engine/engine.ts";
 const FREE_BYTES_MIN = 1024 * 1024;
 /** The interval between measurements of timer lag, in ms. */
 const TICK_MS = 100;
-/** Each millisecond in which the process runs offsets this many milliseconds of stall time. */
+/** The stall time, in milliseconds, to subtract for each millisecond of normal execution. */
 const RUNNING_WEIGHT = 2;
 /** A server is slow once its net stall time reaches this multiple of `takeOverMs`. */
 const TAKE_OVERS_LOST = 8;

@@ -55,7 +55,7 @@ type Request = {
   readonly body: Uint8Array;
   /** True once the client is no longer waiting for the response. */
   isOver: boolean;
-  /** Aborts the attempt in flight, which sets it. Called when the client stops waiting. */
+  /** Aborts the attempt in flight. Each attempt sets this function. It is called when the client stops waiting. */
   giveUp: () => void;
 };
 
@@ -104,17 +104,16 @@ async function forward(
   request: Request,
 ): Promise<void> {
   const { req, res } = request;
-  // An admin write is never retried, because it could have a different effect the second time. An admin read is retried
-  // once. If it blocked two leaders for long enough to cost them their leadership, it would do the same to every other
-  // server.
+  // An admin write is never retried, because it could have a different effect the second time. An admin read is retried only
+  // once. A read that stalls two leaders until they lose leadership would do the same to every other server.
   let repeats = source === "ingress" ? Infinity : req.method === "GET" ? 1 : 0;
   const origin = { requestId: randomBytes(10).toString("hex"), client: req.socket.remoteAddress };
   let until = clock.elapsed() + PATIENCE_MS;
   let after = 0;
   let isRepeated = false;
   /**
-   * True if a leader may have accepted the request. The caller must not get a rejection after that, because clients resend
-   * rejected requests.
+   * True if a leader may have accepted the request. From then on the caller must not get a rejection, because clients resend
+   * rejected requests, which could run the call twice.
    */
   let mayBeAccepted = false;
   const notReady = (reason: string): HoldfastError =>

@@ -18,7 +18,7 @@ const BEAT_MS = 500;
 const REST_MS = 3_000;
 /** The head start that an unfit server gives the others, in ms. */
 const UNFIT_MS = 1_500;
-/** If an unfit server stepped down and no other server took over, it steps down again after this time, in ms. */
+/** If an unfit leader stepped down and no other server took over, it waits this long before stepping down again, in ms. */
 const GIVE_WAY_MS = 60_000;
 /** The delay before a retry, in ms. */
 const RETRY_MS = 500;
@@ -200,7 +200,7 @@ export class Member {
           seenAt = clock.elapsed();
           this.#become("following");
           if (this.state.leader !== undefined) this.#gaveWayAt = Number.NEGATIVE_INFINITY;
-          // Keep reading while catching up. A smaller read is just what the leader wrote since the last poll.
+          // Keep reading without a pause while catching up. A small read means that this server has caught up.
           if (batches.length >= APPLIED_PER_TURN) continue;
           this.#started();
           await this.#pause(POLL_MS);
@@ -217,7 +217,7 @@ export class Member {
       } catch (error) {
         if (isLasting(error) || error instanceof LogTrimmedError) throw error;
         this.#note(error);
-        // The leader cannot write to an unreachable log either, so restart its timeout.
+        // If the log is unreachable, the leader probably cannot write heartbeats either, so reset the takeover timer.
         seenAt = clock.elapsed();
       }
       await this.#pause(POLL_MS);

@@ -40,15 +40,18 @@ export function replicaDirectory(
   if (existsSync(join(directory, "log"))) throw hasOwnLog(directory);
   return {
     name: directory,
-    // Skip the integrity check, because the other servers are waiting. Every row is verified when it is read, and damaged
-    // data is intact elsewhere.
+    // Skip the integrity check, because the other servers are waiting. Every row is verified when it is read, and the shared
+    // storage has an intact copy of any damaged data.
     open: () => SqliteStore.open({ dir: directory, checkedBytesMax: 0, onNotice }),
     replace: (checkpoint) => replaceStore(checkpoint, directory),
     remove: () => removeStore(directory),
   };
 }
 
-/** Opens a store from which the shared log continues. Throws if neither the local copy nor a shared checkpoint provides one. */
+/**
+ * Opens a store that is recent enough to continue with the shared log. Throws if neither the local copy nor a shared
+ * checkpoint qualifies.
+ */
 export async function openReplica<Store extends CheckpointStore>(
   options: ReplicaOptions<Store>,
 ): Promise<Store> {

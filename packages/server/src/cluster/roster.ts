@@ -15,15 +15,15 @@ const REPORT_MS = 2_000;
 /** The number of consecutive lost reports after which the connection to the leader counts as broken. */
 const LOST_MAX = 3;
 /**
- * The number of consecutive lost reports after which operators are notified. Until then, another server may be about to take
- * over.
+ * The number of consecutive lost reports after which operators are notified. With fewer, a normal takeover may be in
+ * progress.
  */
 const SILENT_COUNT = 5;
 /** The clock skew above which a problem is reported, in ms. It exceeds a report's transit time. */
 const CLOCKS_DIFFER_MS = 5_000;
 /**
- * The number of entries that a server reads in about a second. With a larger lag, callers would have to wait after a
- * handover.
+ * The maximum lag of a successor, in log entries. A server reads this many in about a second. With a larger lag, callers
+ * would have to wait after a handover.
  */
 const BEHIND_MAX = 10_000;
 const REPORT_HEADER = "x-holdfast-report";

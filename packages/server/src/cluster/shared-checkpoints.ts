@@ -10,8 +10,8 @@ import type { Clock } from "../base/clock.ts";
 
 const KEPT = 2;
 /**
- * The fraction of the log's capacity that is written between checkpoints. The log must cover two checkpoints, is trimmed
- * when the third starts, and keeps growing while the third is written.
+ * The fraction of the log's capacity that may be written between two checkpoints. It is small because the log must cover the
+ * two retained checkpoints, and keeps growing while a third is written.
  */
 const SPACE_SHARE = 1 / 8;
 const NAME = /^checkpoint-(\d{16})\.tar$/;
@@ -35,7 +35,10 @@ export type SharedCheckpointsOptions = {
   readonly clock: Clock;
   readonly files: SharedFiles;
   readonly limits?: DueLimits;
-  /** The capacity of the log. Once the log is full, the checkpoint that would free space can no longer be written. */
+  /**
+   * The capacity of the log. Checkpoints must be written before the log is full, because a full log also prevents the
+   * checkpoint that would free space.
+   */
   readonly logBytesMax?: number | undefined;
   readonly onWarning: (message: string) => void;
 };

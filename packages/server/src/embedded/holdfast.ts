@@ -115,12 +115,12 @@ export class Holdfast extends LocalClient {
       listedBy: "engine.unserved()",
       onDefect: (error) =>
         onWarning(`In-flight invocations could not be checked for compatibility: ${String(error)}`),
-      // If there is a console, its server already reports every problem.
+      // Warn here only if there is no console. The console's server already reports every problem.
       ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
     });
     opened.defer(() => versions.close());
     opened.use(warnOfStoredSchedules(engine, onWarning));
-    // If there is a console, its server already reports every problem.
+    // Warn here only if there is no console. The console's server already reports every problem.
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());
     await own?.serve(engine, { store: directory.store, processMeter, outbox, versions }, opened);

@@ -6,7 +6,10 @@ import { ScheduleOperations } from "../admin/schedules/schedule-operations.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { namedWarning } from "../schedules/schedule-review.ts";
 
-/** `create` and `update` also pass the schedule's warnings to `warn`, because programs rarely read their result. */
+/**
+ * Creates the schedule API. `create` and `update` also pass the schedule's warnings to `warn`, because callers rarely
+ * inspect the return value.
+ */
 export function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
   const operations = new ScheduleOperations(engine);
   const reported = (info: ScheduleInfo): ScheduleInfo => {

@@ -41,14 +41,17 @@ class ReplayError extends Error {
 }
 
 export class ReplayAlways {
-  /** Rejects with the first finding. */
+  /** Rejects with the first detected problem (a finding). */
   readonly #found = Promise.withResolvers<never>();
   #finding: ReplayError | undefined;
   #isTold = false;
   readonly #endpoints: HandlerEndpoint[] = [];
   /** Marks engine and log code, which runs in the async context of the calling handler. */
   readonly #inEngine = new AsyncLocalStorage<true>();
-  /** For each invocation: the number of commands recorded before this engine started, and the last read made by a dependency. */
+  /**
+   * Per-invocation state: the number of commands recorded before this engine started, and the last clock or random read made
+   * by a dependency.
+   */
   readonly #invocations = new Map<string, { commandsBefore: number; foreignRead?: string }>();
   #stopListening: () => void = () => {};
 
@@ -62,7 +65,7 @@ export class ReplayAlways {
     this.#stopListening();
   }
 
-  /** Wraps `act` so that its reads are ignored. */
+  /** Wraps `act` so that its reads of the clock and of randomness are ignored. */
   apart<Args extends unknown[]>(act: (...args: Args) => void): (...args: Args) => void {
     return (...args) => this.#inEngine.run(true, act, ...args);
   }
@@ -111,8 +114,8 @@ export class ReplayAlways {
         engine.closed(reason);
       }),
     });
-    // Other step functions keep running, and the next attempt picks up their results. That attempt starts immediately,
-    // because this result has already arrived.
+    // Ends the attempt. Other step functions keep running, and the next attempt picks up their results. That attempt starts
+    // immediately, because the awaited result has already arrived.
     const end = (completionId: number): void => {
       if (isOver) return;
       sdk.abort(HANDED_OVER);
@@ -161,7 +164,7 @@ export class ReplayAlways {
 
   #onError(start: StartMessage, { code, message, relatedCommandIndex = 0 }: ErrorMessage): void {
     const known = this.#invocations.get(start.invocationId);
-    // Commands recorded by an earlier engine may come from different code, which a test can do on purpose.
+    // Ignore mismatches in commands that an earlier engine recorded. A test may deliberately restart with different code.
     if (code !== JOURNAL_MISMATCH || known === undefined || relatedCommandIndex < known.commandsBefore)
       return;
     const cause =

@@ -52,7 +52,7 @@ export class StandstillWarning {
     this.#awaited.clear();
   }
 
-  /** Restarts the timer. The timer keeps the process alive, which could otherwise exit before the warning. */
+  /** Restarts the timer. The timer keeps the process alive, so that it does not exit before the warning is logged. */
   #arm(): void {
     clearTimeout(this.#timer);
     this.#progress = this.#engine.progress;

@@ -66,9 +66,9 @@ export type TestEngineOptions = {
  *
  * `services` must include every service that the handlers call. A call to a missing service is logged and retried.
  *
- * The engine's clock only moves when you call `advance`. Handlers see that clock in `ctx.date`. After a failed attempt,
- * advance by a third more than the `retry` option specifies. If a test awaits a result that requires the clock to advance,
- * the engine logs a warning.
+ * The engine's clock only moves when you call `advance`. Handlers see that clock in `ctx.date`. Retry delays include jitter,
+ * so after a failed attempt, advance by a third more than the `retry` option specifies. If a test awaits a result that
+ * requires the clock to advance, the engine logs a warning.
  *
  * @example
  * const engine = await createTestEngine({ services: [deploy, cleanup] });
@@ -99,7 +99,10 @@ export class TestEngine extends LocalClient {
   readonly #standstill: StandstillWarning;
   readonly #replays: ReplayAlways | undefined;
   readonly #awaitedSchemas: ReadonlySet<unknown>;
-  /** The value of `progress` when the engine stopped waiting for steps, on the assumption that they are waiting for the test. */
+  /**
+   * The value of `progress` when this engine last stopped waiting for running steps. Those steps are assumed to be waiting
+   * for the test.
+   */
   #gaveUpAt = -1;
   #hasCrashed = false;
 

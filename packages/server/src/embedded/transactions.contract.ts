@@ -54,7 +54,7 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), []);
     });
 
-    it("has no outcome while its commit response is lost and the database is down, regardless of its attempt limit", async (t) => {
+    it("records no outcome while the commit response is lost and the database is down, even after its last attempt", async (t) => {
       const { pool, book, ledger, cleaned, outcome } = await open(t);
       let refusals = 0;
       const db = intercepted(pool, (text, send) => {
@@ -75,7 +75,7 @@ export function transactionContract(kind) {
       await cleaned();
     });
 
-    it("a stale attempt changes nothing, during the new one or after the row is deleted, and the row is encrypted", async (t) => {
+    it("a stale attempt changes nothing during the new attempt or after cleanup, and the stored result is encrypted", async (t) => {
       const { pool, book, ledger, cleaned, tickets } = await open(t);
       let calls = 0;
       const work = (tx) => book(tx, 7).then(() => `card ${++calls}`);
@@ -137,7 +137,7 @@ export function transactionContract(kind) {
       assert.deepEqual(await ledger(), [-1, 1]);
       await cleaned();
 
-      // The cancel arrives between the commit and its record.
+      // The cancellation arrives after the commit, but before the result is recorded in the journal.
       const committed = Promise.withResolvers();
       const late = intercepted(pool, (text, send) => {
         if (text === "COMMIT") return behind(send(), () => (committed.resolve(), failOnce()));
@@ -202,7 +202,7 @@ export function transactionContract(kind) {
       );
     });
 
-    it("concurrent transactions replay, and each is undone with its own result", async (t) => {
+    it("concurrent transactions replay correctly, and each is undone with its own result", async (t) => {
       const { db, book, ledger, cleaned, start } = await open(t);
       const undo = (tx, cents) => book(tx, -cents);
       const { ended } = await start(
@@ -261,7 +261,7 @@ export function transactionContract(kind) {
         );
       }
       assert.deepEqual(await ledger(), []);
-      // These spellings are recognized only after the statement has been executed.
+      // These forms of COMMIT and ROLLBACK are detected only after the statement has been executed.
       const hides = (text) => (tx) =>
         book(tx, 1).then(() => run(dialect === "mysql" ? `/*! ${text} */` : `; ${text}`, tx));
       assert.match(

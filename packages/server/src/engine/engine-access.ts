@@ -24,8 +24,8 @@ export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "mani
 
 export interface EngineAccess {
   /**
-   * The current state, read-only. It may be ahead of the log, so wait for `whenDurable` before responding to a caller from
-   * it.
+   * The current state, read-only. It may include changes that are not durable yet, so wait for `whenDurable` before basing a
+   * response on it.
    */
   readonly tables: Tables;
   readonly meters: Pick<HandlerMeters, "rejected">;
@@ -63,7 +63,10 @@ export interface EngineAccess {
    * "shutting-down").
    */
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void;
-  /** For responses that only another server could invalidate. See `PartitionProcessor.whenLeading`. */
+  /**
+   * Calls `act` once this server is confirmed to be the leader. Use it for responses that only another leader could
+   * invalidate. See `PartitionProcessor.whenLeading`.
+   */
   whenLeading(act: () => void, refuse: (error: HoldfastError) => void): void;
   /**
    * Calls `listener` once, when the invocation has completed durably. Earlier completions are not replayed, so register

@@ -57,13 +57,13 @@ export type EngineOptions = {
   /** Receives a span for every invocation and attempt. Default: no tracing. */
   readonly spans?: SpanSink;
   /**
-   * Receives attempt failures. Log options receive, as log entries, only the failures that the handlers' processes do not
-   * log themselves. A listener receives all failures. Default: failures are not logged.
+   * Receives attempt failures. With `FailureLogOptions`, only failures that the handler processes do not log themselves are
+   * logged. A `FailureListener` receives all failures. Default: failures are not logged.
    */
   readonly failures?: FailureLogOptions | FailureListener;
   /**
-   * If this returns true for an invocation, the invocation waits when the code is incompatible with its journal. Default:
-   * its retry policy applies.
+   * Returns true if an invocation may have been started by different code. Such an invocation waits if the current code is
+   * incompatible with its journal. By default, its retry policy applies instead.
    */
   readonly hadOtherCode?: HadOtherCode | undefined;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */

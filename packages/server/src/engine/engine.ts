@@ -245,9 +245,9 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * A pause rejects the attempt's later messages, but aborts the attempt only once the pause is durable. A step that started
-   * in between would not be recorded, and a cancellation would not undo it. So prevent further steps from starting, and
-   * first record the steps that have started.
+   * Stops the attempt from starting more steps, and records the steps that have started. A pause rejects the attempt's later
+   * messages immediately, but aborts the attempt only once the pause is durable. A step that started in between would not be
+   * recorded, so a cancellation could not undo it.
    */
   #beforePause(id: string): void {
     if (this.#processor.refusal !== undefined) return;
@@ -294,7 +294,10 @@ export class Engine implements EngineAccess {
     return found.then((manifest) => this.#withValidSchedules(url, manifest));
   }
 
-  /** Separate from `checkManifest` because it needs the tables: code that is already registered keeps its schedules. */
+  /**
+   * Validates the manifest's declared schedules. This is separate from `checkManifest` because it needs the tables:
+   * schedules that are already registered are accepted.
+   */
   #withValidSchedules(url: string, manifest: EndpointManifest): EndpointManifest {
     const objection = declaredObjection(this.tables, manifest.services);
     if (objection !== undefined) throw incompatible(url, objection);
@@ -463,8 +466,8 @@ export class Engine implements EngineAccess {
       manifest: this.#withValidSchedules(url, checkManifest(url, endpoint.manifest)),
       metadata: {},
       headers: {},
-      // Force the registration, because the program has already changed. Calls to a handler that it no longer serves fail
-      // with the reason.
+      // Force the registration, because the program's code has already changed. Calls to a removed handler fail with an
+      // error that explains why.
       force: true,
       breaking: true,
       dryRun: false,

@@ -14,7 +14,7 @@ import {
 import { DETAILED_LENGTH_MAX, firstPairs, listed } from "../base/shown-length.ts";
 import { iso } from "../base/shown-time.ts";
 
-/** A longer cause is not decoded, because a list can contain many failures. */
+/** The maximum length of a stored cause that is decoded. Longer causes are skipped, because a list can contain many failures. */
 const STORED_CAUSE_LENGTH_MAX = 65_536;
 
 /** Describes the failure with which an invocation completed. Each string is truncated to `lengthMax`. */

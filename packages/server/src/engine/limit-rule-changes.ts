@@ -165,8 +165,8 @@ export function refuseIfPaused(
   if (rule === undefined || tables.invocations.get(id) !== undefined) return;
   const { service, handler } = target;
   const settings = tables.handlerSettings(tables.service(service)?.deployment, service, handler);
-  // The rejection would claim that nothing was started. That cannot be known for a handler whose invocations are not
-  // retained.
+  // Do not reject a repeated request if the handler's invocations are not retained. A rejection tells the caller that
+  // nothing was started, but an earlier leader may already have run the call.
   if (isRepeated && settings.journalRetentionMs === 0) return;
   const what = rule.pattern.startsWith(HANDLER_RULE)
     ? shownPattern(rule.pattern)

@@ -4,7 +4,7 @@ import { groupKeyOf, limitWaitOf, type Invocation, type LimitWait, type Tables }
 import { formatDuration, rateText, shownPattern } from "@holdfast/protocol";
 
 export type LimitWaitText = {
-  /** What the invocation is waiting for. */
+  /** A description of the condition that the invocation is waiting for. */
   readonly detail: string;
   readonly sentence: string;
   /** The time at which the rate limits allow it to start, unless other invocations overtake it. */

@@ -16,8 +16,9 @@ import { acceptedAt, OTHER, type HandlerMeters } from "../metrics/handler-meters
 import { sample, type Sample } from "../metrics/sample.ts";
 
 /**
- * The wait reasons that follow from an invocation's status, which is counted with every record. All other reasons except
- * "no-process" are merged into "event". Deployments have their own metrics.
+ * The wait reasons that can be derived from an invocation's status, whose counts are always up to date. All waits of
+ * suspended invocations are reported as "event". The "no-process" reason is omitted, because deployments have their own
+ * metrics.
  */
 const REASONS: ReadonlyArray<{ readonly reason: string; readonly status: InvocationStatus }> = [
   { reason: "scheduled", status: "scheduled" },
@@ -36,7 +37,10 @@ const RULES_MAX = 100;
  * checkpoint.
  */
 const OLDEST_SEEN = 20;
-/** The timeout for that search, in ms. List queries run on the same thread, and Prometheus times out after ten seconds. */
+/**
+ * The timeout for finding the oldest invocations, in ms. The search can be queued behind list queries, and Prometheus times
+ * out after ten seconds.
+ */
 const AGES_MS_MAX = 1_000;
 
 type Partition = { readonly tables: Tables; readonly store: CheckpointStore; readonly meters: HandlerMeters };
@@ -52,7 +56,7 @@ export async function measureWaiting(
   );
   const { promise: late, resolve: giveUp } = Promise.withResolvers<readonly Sample[]>();
   const stop = clock.after(AGES_MS_MAX, () => giveUp([]));
-  // An unreadable store is reported separately, and that is when the other metrics matter most.
+  // Omit the ages if the store cannot be read. That failure is reported separately, and must not hide the other metrics.
   const ages = await Promise.race([measureAges(partition, clock.now()).catch(() => []), late]);
   stop();
   return [sample("holdfast_waiting_invocations", attemptsWaiting, "attempt-limit"), ...counts, ...ages];
@@ -61,7 +65,7 @@ export async function measureWaiting(
 async function measureAges(partition: Partition, now: number): Promise<readonly Sample[]> {
   const samples: Sample[] = [];
   for (const { reason, status } of REASONS) {
-    // A scheduled invocation is not late.
+    // Skip scheduled invocations, because their wait is intentional.
     if (status === "scheduled") continue;
     const since = partition.meters.count(status) === 0 ? now : await oldestIn(partition, status, now);
     samples.push(sample("holdfast_oldest_waiting_seconds", Math.max(0, now - since) / 1_000, reason));

@@ -1,7 +1,7 @@
 /**
  * Shares the engine's thread between calls and long background work, such as lists, counts and bulk actions. Background work
- * calls `pause` between small steps, and all of it shares one time slice at a time. While records are being applied, the
- * thread is reserved for calls for some time after each slice.
+ * calls `pause` between small steps, and runs in time slices, one task at a time. While records are being applied, each
+ * slice is followed by a period that is reserved for calls.
  */
 
 import type { Clock } from "../base/clock.ts";

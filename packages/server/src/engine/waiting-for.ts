@@ -33,11 +33,11 @@ export type WaitContext = {
   readonly tables: Tables;
   readonly now: number;
   readonly unreachable: ReadonlySet<string>;
-  /** What the handlers of running attempts report they are waiting for, by invocation ID. Not every handler can report this. */
+  /** The waits that running handlers have reported, by invocation ID. Not every handler can report its waits. */
   readonly awaited: ReadonlyMap<string, AwaitingSet>;
 };
 
-/** One wait, with its part of the sentence. */
+/** One wait, and the phrase that describes it in the summary sentence. */
 type Wait = { readonly info: WaitInfo; readonly sentence: string };
 
 /** The maximum number of waits named in a sentence. The rest are only counted. */
@@ -56,7 +56,7 @@ export function waitingFor(context: WaitContext, row: Readonly<Invocation>): rea
 export function reasonFor(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
   const waits = waitsOf(context, row);
   const reason = reasonOf(row, context.awaited.get(row.id));
-  // Nothing else matters while no attempt can start.
+  // If the invocation is waiting for a deployment, no attempt can start, so report only that wait.
   const blocked = waits.filter(({ info }) => info.kind === "deployment");
   const shown = blocked.length > 0 ? blocked : waits;
   if (shown.length === 0 || reason === "") return undefined;

@@ -8,7 +8,7 @@ import type { JudgedRelease } from "./releases.ts";
 
 type Handler = { readonly service: string; readonly handler: string };
 
-/** "input" includes the handler's kind, and its visibility at the ingress. */
+/** The kind of breaking change. "input" also covers changes to the handler's kind and to its visibility at the ingress. */
 export type BreakingChange = "removed" | "input" | "output";
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Samples an engine's metrics into its history, and reads them back. It adds no cost to calls, because the meters count them
- * anyway.
+ * Samples an engine's metrics into its history, and reads them back. Sampling adds no cost to calls, because it reads
+ * counters that the meters already maintain.
  */
 
 import {
@@ -103,7 +103,7 @@ export class EngineHistory {
       this.#sample();
       if (this.#sampledAt >= intervalAt + FINE_MS) {
         this.#history.flush();
-        // An unreadable store is reported separately.
+        // Ignore the error, because an unreadable store is reported separately.
         this.#sampleLevels().catch(() => undefined);
       }
       this.#wait();

@@ -25,8 +25,8 @@ export type HandlerHealth = {
  */
 const CALLS_MIN = 3;
 /**
- * With at least this many opening successes, any number of later failures counts as an outage. With fewer, each success
- * covers ten failures.
+ * If a release starts with at least this many successes, any number of later failures is attributed to an outage rather than
+ * to the release. With fewer, each initial success excuses up to ten consecutive failures.
  */
 const OPENING_PROVEN = 20;
 const STREAK_PER_SUCCESS_MAX = 10;
@@ -46,8 +46,8 @@ export function totalOf({ succeeded, failed, stalled }: OutcomeCounts): number {
 }
 
 /**
- * Rates a handler. It is healthy if its counts are normal, either in total or as of its first successes. The second case
- * keeps a release healthy when a dependency fails after the release has proven itself. `usual` is the baseline of the last
+ * Rates a handler. It is healthy if either its total counts or its initial counts (`opening`) are normal. The initial counts
+ * keep a release healthy when a dependency fails after the release has proven itself. `usual` is the baseline of the last
  * healthy release.
  */
 export function judgeHandler(
@@ -65,8 +65,8 @@ export function judgeHandler(
   const views = hasOpened ? [opening, outcomes] : [outcomes];
   const normal = views.filter((counts) => abnormalKind(counts, usual) === undefined);
   if (succeeded > 0 && normal.length > 0) {
-    // Use the totals unless there is a failing streak. An outage must not become the baseline, but a short opening is a poor
-    // sample.
+    // Use the totals as the baseline, because the initial counts are a small sample. During a failing streak, use the
+    // initial counts instead, so that an outage does not become the baseline.
     const baseline = common.failingStreak === 0 ? normal.at(-1) : normal[0];
     return { ...common, verdict: "healthy", ...(baseline && { baseline }) };
   }

@@ -8,8 +8,8 @@ import { documentText } from "../engine/documents.ts";
 import { nameOfRelease } from "./releases.ts";
 
 /**
- * Release 0.1.0 sampled these times into a document, which is no longer written. They are more accurate than reconstructed
- * times.
+ * The key of a document in which Holdfast 0.1.0 stored sampled release times. It is no longer written, but is still read
+ * because its times are more accurate than reconstructed ones.
  */
 const SAMPLED_KEY = "history/releases";
 

@@ -183,7 +183,8 @@ function healthOf(
   if (handlers.some(({ verdict }) => verdict === "healthy"))
     return { health: "healthy", healthReason: evidence };
   const isWaiting = handlers.some(({ outcomes }) => outcomes.suspended > calls.failed + calls.stalled);
-  // There is no evidence that the release works. One or two terminal errors can still be business outcomes.
+  // There is no evidence that the release works. Rate it as failing after a stall or three terminal errors, because one or
+  // two can be normal business outcomes.
   const isFailing = !isWaiting && (calls.stalled > 0 || calls.failed > 2);
   return { health: isFailing ? "failing" : "unproven", healthReason: evidence };
 }

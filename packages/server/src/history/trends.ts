@@ -3,8 +3,8 @@
 import type { HistoryPoint, HistorySeries } from "@holdfast/protocol";
 
 /**
- * A release counts as a slowdown if the mean grows by at least this factor and this many ms, with at least this many values
- * on each side.
+ * A release counts as a slowdown if the mean duration grows by at least `SLOWER_FACTOR` and `SLOWER_MS`, with at least
+ * `VALUES_MIN` values both before and after the release.
  */
 const SLOWER_FACTOR = 1.5;
 const SLOWER_MS = 50;

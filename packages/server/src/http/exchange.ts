@@ -1,6 +1,6 @@
 /**
- * The request and response types that the rest of the server uses. They are either Node's or those of a plain connection, so
- * only the members that both have may be used.
+ * The request and response types that the rest of the server uses. The objects come from either Node's HTTP server or a
+ * `PlainConnection`, so only members that are common to both may be used.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";

@@ -1,7 +1,7 @@
 /**
- * A listener: Node's HTTP/1.1 server with the configured limits, which responds with a problem document to requests that its
- * parser rejects. Connections start as plain connections (plain-connection.ts), which only parse the common form of
- * requests. The first request in any other form hands the connection over to Node's server.
+ * An HTTP listener. It wraps Node's HTTP/1.1 server, applies the configured limits, and responds to unparsable requests with
+ * a problem document. Each connection starts as a plain connection (plain-connection.ts), which parses only the common form
+ * of requests. The first request in any other form hands the connection over to Node's server.
  */
 
 import { createServer, ServerResponse, type IncomingMessage, type Server } from "node:http";
@@ -95,7 +95,7 @@ export class HttpServer {
         this.#handle(req, res, req.socket, req.rawHeaders.length / 2);
       },
     );
-    // Node silently drops headers beyond its own limit. The configured limit is checked on every request.
+    // Disable Node's header limit, which silently drops excess headers. `#handle` enforces the configured limit.
     this.#server.maxHeadersCount = 0;
     // Respond to clients that have closed their sending side. Node supports this setting, but its types do not declare it.
     Reflect.set(this.#server, "httpAllowHalfOpen", true);

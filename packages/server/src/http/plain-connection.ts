@@ -1,9 +1,9 @@
 /**
- * A connection whose requests have all been plain so far. The first request that is not plain hands the connection over to
- * Node's server permanently, along with all unprocessed bytes.
+ * A connection that uses Holdfast's own parser for as long as all of its requests are plain (see plain-request.ts). The
+ * first other request hands the connection over to Node's server permanently, along with all unprocessed bytes.
  *
- * Requests are handled one at a time. Pipelined requests wait, and the connection stops reading while too many bytes are
- * buffered.
+ * Requests are handled one at a time. Pipelined requests wait in a buffer. The connection stops reading while that buffer is
+ * full.
  */
 
 import type { ByteSocket } from "../base/byte-socket.ts";
@@ -38,7 +38,10 @@ export type PlainConnectionOptions = {
 
 const AHEAD_BYTES_MAX = 64 * 1024;
 
-/** What the connection is waiting for: a request, the rest of a body, the server's response, or the client to read. */
+/**
+ * The event that the connection is waiting for: a request ("idle"), the rest of a body ("body"), the server's response
+ * ("answer"), or the client reading the response ("drain").
+ */
 type Phase = "idle" | "body" | "answer" | "drain" | "over";
 
 export class PlainConnection implements PlainResponseSink {

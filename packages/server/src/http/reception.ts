@@ -1,7 +1,8 @@
 /**
- * The first handler of a listener. It responds to the probes of orchestrators and load balancers, which carry no token and
- * no server name. It also holds requests that arrive while the server is still loading its data. A caller then sees a slow
- * response instead of a refused connection, and a liveness probe does not kill a server whose recovery takes minutes.
+ * The first handler of a listener. It responds to probes from orchestrators and load balancers, which send neither a token
+ * nor an allowed host name. It also holds requests that arrive while the server is still loading its data. A caller then
+ * sees a slow response instead of a refused connection, and a liveness probe does not kill a server whose recovery takes
+ * minutes.
  */
 
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";

@@ -1,6 +1,6 @@
 /**
- * The cap on the number of connections over the limit that get an error instead of waiting in the kernel's queue. Below the
- * cap, that number is a third of the limit.
+ * A listener that is at its connection limit accepts some extra connections just to send them an error, so that they do not
+ * wait in the kernel's queue. It accepts a third of its limit, up to this maximum.
  */
 export const REFUSED_MAX = 64;
 

@@ -1,4 +1,4 @@
-/** Writes all responses. The body of an error response is a problem document from the error catalog. */
+/** Helpers for writing HTTP responses. The body of an error response is a problem document from the error catalog. */
 
 import { ServerResponse } from "node:http";
 import { pipeline, Readable } from "node:stream";
@@ -14,7 +14,7 @@ import {
 
 import type { HttpResponse } from "./exchange.ts";
 
-/** Alternating names and values, which `writeHead` accepts without creating an object. */
+/** A flat list of alternating header names and values. `writeHead` accepts this form, which avoids allocating an object. */
 export type RawHeaders = string[];
 
 const JSON_TYPE = "application/json";
@@ -89,7 +89,7 @@ export function sendError(
 }
 
 export function sendProblem(res: HttpResponse, problem: ProblemJson, headers: RawHeaders = []): void {
-  // Handler failures do not count as rejections, and they have their own codes.
+  // A handler failure has its own error code and is not counted as a rejected request.
   if (problem.source !== "invocation") res.refusal = problem.error;
   if (problem.source !== "admin") headers.push(IngressHeader.errorSource, problem.source);
   if (LATER.has(problem.error)) {

@@ -21,8 +21,8 @@ const SECRET = ["authorization", "proxy-authorization", "cookie", "set-cookie"];
 const RESERVED_PREFIXES = ["x-restate-", "x-holdfast-"];
 const NONE: readonly string[] = [];
 /**
- * The maximum number of cached decisions, because clients can invent header names. Further decisions are computed every
- * time.
+ * The maximum number of cached decisions. The cache is bounded because clients can send arbitrary header names. Once it is
+ * full, decisions for new names are not cached.
  */
 const REMEMBERED_MAX = 1_000;
 

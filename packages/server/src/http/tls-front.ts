@@ -41,7 +41,7 @@ export class TlsFront {
     const { handshakeTimeoutMs, refusal } = this.#options;
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
-    socket.on("error", () => {}); // "close" follows.
+    socket.on("error", () => {}); // A "close" event always follows an error.
     // With TLS, a client that has closed its sending side does not expect a response.
     socket.allowHalfOpen = false;
     socket.setTimeout(handshakeTimeoutMs, () => socket.destroy());

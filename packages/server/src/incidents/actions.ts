@@ -61,8 +61,8 @@ export function bulkAction(kind: keyof typeof BULK, label: string, selection: Se
 export type Moves = { readonly actions: readonly IncidentAction[]; readonly advice: string };
 
 /**
- * Suggests moving the calls that no earlier move has rejected. If all of them were rejected, suggests a dry run that shows
- * why.
+ * Suggests moving the calls to the newest code, except those that an earlier move rejected. If every call was rejected,
+ * suggests a dry run that shows why.
  */
 export function movesOf<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
   calls: readonly Call[],

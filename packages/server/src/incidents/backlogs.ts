@@ -46,8 +46,8 @@ export async function findBacklogs(
     const backlog = findingOf(survey, oldest, calls, starvation);
     const hung = others.find((one) => one.kind === "slow-step" && one.service === service);
     const running = survey.count((group) => group.service === service && group.status === "running");
-    // If hung steps hold all slots, the backlog is part of their impact. The ledger merges findings that have the same
-    // identity.
+    // If hung steps hold all concurrency slots, report the backlog as part of the slow-step incident. The ledger merges
+    // findings that have the same identity.
     if (hung === undefined || running > hung.calls || oldest.status !== "ready") findings.push(backlog);
     else {
       const impact = `${counted(backlog.calls, "call is", "calls are")} waiting for a concurrency slot`;
@@ -58,7 +58,7 @@ export async function findBacklogs(
   return findings;
 }
 
-/** Returns true if the call's wait belongs to another incident, such as a pause or a lock holder that does not finish. */
+/** Returns true if another incident explains why the call is waiting, such as a pause or a stuck lock holder. */
 function hasOtherCause({ engine: { tables }, explained, now }: Survey, call: Waiting): boolean {
   if (call.pause !== undefined || explained.has(call.id)) return true;
   if (call.status === "ready") return false;

@@ -37,8 +37,8 @@ const CURSOR_DOCUMENT = new StoredDocument<Cursor>({
 
 export class FailedUndoWatch {
   /**
-   * The error, if the cursor cannot be read. The cursor is then left unchanged, and every start reports the retained
-   * invocations again.
+   * Holds the read error if the stored cursor is unreadable. The cursor is then left unchanged, so the retained invocations
+   * are reported again after every restart.
    */
   readonly unreadable: HoldfastError[] = [];
   readonly #engine: Engine;
@@ -129,7 +129,10 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
   };
 }
 
-/** Merges tag counts. Only the most frequent values are kept, so `distinct` is a lower bound once there are more. */
+/**
+ * Merges tag counts. Only the `TAG_VALUES_MAX` most frequent values are kept, so `distinct` is a lower bound for a tag with
+ * more values.
+ */
 function addTags(before: readonly HitTag[], added: readonly HitTag[]): HitTag[] {
   return Array.from(
     Map.groupBy([...before, ...added], ({ name }) => name),

@@ -54,8 +54,8 @@ const ROWS = 200;
 const KILLED_ADVICE =
   '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
 /**
- * The history counts a failure once its undo steps have finished, so all failures during an undo outage are counted at the
- * same time.
+ * The history counts a failure only after its undo steps have finished. Failures that were held up by a failing undo step
+ * are therefore all counted together when that step recovers.
  */
 const DELAYED_ADVICE =
   ". An undo step was failing, so some of these calls may have failed earlier, and the rate may be overstated";
@@ -80,7 +80,7 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
     const known = survey.known.get(failingIdentity(of))?.since;
     const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
     const older = endedOf(await usual.week(now), of).filter(({ at }) => at <= before);
-    // A handler that rejects most calls may be working as designed. One whose calls expire is not.
+    // A handler that rejects most calls may be working as designed, but expiring calls always indicate a problem.
     const shareWithoutPast = engine.meters.of(of).expired >= FAILED_MIN ? SHARE_MIN : SHARE_WITHOUT_PAST;
     const surge = surgeIn(endedOf(recent, of), older, shareWithoutPast, known) ?? surgeOnRelease(survey, of);
     if (surge !== undefined) surges.push([of, surge]);
@@ -99,7 +99,10 @@ export async function findFinalFailures(survey: Survey, usual: Usual): Promise<F
   });
 }
 
-/** Folds each handler that only propagates a callee's failure into the callee's finding, which takes on the worse severity. */
+/**
+ * Merges the finding of a handler that only propagates the failure of a callee into the finding of that callee. The merged
+ * finding gets the higher severity.
+ */
 function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
   const severities = new Map<Cause, IncidentSeverity>();
   for (const cause of causes.values()) {
@@ -124,7 +127,8 @@ function unresolved(survey: Survey, recent: readonly HistorySeries[], found: rea
     if (found.some((one) => one.identity === identity)) return [];
     const isServed = survey.engine.tables.service(service)?.handlers.has(handler) === true;
     const { ended, failed } = sumOf(endedOf(recent, { service, handler }));
-    // A rollback or a pause that was suggested hours ago may now stop a fixed release.
+    // Keep only the read-only actions. A rollback or pause that was suggested hours ago could now disrupt a release that
+    // fixed the problem.
     const actions = finding.actions.filter(({ kind }) => kind === "open");
     return isServed && ended === failed ? [{ ...finding, actions }] : [];
   });
@@ -136,8 +140,8 @@ function endedOf(series: readonly HistorySeries[], of: Handler): Ended[] {
 }
 
 /**
- * Detects a surge from the current release's outcome counts. Unlike the history's intervals, they separate a release from
- * the calls shortly before it.
+ * Detects a surge from the current release's outcome counts. These counts exclude calls made shortly before the release,
+ * which a history interval may include.
  */
 function surgeOnRelease({ engine, now }: Survey, { service, handler }: Handler): Surge | undefined {
   const { current, releases = [] } = releasesOf(engine, service) ?? {};
@@ -205,8 +209,8 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const began = read.length > 0 && read.length < ROWS ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
   const isAfterUndo = mayBeDelayed(survey, of, read);
-  // The completion time of delayed failures does not implicate a release, and the rate measured during the delay was too
-  // low.
+  // If undo steps delayed the failures, their completion times cannot be used to blame a release. The failure rate measured
+  // during the delay was also too low.
   const { words, rollBack, blamed } = await beginningOf(survey, of, isAfterUndo ? [] : deployments, began);
   // A history interval can mix the calls of two releases, so the per-release counts are more accurate.
   const failed = Math.max(surge.failed, blamed?.failed ?? 0);
@@ -277,8 +281,8 @@ type AfterRollback = {
 };
 
 /**
- * Returns the advice for calls that failed only on releases that have since been rolled back, or undefined otherwise. In
- * that case a pause would only stop the working release.
+ * Returns advice if the calls failed only on releases that have since been rolled back, and undefined otherwise. After such
+ * a rollback, a pause would only stop the working release.
  */
 function afterRollback(
   { engine }: Survey,

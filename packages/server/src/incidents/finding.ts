@@ -48,7 +48,7 @@ export type Finding = Omit<
   /** A key that is the same in every check that finds the same incident. */
   readonly identity: string;
   readonly since: number;
-  /** The incident is only a note until it has been seen for this long, in ms. */
+  /** The grace period, in ms. The incident has the severity "note" until it has been observed for this long. */
   readonly graceMs?: number;
   /** If set, no alert is sent. Only incidents stored by release 0.1.0 have this flag. */
   readonly isUnsent?: true;
@@ -90,7 +90,8 @@ export function worstFirst(
 export function mergeFindings(findings: readonly Finding[]): Finding[] {
   const groups = Map.groupBy(findings, ({ identity }) => identity).values();
   const isFinal = ({ state }: Finding): number => Number(state?.isFinal === true);
-  // Put in-flight calls first. They show what is wrong now, however many calls have failed before.
+  // Sort findings about in-flight calls first, because they describe the current problem, regardless of how many calls
+  // failed earlier.
   const order = (a: Finding, b: Finding): number =>
     rank(a.severity) - rank(b.severity) || isFinal(a) - isFinal(b) || worstFirst(a, b);
   return Array.from(groups, (parts) => parts.toSorted(order).reduce(merge));

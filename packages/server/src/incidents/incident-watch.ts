@@ -39,8 +39,8 @@ import { Usual } from "./usual.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
 
 /**
- * The interval between checks is this multiple of the last check's duration, within these bounds (in ms). A request can
- * trigger a new check after a tenth of that time.
+ * The interval between checks is `REST_FACTOR` times the duration of the last check, clamped to the range from `REST_MS_MIN`
+ * to `REST_MS_MAX`. A request can trigger a new check after a tenth of that time.
  */
 const REST_FACTOR = 100;
 const REST_MS_MIN = 15_000;
@@ -75,7 +75,7 @@ export class IncidentWatch {
   #queue: Promise<unknown> = Promise.resolve();
   #looking: Promise<void> | undefined;
   #lookedAt = 0;
-  /** Until this time, on the `elapsed` clock, a request gets the result of the last check. */
+  /** The time, on the `elapsed` clock, until which requests are served from the result of the last check. */
   #freshUntil = -Infinity;
   #stop: () => void;
   #isClosed = false;
@@ -231,7 +231,10 @@ export class IncidentWatch {
   }
 }
 
-/** A note can be the headline, because a paused service or the first minute of failures does not mean that all is well. */
+/**
+ * Returns the headline of the report. Even a note can be the headline, because the report must not look healthy while a
+ * service is paused or has just started failing.
+ */
 function headlineOf(open: readonly Incident[]): string {
   const unhandled = open.filter(needsAttention);
   const worst = unhandled[0] ?? open[0];

@@ -28,7 +28,7 @@ export type Entry = {
   risenAt: number;
   /** The finding with the most calls, or with the longest wait. */
   worst: StoredFinding;
-  /** The first `callIds` of the most recent finding. */
+  /** The first few `callIds` of the most recent finding. */
   callIds?: readonly string[];
   continuedIn?: string | undefined;
   wasCancelled?: true | undefined;
@@ -36,7 +36,7 @@ export type Entry = {
   counted?: IncidentSeverity | undefined;
   storedAt?: number;
   healedAt?: number | undefined;
-  /** True if the incident is closed. The same finding then starts a new incident. */
+  /** True if the incident is closed. If the same finding recurs, it starts a new incident. */
   isOver?: true | undefined;
   acknowledgement?: Acknowledgement | undefined;
   /** True if the last acknowledgement event was "acknowledged". */

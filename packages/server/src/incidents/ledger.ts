@@ -32,14 +32,14 @@ import { markAnnounced, takeNewCauses } from "./new-causes.ts";
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
 const QUIET_MS = 5 * MINUTE;
-/** A growing incident is stored again after this time. */
+/** The interval at which a growing incident is written to storage again. */
 const STORED_FOR_MS = 5 * MINUTE;
 /**
- * A new finding is ignored once this many incidents are not closed. The limit depends on the severity, so minor incidents
- * never crowd out a worse one.
+ * The maximum number of unclosed incidents, beyond which new findings are ignored. The limit depends on the finding's
+ * severity, so minor incidents never crowd out a more severe one.
  */
 const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
-/** The number of call IDs that are kept to find the incident that takes the calls over. */
+/** The number of call IDs kept per incident. They are used to detect that the calls now belong to another incident. */
 const CALL_IDS_MAX = 20;
 /** Cancelling the calls of these incidents does not fix their cause. */
 const CAUSE_OUTSIDE_CALLS: ReadonlySet<IncidentKind> = new Set(["failing", "poisoned", "unserved"]);
@@ -145,8 +145,8 @@ export class Ledger {
   }
 
   /**
-   * Announces changed acknowledgements, and closes the incidents that required one. This is separate from storing an acknowledgement,
-   * so it also runs before every check: the process may have died in between.
+   * Announces changed acknowledgements, and closes the incidents that required one. The process can crash between storing an
+   * acknowledgement and calling this method, so it also runs before every check.
    */
   followAcknowledgements(now: number): Update {
     const update: Update = { news: [], changes: [] };
@@ -275,7 +275,7 @@ export class Ledger {
     if (now - risenAt < announcedAfterMs(entry)) return undefined;
     entry.counted = severity;
     markAnnounced(entry, causes);
-    // This event notifies responders again, so an acknowledgement that still applies has to follow it.
+    // This event notifies responders again, so an acknowledgement that still applies must be sent again after it.
     entry.isAcknowledgementSent = false;
     return { event: counted === "ticket" ? "worsened" : "began" };
   }
@@ -330,7 +330,10 @@ export class Ledger {
     changes.push(entryChange(entry));
   }
 
-  /** The first failures of an outage look like a few poisoned calls. That note is replaced, not resolved, when all calls turn out to fail. */
+  /**
+   * Returns true if a "poisoned" note has been superseded by a "failing" finding. The first failures of an outage look like
+   * a few poisoned calls. Once all calls fail, the note is replaced instead of being reported as resolved.
+   */
   #hasBecomeFailing({ worst: { kind, service, handler }, counted }: Entry): boolean {
     if (kind !== "poisoned" || counted !== "note") return false;
     return [...this.#found.values()].some(

@@ -1,6 +1,6 @@
 /**
- * Decides when a new cause of an announced incident is sent. Each cause is sent once, after it has lasted a minute. The interval between
- * such alerts doubles, so errors that keep changing cannot flood a receiver.
+ * Decides when to send an alert about a new cause of an announced incident. Each cause is reported once, after it has lasted
+ * a minute. The interval between these alerts doubles each time, so errors that keep changing cannot flood a receiver.
  */
 
 import { DAY, MINUTE } from "@holdfast/protocol";

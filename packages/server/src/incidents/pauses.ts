@@ -35,7 +35,7 @@ async function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting
   const name = shownPattern(pattern);
   const isScope = name === pattern;
   const [service = "", handler, ofKey] = name.split("/");
-  // The store does not count by scope or key, so only the sample is available for those pauses.
+  // The store has no counts by scope or key, so scope and key pauses are counted from the sampled calls.
   const isCounted = !isScope && ofKey === undefined;
   const stored = survey.count(
     (group) =>

@@ -21,13 +21,13 @@ import {
 } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
-/** An incident is resolved no later than this long after the last rejection. */
+/** The length of the sliding window. An incident is resolved at most this long after the last rejection. */
 const WINDOW_MS = HOUR;
 const INTERVAL_MS = MINUTE;
 const HANDLERS_MAX = 300;
 const IDENTITY_PREFIX = "rejected ";
 
-/** In the intervals, `ended` counts all requests, and `failed` the rejected ones. */
+/** The request counts of one handler. In each interval, `ended` counts all requests and `failed` counts the rejected ones. */
 type Traffic = Handler & {
   recent: Ended[];
   /** The sum of the earlier intervals that were not part of an incident. */
@@ -35,7 +35,7 @@ type Traffic = Handler & {
   /** The handler's count of accepted calls at the last check. */
   accepted: number;
   message: string;
-  /** Sample bodies of rejected requests. Newer samples replace them until they implicate a release. */
+  /** Sample bodies of rejected requests. Newer samples replace older ones until the samples implicate a release. */
   samples: readonly RejectedBody[];
   isReleaseBlamed: boolean;
 };
@@ -43,7 +43,7 @@ type Traffic = Handler & {
 export class RejectionWatch {
   readonly #traffic = new Map<string, Traffic>();
   readonly #startedAt: number;
-  /** The identities of the incidents that this process has found. This process's own counts decide when they are resolved. */
+  /** The identities of the incidents that this process has detected. They are resolved based on this process's own counts. */
   readonly #found = new Set<string>();
 
   constructor(now: number) {
@@ -54,7 +54,8 @@ export class RejectionWatch {
     this.#count(survey);
     const findings = new Map<string, Finding>();
     for (const [name, traffic] of this.#traffic) {
-      // Accepted requests are counted by handler, so they cannot resolve the incident of a whole service.
+      // The service exists again, so drop its service-wide counts. Accepted requests are counted per handler and could never
+      // resolve a service-wide incident.
       if (traffic.handler === ALL_HANDLERS && survey.engine.tables.service(traffic.service) !== undefined) {
         this.#traffic.delete(name);
         continue;
@@ -112,7 +113,7 @@ export class RejectionWatch {
     }
   }
 
-  /** Keeps the incidents of an earlier process open until requests succeed or the window has passed. */
+  /** Keeps incidents from before a restart open until requests succeed or the window has passed. */
   #unconfirmed({ known, now, engine }: Survey): Finding[] {
     if (now - this.#startedAt >= WINDOW_MS) return [];
     return [...known].flatMap(([identity, { finding, since }]) => {

@@ -23,7 +23,7 @@ import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
 import { PAST_MIN } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
-/** If the failures started within this time after a release that worked at first, the text mentions that release. */
+/** If failures start within this time after a release, the incident mentions that release even if it worked at first. */
 const SOON_MS = 15 * MINUTE;
 /**
  * A release is not blamed for failures that start later than this, because a rarely called handler may hit an outage on its
@@ -38,8 +38,8 @@ export type Beginning = {
   /** A phrase such as "since release v2 of …" or "since …". */
   readonly words: string;
   /**
-   * The suggested action. It is a rollback if new calls still go to broken code and an earlier release that is not known to
-   * be broken responds. It is a dry run of an undo if the failures started with a rollback.
+   * The suggested action. A rollback is suggested if new calls still go to broken code, and an earlier release is reachable
+   * and not known to be broken. If the failures started with a rollback, the action is a dry run of undoing that rollback.
    */
   readonly rollBack?: IncidentAction;
   /**
@@ -51,8 +51,8 @@ export type Beginning = {
 
 /**
  * Describes when a handler started failing, and which release is to blame. `deployments` lists the deployments of the
- * failing calls, and `since` is the time at which they started failing. `blocksKeys` is true if they hold keys that have
- * queues. In that case a later release may be unproven only because no call can reach it.
+ * failing calls, and `since` is the time at which they started failing. `blocksKeys` is true if the failing calls hold keys
+ * for which other calls are queued. In that case a later release may be unproven only because no call can reach it.
  */
 export async function beginningOf(
   survey: Pick<Survey, "engine">,
@@ -82,7 +82,7 @@ export async function beginningOf(
   const { label, reported, registeredAt } = first.stored;
   const name = label ?? reported;
   const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${sentenceTime(registeredAt)}`;
-  // After a working hotfix, the calls that are left on the broken release need a move, not a rollback.
+  // If a hotfix works, the calls that remain on the broken release should be moved to it. No rollback is needed.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
   const needsRollback = current === failingOn || isFailing(current, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
@@ -208,7 +208,10 @@ export function moveCautionOf(engine: Engine, { service, handler }: Handler): st
   return "The handler has not proven healthy on the newest code. If that code throws a TerminalError, a moved call fails permanently.";
 }
 
-/** Returns undefined unless a call of the handler has failed since the latest release or rollback. */
+/**
+ * Returns the release history, the handler's health and the time of the latest release or rollback. Returns undefined if no
+ * call to the handler has failed since then.
+ */
 function failureSinceChange(engine: Engine, { service, handler }: Handler) {
   const history = releasesOf(engine, service);
   const at = history?.changes.at(-1)?.at;
@@ -218,7 +221,7 @@ function failureSinceChange(engine: Engine, { service, handler }: Handler) {
 }
 
 /**
- * Returns true if the handler's latest outcome on the current release is a failure. Otherwise a pause could stop working
+ * Returns true if the handler's latest outcome on the current release is a failure. If it is not, a pause could stop working
  * code.
  */
 export function isFailingNow(engine: Engine, of: Handler): boolean {
@@ -353,8 +356,8 @@ function isOutage(
 ): boolean {
   if (outcomes.lastFailureAt < since - MINUTE) return false;
   if (failingStreak > 0) return true;
-  // Stalls are never business outcomes, so one is enough. It must have the same error, and must not be an old, isolated
-  // case.
+  // A stall is never a business outcome, so a single stall indicates an outage. The stall must be recent and have the same
+  // error.
   const { registeredAt } = suspect.stored;
   const hasSameError =
     since < registeredAt ||
@@ -417,8 +420,8 @@ type Probe = { readonly release: string; readonly until: number; result: Promise
 const probes = new WeakMap<Engine, Map<string, Probe>>();
 
 /**
- * Probes a rollback target. No attempt goes to a drained deployment, so only a probe shows that it was shut down. A slow
- * address counts as not served for now.
+ * Probes a rollback target. A drained deployment receives no attempts, so only a probe can detect that it was shut down. A
+ * target that responds too slowly is treated as unavailable in this check.
  */
 function isServed(engine: Engine, history: ServiceReleases, target: JudgedRelease): Promise<boolean> {
   const known = probes.get(engine) ?? new Map<string, Probe>();
@@ -433,7 +436,7 @@ function isServed(engine: Engine, history: ServiceReleases, target: JudgedReleas
   const settle = (isThere: boolean): void => {
     clearTimeout(timer);
     resolve(isThere);
-    // The next check can use a late response.
+    // Cache a response that arrives after the timeout, so that the next check can use it.
     probe.result = Promise.resolve(isThere);
   };
   verifyServed(engine, history, target).then(

@@ -27,15 +27,15 @@ import { nameOf, pageOf } from "./finding.ts";
 export const INFREQUENT_MS = 15 * MINUTE;
 const REPEATED = 3;
 /**
- * A run counts as blocking its schedule after this multiple of its normal duration, but no sooner than `BLOCKING_MS_MIN`.
- * Without history, it does so after `BLOCKING_MS_WITHOUT_PAST`.
+ * A run counts as blocking its schedule after this multiple of its normal duration, but no sooner than `BLOCKING_MS_MIN`. If
+ * the normal duration is unknown, the threshold is `BLOCKING_MS_WITHOUT_PAST`.
  */
 const BLOCKING_FACTOR = 3;
 const BLOCKING_MS_MIN = 2 * MINUTE;
 const BLOCKING_MS_WITHOUT_PAST = 5 * MINUTE;
 /** A pause that is older than this may have been forgotten. */
 const FORGOTTEN_MS = DAY;
-/** The number of restarts of a failed run that are followed to find out whether it eventually succeeded. */
+/** The maximum number of restarts to follow when checking whether a failed run eventually succeeded. */
 const RESTARTS_MAX = 5;
 
 type Entry = Readonly<ScheduleEntryRow>;
@@ -135,8 +135,8 @@ function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
 }
 
 /**
- * Returns true if the release at `since` added at least as many schedules as it dropped with this schedule's handler, or
- * with its timing.
+ * Returns true if the release at `since` appears to have renamed this schedule. Among the schedules with the same handler,
+ * or those with the same timing, the release must have added at least as many as it dropped.
  */
 function wasRenamed({ schedules }: Tables, row: Readonly<ScheduleRow>, since: number): boolean {
   const own = settingsOfSchedule(row);
@@ -146,7 +146,7 @@ function wasRenamed({ schedules }: Tables, row: Readonly<ScheduleRow>, since: nu
     ...other,
     settings: settingsOfSchedule(other),
   }));
-  // Schedules may have been deleted since.
+  // Include the schedules that have been deleted since that release.
   const all = [...present, ...schedules.deletedProfiles(0)];
   const added = all.filter(
     ({ name, createdAt, absences = [] }) =>
@@ -218,7 +218,7 @@ async function blocked({
   const skipped = history.filter(
     ({ why, at }) => (why === "overlap" || why === "backlog") && at >= run.createdAt,
   );
-  // Occurrences that were already waiting when the run started are a backlog that is draining.
+  // Ignore occurrences that were already waiting when the run started. They are part of a backlog that is draining.
   const waiting = row.waiting.filter(({ due }) => due > run.createdAt);
   const occurrences = countOf(skipped) + waiting.length;
   if (occurrences === 0) return undefined;

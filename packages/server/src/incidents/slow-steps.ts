@@ -10,8 +10,8 @@ import type { Seen, Survey } from "./survey.ts";
 import { seriesOf, type Usual } from "./usual.ts";
 
 /**
- * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_MS_MIN`. Without a usual
- * duration, it does so after `SLOW_MS_WITHOUT_PAST`.
+ * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_MS_MIN`. If the usual duration
+ * is unknown, the threshold is `SLOW_MS_WITHOUT_PAST`.
  */
 const FACTOR = 10;
 const SLOW_MS_MIN = 5 * MINUTE;
@@ -36,7 +36,8 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
         ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
       );
       if (step === undefined) continue;
-      // A restart executes the step again, and the downtime is not known. A step that was already reported stays in its incident.
+      // Measure from server startup, because a restart executes the step again and the downtime is unknown. A step that was
+      // reported before the restart keeps its original start time, so it stays in its incident.
       const known = survey.known.get(identityOf(handler, step.detail));
       const wasSlow =
         known !== undefined && known.since < startedAt && known.finding.callIds?.includes(row.id) === true;
@@ -91,8 +92,8 @@ async function findingOf(
     ...(slow.length === 1 ? { page: pageOf(["invocations", id]) } : {}),
     actions: [
       describeAction(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
-      // Suggest a cancel only for a single call. If many calls hang, the cause is elsewhere. An undo step must be allowed to
-      // finish.
+      // Suggest cancelling only if a single call hangs, because many hanging calls point to an external cause. Never suggest
+      // cancelling an undo step, which must be allowed to finish.
       ...(slow.length === 1 && !isUndoName(step)
         ? [cancelAction("Cancel the call and undo its steps", id)]
         : []),

@@ -18,7 +18,7 @@ const FACTOR = 10;
 const RECOVERED_FACTOR = 3;
 /** A smaller increase is not reported, regardless of the factor. */
 const INCREASE_MS_MIN = 500;
-/** The number of values needed for a median, and for a baseline. */
+/** The minimum number of samples needed to compute a median and a baseline, respectively. */
 const LATEST_MIN = 5;
 const BASELINE_MIN = 5;
 /** Occasional slow values delay the next update of a baseline by at most this time. */
@@ -82,7 +82,7 @@ export class Slowdowns {
       return isServed(survey, series)
         ? findingOf(series, medianMs, baselineMs, known?.since ?? now)
         : undefined;
-    // A slowdown may be starting, and must not become part of its own baseline.
+    // Postpone the baseline update after a slow sample, so that the start of a slowdown does not inflate the baseline.
     if (!isSlow(maxMs) || now - normal.at >= BASELINE_AGE_MS_MAX)
       this.#normal.set(series, { ...normal, at: now, meanMs: series.sumMs / series.count });
     return undefined;

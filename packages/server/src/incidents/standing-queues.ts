@@ -1,6 +1,6 @@
 /**
- * Finds deadlocks, and keys whose queue is blocked by one lock holder. A queue that is blocked by the cause of another
- * finding belongs to that finding.
+ * Finds deadlocks, and keys whose queue is blocked by one lock holder. If another finding already explains why a queue is
+ * blocked, the queue is not reported separately.
  */
 
 import { objectKeyOf, splitObjectKey } from "@holdfast/engine";
@@ -25,8 +25,8 @@ export const BLOCKED_MS: number = 15 * MINUTE;
 /** A holder that has held its key for less than this is not examined. */
 const HELD_MS_MIN = 2_000;
 /**
- * The limits of one check: the number of keys, of oldest queued invocations whose keys are always included, and of blocking
- * chains.
+ * Limits for one check. `KEYS_MAX` bounds the keys that are examined, and `CHAINS_MAX` bounds the blocking chains. The keys
+ * of the `OLDEST` oldest queued invocations are always included.
  */
 const KEYS_MAX = 1_000;
 const OLDEST = 100;
@@ -158,7 +158,7 @@ async function standing(
     outlook: until === undefined ? withoutEnd : `The wait ends at ${sentenceTime(Date.parse(until))}`,
     actions: [
       ...actionsFor(cause),
-      // Cancelling discards the holder's work, which is not justified if its wait ends anyway.
+      // Do not suggest cancelling if the holder's wait will end anyway, because cancelling discards the holder's work.
       ...(endsAnyway || until !== undefined
         ? []
         : [cancelAction("Cancel the lock holder and undo its steps", queue.holder)]),

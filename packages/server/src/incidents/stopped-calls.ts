@@ -52,7 +52,10 @@ import { BLOCKED_MS } from "./standing-queues.ts";
 import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped } from "./stopped-rows.ts";
 import { tagsOf, type Survey } from "./survey.ts";
 
-/** Fewer than `FEW` failing calls always count as poisoned calls, regardless of the other calls. `MANY` or more never do. */
+/**
+ * Failing calls are always classified as poisoned if there are fewer than `FEW`, regardless of how other calls fare. They
+ * are never classified as poisoned if there are `MANY` or more.
+ */
 const FEW = 3;
 const MANY = 10;
 /** The number of a handler's newest calls that are sampled to see whether it fails for all callers. */
@@ -66,7 +69,7 @@ const IDS_MAX = 5;
 /** Resuming a call that was paused with one of these errors only repeats the error, or crashes the server again. */
 const NOT_RESUMABLE = new Set(["journal-mismatch", "crash-loop"]);
 
-/** Finds failing and paused calls. `away` holds the unreachable deployments, whose calls are a separate finding. */
+/** Finds failing and paused calls. `away` holds the unreachable deployments, whose calls are reported separately. */
 export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>): Promise<Finding[]> {
   const findings: Finding[] = [];
   // Under a pause or a limit, a failed call has the status "ready" until its next attempt.
@@ -231,7 +234,7 @@ async function fewFail(
   unread: number,
 ): Promise<Finding> {
   const { who, behind, queued, ...hit } = await survey.hit(calls, listOf(handler), unread);
-  // "Retry now" resets a call's failure history, so the last check may have an earlier start time.
+  // "Retry now" resets a call's failure history, so the previous finding may have an earlier start time.
   const known = knownFailing(survey, handler).find(
     ({ kind, callIds }) => kind !== "failing" && calls.some(({ id }) => id === callIds?.[0]),
   );
@@ -258,7 +261,7 @@ async function fewFail(
     ? `paused by an error since ${sentenceTime(pausedAt)}`
     : `failing since ${sentenceTime(since)}`;
   const stranded = strandedOf(survey, handler, calls);
-  // A call that crashes its process could also crash the one that receives new calls.
+  // Do not suggest moving a call that may crash its process, because it could also crash the process that serves new calls.
   const moves =
     stranded === undefined && !mayCrash ? movesToCurrent(survey, handler, calls, unread) : undefined;
   return {
@@ -305,8 +308,8 @@ type Stranded = {
 };
 
 /**
- * Describes the calls that a rollback could not move. A move to its target would fail again, and a retry would run the
- * broken code.
+ * Describes the calls that a rollback could not move. Moving them to the rollback target would fail again, and retrying them
+ * would run the broken code.
  */
 function strandedOf(
   { engine, now }: Survey,
@@ -339,7 +342,7 @@ function crashActions({ id, pause }: Stopped): IncidentAction[] {
   return [openAction("Pause the call", pageOf(["invocations", id]), "invocations", "pause", id)];
 }
 
-/** Returns true if the engine paused the call, so that nothing happens to it until an operator acts. */
+/** Returns true if the engine paused the call. Such a call stays paused until an operator intervenes. */
 function isAbandoned({ pause }: Stopped): boolean {
   return pause !== undefined && pause.code !== "paused";
 }
@@ -380,8 +383,8 @@ async function undoFails(
 }
 
 /**
- * Builds the finding for calls that an operator paused. They count as intentional until they seem forgotten. `isOnlyPaused`
- * is true if the handler has no other paused calls.
+ * Builds the finding for calls that an operator paused. The pause is treated as intentional until it is old enough to have
+ * been forgotten. `isOnlyPaused` is true if the handler has no other paused calls.
  */
 async function pausedRuns(
   survey: Survey,
@@ -418,8 +421,8 @@ async function pausedRuns(
 }
 
 /**
- * Selects a few calls by ID, or otherwise the calls with the most common error. Selecting by handler alone would include the
- * calls of other incidents.
+ * Selects the calls by ID if there are only a few, and otherwise by their most common error. Selecting by handler alone
+ * would include calls that belong to other incidents.
  */
 function selectionOf(handler: Handler, calls: readonly Stopped[], unread: number): Selection {
   if (calls.length + unread <= IDS_MAX) return { ids: calls.map(({ id }) => id) };

@@ -50,7 +50,7 @@ export type Held = Seen & { readonly since: number };
 type StoppedCalls = {
   readonly failing: readonly Stopped[];
   readonly held: readonly Held[];
-  /** The number of stopped calls beyond the limit. */
+  /** The number of stopped calls that were not read because of the row limit. */
   readonly unread: number;
 };
 
@@ -85,8 +85,8 @@ export async function readStopped(
     for await (const row of survey.rows({ ...handler, status, ...age }, limit)) take(row);
   }
   const unread = Math.max(0, stored(STOPPED) - limit);
-  // A call that changes its status during the check can be missed by every search, so read the calls of the last check by
-  // ID.
+  // A call whose status changes during the check can be missed by every search, so also look up the calls from the previous
+  // check by ID.
   const earlier = unread > 0 ? [] : knownFailing(survey, handler).flatMap(({ callIds = [] }) => callIds);
   for await (const row of survey.rowsOf(earlier.filter((id) => !failing.has(id) && !held.has(id)))) {
     const isHeldByPause = row.status === "ready" && pausesOf(tables, row.target).length > 0;
@@ -106,7 +106,7 @@ function stoppedOf(
   pause: InvocationEvent | undefined,
 ): Stopped | undefined {
   const seen = failureSeen(row, () => tables.journalFromEnd(row));
-  // Ignore a call whose deployment was unreachable, and is reachable again.
+  // Ignore a call that failed because its deployment was unreachable. That deployment is now reachable again.
   if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {

@@ -33,8 +33,8 @@ import { seriesOf, type Usual } from "./usual.ts";
 const SCANNED_MAX = 1_000;
 const TROUBLED_MAX = 1_000;
 /**
- * The number of history entries read for a schedule. More are read after a miss, because catch-up runs may push the missed
- * entry back.
+ * The number of history entries read for a schedule. More are read after a missed occurrence, because catch-up runs may push
+ * its entry out of the newest `ENTRIES`.
  */
 const ENTRIES = 10;
 const ENTRIES_AFTER_MISS = 50;
@@ -161,7 +161,8 @@ function findingOf(group: readonly Troubled[], isPart: boolean): Finding[] {
       outlook,
       calls: Math.max(calls, group.length),
       schedules: group.slice(0, SCHEDULES_SHOWN).map((each) => each.name),
-      // Another problem of the same schedule, such as a pause, continues this incident instead of resolving it.
+      // If the same schedule develops a different problem, such as a pause, this incident is reported as continued rather
+      // than resolved.
       callIds: group.map((each) => `schedule ${each.name}`),
       tags: [],
       page: pageOf(isOne ? ["schedules", name] : ["schedules"]),

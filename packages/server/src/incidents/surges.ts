@@ -8,7 +8,10 @@ export const FAILED_MIN = 5;
 const ENDED_MIN = 20;
 /** A handler with fewer earlier calls than this counts as having no history. */
 export const PAST_MIN = 10;
-/** The smallest abnormal increase in the rate, and the rate that is abnormal without a history. */
+/**
+ * `SHARE_MIN` is the smallest increase in the failure rate that counts as abnormal. `SHARE_WITHOUT_PAST` is the threshold
+ * for a handler that has no history.
+ */
 export const SHARE_MIN = 0.2;
 export const SHARE_WITHOUT_PAST = 0.9;
 /** The number of standard deviations by which a rate must exceed the usual rate. */
@@ -30,7 +33,7 @@ export function shareText({ share, usualShare }: Surge): string {
 
 /**
  * Detects a surge by comparing the newest intervals with all earlier ones. `known` is the start time of the existing
- * incident. Later intervals never count as normal.
+ * incident, if any. Intervals after that time are excluded from the baseline.
  */
 export function surgeIn(
   recent: readonly Ended[],

@@ -1,7 +1,7 @@
 /**
- * One check's view of the invocations. It searches the store as of the last checkpoint, in the store's thread, and then
- * reads a bounded number of current rows between other work. It does not force a checkpoint, so it sees new invocations a
- * few seconds late.
+ * A view of the invocations for one incident check. Searches run in the store's thread against the last checkpoint. A
+ * bounded number of current rows is then read, yielding to other work in between. No checkpoint is forced, so new
+ * invocations appear a few seconds late.
  */
 
 import { objectKeyOf, type Invocation } from "@holdfast/engine";
@@ -23,7 +23,7 @@ import { nameOf, pageOf, type Finding, type Handler, type Known } from "./findin
 const ROWS_SHARED = 2_000;
 const ROWS_MIN = 20;
 const ROWS_MAX = 500;
-/** The limits of one check: the number of handlers for each kind of search, and the number of callers. */
+/** Limits for one check: the maximum number of handlers for each kind of search, and the maximum number of callers. */
 const HANDLERS_MAX = 100;
 const CALLERS_MAX = 2_000;
 const TAGS_SHOWN = 3;
@@ -62,7 +62,7 @@ export class Survey {
   readonly groups: readonly InvocationCount[];
   /** The incidents that are not closed, by identity. */
   readonly known: ReadonlyMap<string, Known>;
-  /** The invocations that already belong to a finding, and therefore cause no other finding. */
+  /** The IDs of the invocations that already belong to a finding. Later detectors do not report them again. */
   readonly explained: Set<string> = new Set();
   #callersLeft = CALLERS_MAX;
 

@@ -21,7 +21,10 @@ import type { Row, Seen, Survey } from "./survey.ts";
 
 /** A planned restart of handlers takes less than this. */
 const RESTART_MS = 2 * MINUTE;
-/** The interval between probes of handlers that have only delayed sends: after a successful probe, and after a failed one. */
+/**
+ * The probe intervals for deployments that have only delayed sends. `ASK_MS` applies after a successful probe, and
+ * `ASK_SILENT_MS` after a failed one.
+ */
 const ASK_MS = 15 * MINUTE;
 const ASK_SILENT_MS = MINUTE;
 /** How long a check waits for the probes. Later responses count in the next check. */
@@ -29,7 +32,7 @@ const ANSWER_MS = 1_000;
 /** The maximum number of findings of each kind, and of rows read for each finding. */
 const FINDINGS_MAX = 20;
 const ROWS = 200;
-/** The number of due calls at which callers are assumed to notice. */
+/** The number of overdue calls at which callers are assumed to notice the outage. */
 const DUE_MIN = 3;
 
 export type Unserved = { readonly away: ReadonlySet<string>; readonly report: CheckReport | undefined };
@@ -162,8 +165,8 @@ function groupOutlookOf({ cause }: CheckGroup, firstStart: number): string {
 }
 
 /**
- * Marks recently stopped calls as explained. The report lags behind, and calls that have since stopped for the same reason
- * must not become a second incident.
+ * Marks recently stopped calls as explained. The report can be out of date, and calls that have since stopped for the same
+ * reason must not open a second incident.
  */
 async function explainUnlisted(survey: Survey, findings: readonly Finding[]): Promise<void> {
   for (const { service, handler } of findings) {
@@ -226,7 +229,8 @@ async function switchedOff(
     severity: due >= (current.length > 0 ? 1 : DUE_MIN) ? "page" : "ticket",
     service,
     since: survey.now,
-    // Every restart makes busy handlers unreachable. A probe of idle handlers rarely coincides with a restart.
+    // Allow a grace period for busy handlers, which are briefly unreachable on every restart. Idle handlers need none,
+    // because a probe rarely coincides with a restart.
     ...(live > 0 ? { graceMs: RESTART_MS } : {}),
     title:
       live > 0

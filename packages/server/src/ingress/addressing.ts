@@ -73,7 +73,7 @@ export function isPublic(row: Pick<ServiceRow, "manifest">, handler: HandlerMani
   return !(handler.ingressPrivate ?? row.manifest.ingressPrivate ?? false);
 }
 
-/** This runs for every call, so it avoids allocating a list. */
+/** Returns true if the service has a public handler. This runs for every call, so it avoids allocating a list. */
 export function hasPublicHandler(row: ServiceRow | undefined): boolean {
   if (row === undefined) return false;
   for (const handler of row.handlers.values()) if (isPublic(row, handler)) return true;
@@ -84,7 +84,7 @@ function publicHandlers(row: ServiceRow): readonly string[] {
   return [...row.handlers.values()].filter((handler) => isPublic(row, handler)).map(({ name }) => name);
 }
 
-/** Throws `service-private` if only other handlers may call this one. */
+/** Throws `service-private` if the handler is private, that is, callable only by other handlers. */
 export function requirePublic(row: ServiceRow, handler: HandlerManifest): void {
   if (isPublic(row, handler)) return;
   throw new HoldfastError("service-private", { service: row.manifest.name, handler: handler.name });

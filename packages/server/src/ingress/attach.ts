@@ -75,7 +75,7 @@ function sendStored(
   const failed = (error: HoldfastError): void => {
     sendError(res, error, "ingress", context.onDefect);
   };
-  // Only repeatable calls get the same result again, and only until it expires.
+  // Send the expiry header only for calls that can be repeated to get the same result: idempotent calls and workflow runs.
   const isRepeatable = row.idempotencyKey !== undefined || row.target.kind === "run";
   const headers = isRepeatable ? expiryHeader(engine, id) : [];
   const type = outputOf(context, row);
@@ -99,8 +99,8 @@ function readable({ engine, principal }: IngressContext, id: string): Readonly<I
 }
 
 /**
- * Responds with "not found" once that is durable. An invocation without retention is removed when it completes, and a crash
- * could still undo the completion.
+ * Responds with "not found" once the current state is durable. An invocation without retention is removed when it completes,
+ * and a crash could still undo the completion.
  */
 function sendNotFound({ engine, onDefect }: IngressContext, res: HttpResponse, { missing }: Sought): void {
   const refuse = (error: HoldfastError): void => {

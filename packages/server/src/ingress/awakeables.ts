@@ -67,8 +67,8 @@ function readResult(
     return { kind: "failure", failure: readRejection(body, isAsItIs ? undefined : contentType) };
   }
   if (isAsItIs) return { kind: "value", value: body };
-  // The body must be JSON regardless of its content type, such as curl's default, because the handler cannot read anything
-  // else.
+  // Require JSON regardless of the declared content type, which may just be curl's default. The handler cannot read any
+  // other format.
   if (contentType !== BYTES) {
     const input = awakeableInput(context.engine.tables, awakeable.text, awakeable.id);
     checkInput(body, undefined, input, context.settings.jsonDepthMax);
@@ -77,8 +77,8 @@ function readResult(
 }
 
 /**
- * Returns the schema that a value for the awakeable is checked against: the one that its handler recorded, while the
- * awakeable is pending.
+ * Returns the input check for an awakeable's value. While the awakeable is pending, the check uses the schema that its
+ * handler recorded.
  */
 export function awakeableInput(tables: Tables, text: string, id: AwakeableId): CheckedInput {
   return { what: { service: "awakeable", handler: text, awakeable: text }, certain: notedSchema(tables, id) };
@@ -108,8 +108,8 @@ function isReadByHandler({ engine: { tables } }: PromiseContext, { invocationId 
 }
 
 /**
- * Returns true if the invocation has completed or does not exist. That is not an error, because a webhook sender could not
- * fix it and would keep retrying.
+ * Returns true if the invocation has completed or does not exist. Neither is reported as an error, because a webhook sender
+ * could not fix it and would keep retrying.
  */
 function isOver(code: string): boolean {
   return code === "invocation-completed" || code === "invocation-not-found";

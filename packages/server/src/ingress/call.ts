@@ -54,7 +54,7 @@ type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 /** The header that passes the caller's name to the handler. */
 const PRINCIPAL_HEADER = "x-holdfast-principal";
 
-/** Handles a call or a send. It checks everything that does not need the body before it reads the body. */
+/** Handles a call or a send. All checks that do not need the body run before the body is read. */
 export function handleCall(
   context: IngressContext,
   req: HttpRequest,
@@ -164,8 +164,8 @@ function call(
       else early = result;
     });
   const stopWaiting = wait();
-  // The completion may belong to an earlier invocation with the same key that was cancelled before it started. In that case,
-  // this call has replaced it.
+  // Responds from the invocation's current state. The result that arrived early may belong to a previous invocation with the
+  // same key, which was cancelled before it started and has been replaced by this call.
   const answerPresent = (ended: Result): void => {
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
@@ -189,7 +189,7 @@ function call(
       sendResult(res, id, stored, output, expiryHeader(context.engine, id));
     } else if (early !== undefined) answerPresent(early);
   };
-  // This caller waits for the result, so it does not matter if the queued invocation becomes durable slightly later.
+  // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.
   context.engine.submit(record, told, "deferrable");
 }
 
@@ -222,9 +222,11 @@ export function sendResponse(
 }
 
 /**
- * Returns the error for a rejected call, including a second call of a workflow's `run`. The caller can attach to get the
- * result of the first. `isRepeated` is true if this call was made before, on a server that has since died. The existing run
- * is then this call's own if it has the ID derived from the request.
+ * Returns the error for a rejected call, or undefined if the call was accepted. A second call to a workflow's `run` is
+ * rejected, and its caller can attach to get the result of the first.
+ *
+ * `isRepeated` is true if this request was already sent to a server that has since died. In that case, an existing run whose
+ * ID was derived from this request belongs to this call and is not a conflict.
  */
 function refusalOfCall(
   outcome: Outcome,

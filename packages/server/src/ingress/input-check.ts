@@ -27,9 +27,9 @@ export type SchemaProblem = { readonly at: string; readonly message: string };
 
 const PROBLEMS_MAX = 20;
 /**
- * Matches keys that may encode a value without a JSON form (docs/reference/http-api.md, Values), and characters beyond U+FFFF, which
- * libraries and patterns count as either one or two characters. For such input, checking the JSON text against the schema is
- * not conclusive.
+ * Matches input for which a schema check of the JSON text is not conclusive. That applies to `$` keys, which may encode a
+ * non-JSON value (docs/reference/http-api.md, Values). It also applies to characters beyond U+FFFF, which libraries and
+ * patterns count as either one or two characters.
  */
 const MAY_MEAN_MORE = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
 /** Keywords whose errors only report that a nested value does not match. */

@@ -1,6 +1,6 @@
 /**
- * Handles a send from an outbox row, or from an operator over the admin API, which is the only port that the console may
- * use. It applies the same checks as the ingress, except that it may also send to private handlers. No headers are stored
+ * Handles a send from an outbox row or from an operator. Operators send through the admin API, because the console can use
+ * only that port. The checks are the same as in the ingress, except that private handlers are allowed. No headers are stored
  * with the call, because one of them contains the operator's token.
  */
 

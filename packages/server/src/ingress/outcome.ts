@@ -105,7 +105,7 @@ function failureDetails(internal: ReadonlyMap<string, string>): Record<string, u
   try {
     details["data"] = JSON.parse(data);
   } catch {
-    details["data"] = data; // Not written by Holdfast's SDK, so show it unchanged.
+    details["data"] = data; // Holdfast's SDK did not write this data, so show it unchanged.
   }
   if (internal.get("code") === "input-invalid") details["problems"] = problemsOf(details["data"]);
   return details;

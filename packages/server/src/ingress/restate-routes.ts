@@ -86,7 +86,10 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
   throw notFound(path);
 }
 
-/** Throws `method-not-allowed` for any other method. `sendError` puts `details.allow` into the header. */
+/**
+ * Throws `method-not-allowed` unless the request uses one of the `allowed` methods. `sendError` copies `details.allow` into
+ * the Allow header.
+ */
 export function requireMethod(req: HttpRequest, ...allowed: readonly string[]): void {
   const { method = "" } = req;
   if (!allowed.includes(method)) {
@@ -153,8 +156,8 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
 }
 
 /**
- * Handles a path whose last segment is the operation. The method is checked after the operation, because a different method
- * would not help on an unknown path.
+ * Handles a path whose last segment is the operation. The operation is checked before the method, so that an unknown path is
+ * reported as not found regardless of the method.
  */
 function handleNamed({ context, req, res }: Exchange, path: readonly string[], find: () => Sought): void {
   const verb = path.at(-1);

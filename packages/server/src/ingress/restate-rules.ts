@@ -1,6 +1,6 @@
 /**
- * The content types that handlers accept and return if they use Restate's SDKs. They declare the types in rules, and
- * validate the body themselves. Handlers that use Holdfast's SDK always use JSON.
+ * Content type rules for handlers that use Restate's SDKs. These handlers declare their input and output types in the
+ * manifest and validate the body themselves. Handlers that use Holdfast's SDK always use JSON.
  */
 
 import type { ServiceRow } from "@holdfast/engine";

@@ -18,8 +18,8 @@ export type IdempotentTarget = {
 };
 
 /**
- * An invocation that a caller asks for. `missing` creates the error for when it does not exist, phrased in terms of the
- * request.
+ * An invocation that a caller wants to look up. If it does not exist, `missing` creates an error that identifies it in the
+ * same way as the request did.
  */
 export type Sought = {
   readonly id: string;

@@ -16,7 +16,7 @@ export class WaitingRequests {
     this.#max = max;
   }
 
-  /** Throws `overloaded` if too many requests are waiting. Call it before starting anything. */
+  /** Throws `overloaded` if too many requests are waiting. Call this before starting any work for the request. */
   requirePlace(): void {
     if (this.#waiting < this.#max) return;
     throw new HoldfastError("overloaded", {

@@ -17,7 +17,7 @@ export type AttemptFailure = {
   readonly step: string;
   /** The number of times that the step has failed, if it is retried within the attempt. */
   readonly executions?: number;
-  /** The time until the next retry, in ms. Undefined if there is none because the invocation is paused or has completed. */
+  /** The time until the next retry, in ms. Undefined if the invocation is paused or has completed and will not be retried. */
   readonly nextTryMs: number | undefined;
 };
 

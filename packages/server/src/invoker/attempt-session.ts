@@ -33,14 +33,14 @@ export type AttemptTimeouts = {
 
 type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 
-/** The messages with which a handler reports a retryable failure of itself or of a step. */
+/** The messages that report a retryable failure of the handler or of one of its steps. */
 export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
 
 const NO_FAILURES: readonly FailureMessage[] = [];
 
 export type TimeoutAction = "none" | "request-suspend" | "abort";
 
-/** Uses `Clock.elapsed` for all times, so that a jump of the wall clock causes no timeout. */
+/** An attempt in flight. All times come from the monotonic `Clock.elapsed`, so a wall-clock jump cannot trigger a timeout. */
 export class AttemptSession {
   readonly id: string;
   readonly attempt: number;
@@ -152,9 +152,9 @@ export class AttemptSession {
   }
 
   /**
-   * Checks the attempt's timeouts. After the inactivity timeout passes without a message, the handler is asked to suspend.
-   * After the abort timeout that follows, the attempt is aborted. `patienceMs` can make the suspend request earlier, but
-   * never the abort.
+   * Checks the attempt's timeouts. If the inactivity timeout passes without a message, the handler is asked to suspend. If
+   * the abort timeout then also passes, the attempt is aborted. A shorter `patienceMs` sends the suspend request earlier,
+   * but does not move the abort.
    */
   checkTimeouts(now: number, patienceMs: number): TimeoutAction {
     if (this.#isOver) return "none";

@@ -10,8 +10,8 @@ export const AWAITED_SLOT_SILENCE_MS = 250;
 export const WAITERS_SEEN_MAX = 1_000;
 
 /**
- * Returns the idle time after which an attempt is asked to suspend, in ms. Returns infinity if the attempt does not hold
- * such a slot, or while a step is running.
+ * Returns the idle time after which an attempt is asked to suspend, in ms. Returns infinity while a step is running, or if
+ * the attempt does not hold a slot needed by an invocation that it awaits.
  */
 export function silenceAllowedMs(tables: Tables, id: string, budget: SearchBudget): number {
   const row = tables.invocations.get(id);

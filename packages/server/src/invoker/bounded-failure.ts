@@ -1,7 +1,7 @@
 /**
- * Bounds the cost of failures. The error of an attempt or a step is stored with the invocation, in several copies, and a
- * handler can put megabytes into its message. A handler can also request an immediate retry, and such attempts do not count
- * against its limit. Outcomes are never changed, because they belong to the caller.
+ * Bounds the resources that failures can consume. Error text is truncated, because several copies of it are stored with the
+ * invocation and a handler's message can be megabytes long. Retry delays that a handler requests have a minimum, because
+ * those retries do not count against the attempt limit. Outcomes are never modified, because they belong to the caller.
  */
 
 import { encodeMessage, MessageType, shortText, type SdkMessage } from "@holdfast/protocol";

@@ -13,7 +13,7 @@ import type { DiscoveryAnswer } from "./discovery-request.ts";
 
 /** The delay before each retry. */
 const PAUSES_MS = [100, 200, 400];
-/** No retry is scheduled later than this after the first attempt. */
+/** The retry deadline, measured from the first attempt, in ms. */
 const TRY_UNTIL_MS = 5_000;
 
 const TEMPORARY_STATUSES: ReadonlySet<number> = new Set([408, 429, 500, 502, 503, 504]);

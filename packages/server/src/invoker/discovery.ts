@@ -65,7 +65,7 @@ export async function discover(
   options: DiscoveryOptions = {},
 ): Promise<EndpointManifest> {
   const base = parseUrl(url);
-  // Header names that differ only in case would otherwise be sent twice.
+  // Lowercase the names, so that headers that differ only in case are not sent twice.
   const named = lowerCased(Object.entries(headers));
   const request = (): DiscoveryRequest => ({
     url,

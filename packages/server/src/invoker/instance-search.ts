@@ -70,8 +70,8 @@ export class InstanceSearch {
   }
 
   /**
-   * The number of misses that ends the search. A load balancer that picks at random can return the same process several
-   * times.
+   * The number of consecutive misses that ends the search. One miss is not enough, because a load balancer that picks at
+   * random can return the same process several times.
    */
   get #enough(): number {
     const connected = this.#options.connected();

@@ -56,17 +56,17 @@ const SWEEP_MS_MAX = 1_000;
 /** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
 const SWEEPS_PER_TIMEOUT = 4;
 
-/** The idle time before a handler is asked what it is waiting for. Busier handlers would resume before they respond. */
+/** The idle time before a handler is asked what it awaits. A busier handler would move on before it responded. */
 const SILENT_MS_MIN = 100;
 /** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
 
-/** The idle time before a handler with a held cancel is asked to suspend, which reveals what it is waiting for. */
+/** The idle time before a handler with a deferred cancel is asked to suspend, which reveals what it is waiting for. */
 const HELD_CANCEL_SILENCE_MS = 250;
 
 /** The interval at which draining attempts are polled. */
 const DRAIN_LOOK_MS = 10;
-/** The idle time after which a drain skips an attempt with no running step. Its handler is awaiting something external. */
+/** The idle time after which a drain stops waiting for an attempt that has no running step. */
 const DRAIN_SILENCE_MS = 500;
 
 /** How long a graceful shutdown waits for running steps, in milliseconds. */
@@ -89,7 +89,7 @@ export type InvokerOptions = {
   readonly requestTurn: () => void;
   /** Returns the position up to which the log is durable. */
   readonly position: () => number;
-  /** Calls `act` once it is certain that no other process has taken over. Immediate unless the log is shared. */
+  /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
   readonly whenLeading: (act: () => void) => void;
   /** Returns the transport for a deployment, or the reason why there is none. */
   readonly wireFor: (deployment: string) => Wire | NoWire;
@@ -167,7 +167,7 @@ export class Invoker implements AttemptEffects {
     return found;
   }
 
-  /** The number of attempts held back by `attemptsMax`. Below that limit, attempts wait only for a resting key. */
+  /** The number of attempts held back by `attemptsMax`. It is 0 below that limit, where only `RestingKeys` delays them. */
   get waitingCount(): number {
     return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
   }
@@ -464,7 +464,7 @@ export class Invoker implements AttemptEffects {
   }
 
   #makeRoom(): void {
-    // The event that freed capacity may come at the end of a long process freeze, so confirm leadership first.
+    // The process may have been frozen for a long time before capacity was freed, so confirm leadership first.
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
 

@@ -66,11 +66,11 @@ type OpenSession = {
   readonly number: number;
   readonly invocationId: string;
   readonly listener: SessionListener;
-  /** The bytes that the engine may still send. A single message may take it below zero. */
+  /** The number of bytes that the engine may still send. One large message can make it negative. */
   credit: number;
   /** Frames that are waiting for credit. */
   readonly queue: Array<{ readonly type: number; readonly body: Uint8Array }>;
-  /** The bytes that the peer may still send. A single message may take it below zero. */
+  /** The number of bytes that the peer may still send. One large message can make it negative. */
   allowance: number;
   /** The bytes that have been processed but not yet returned as credit. */
   consumed: number;
@@ -271,7 +271,7 @@ export class NativeConnection {
       return;
     }
     const session = this.#sessions.get(frame.session);
-    // The session has ended, but the peer sent these frames before it learned that.
+    // The session has already ended. The peer sent this frame before it found out.
     if (session === undefined) return;
     switch (frame.type) {
       case FrameType.CloseSession:

@@ -20,8 +20,8 @@ import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
 /** The interval between searches for new processes while there is work. */
 const SEARCH_AGAIN_MS = 10_000;
 /**
- * The maximum number of sessions per process until the first search ends or `SPREAD_MS` have passed since the first
- * response. This leaves the rest of a burst for processes that respond slightly later.
+ * The initial limit on sessions per process. It applies until the first search ends, or until `SPREAD_MS` after the first
+ * response. This leaves part of a burst for processes that respond slightly later.
  */
 const UNSPREAD_SESSIONS_MAX = 10;
 const SPREAD_MS = 1_000;
@@ -167,8 +167,8 @@ export class NativeWire implements Wire {
   }
 
   /**
-   * Assigns pending sessions to connections after confirming leadership. A handler process rejects a former leader only
-   * after the new leader has connected to it, and a newly started process has seen neither.
+   * Assigns pending sessions to connections after confirming leadership. Handler processes cannot be relied on for fencing:
+   * a process rejects a former leader only after the new leader has connected to it.
    */
   #place(): void {
     const { whenLeading } = this.#options;

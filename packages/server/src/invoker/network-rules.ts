@@ -23,15 +23,15 @@ export type NetworkSettings = {
 type Family = "ipv4" | "ipv6";
 
 /**
- * Ranges that are denied regardless of the configuration. No handler can run there, and the services that do run there
- * expose credentials.
+ * Ranges that are denied regardless of the configuration. No handler can run at these addresses, and some of them serve
+ * credentials.
  */
 const NEVER: ReadonlyArray<readonly [what: string, blocks: readonly string[]]> = [
   ["an unspecified address", ["0.0.0.0/8", "::/128"]],
   ["a link-local address", ["169.254.0.0/16", "fe80::/10"]],
   ["a multicast address", ["224.0.0.0/4", "ff00::/8"]],
   ["a reserved or broadcast address", ["240.0.0.0/4"]],
-  // AWS (IPv6), Alibaba, Oracle and Azure. Other providers use link-local addresses.
+  // The metadata addresses of AWS (IPv6), Alibaba, Oracle and Azure. Other providers use link-local addresses.
   [
     "a cloud metadata service",
     ["fd00:ec2::254/128", "100.100.100.200/32", "192.0.0.192/32", "168.63.129.16/32"],

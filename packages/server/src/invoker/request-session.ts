@@ -30,7 +30,10 @@ const END_TIMEOUT_MS = 5_000;
  * ping every 5 seconds.
  */
 const SILENCE_MS_MAX = 60_000;
-/** The corresponding timeout for a response without pings, which a proxy may be buffering until it is complete. */
+/**
+ * The idle timeout for a response that has not delivered any ping. A proxy may be buffering such a response until it is
+ * complete.
+ */
 const WITHHELD_MS_MAX = 11 * 60_000;
 
 export type RequestSessionOptions = {
@@ -79,7 +82,7 @@ export class RequestSession implements Session, ExchangeListener {
     this.#stopWaiting = clock.after(limitMs - silentMs, () => this.#checkSilence());
   }
 
-  // -- Calls from the engine, which can only close the request --
+  // -- Calls from the engine. Once the request is sent, the engine can only close it. --
 
   deliver(): void {}
 
@@ -138,7 +141,7 @@ export class RequestSession implements Session, ExchangeListener {
     if (refusal === undefined) return;
     const { code, reason, next } = refusal;
     if (status === 413) {
-      // A retry would be just as large.
+      // The request was too large, and a retry would send the same body.
       const size = `The request, which contains the journal, is too large for the endpoint: ${this.#options.body.length} bytes`;
       this.#lose(
         code,

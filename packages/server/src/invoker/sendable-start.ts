@@ -1,6 +1,9 @@
 import type { StartMessage } from "@holdfast/protocol";
 
-/** Omits the state if it exceeds half of the message size limit. The handler then fetches state on demand. */
+/**
+ * Returns the Start message, without the state if the state exceeds half of the message size limit. The handler then fetches
+ * state on demand.
+ */
 export function sendableStart(start: StartMessage, messageBytesMax: number): StartMessage {
   let bytes = 0;
   for (const [key, value] of start.state) bytes += key.length + value.length;

@@ -362,7 +362,7 @@ function checkCancellation(check: CheckSession): void {
 }
 
 const CHUNK = "x".repeat(60_000);
-/** Together, this many chunks are about twice the credit of a session. */
+/** Indexes for enough chunks to total about twice the flow-control credit of a session. */
 const MANY = [...Array(35).keys()];
 
 function checkPressure(check: CheckSession, { endsAtWaits = false }: WireTraits): void {

@@ -8,8 +8,8 @@ import { InProcessWire } from "./in-process-wire.ts";
 import type { Wire } from "./wire.ts";
 
 /**
- * How long the code may go without returning any verdict. A single check can take longer, because the SDK queues checks. The
- * SDK times out a handler much earlier, unless the handler blocks the thread.
+ * The timeout for receiving any verdict from the deployment. An individual check can take longer, because the SDK queues
+ * checks. The SDK times out a handler much earlier, unless the handler blocks the thread.
  */
 const ANSWER_MS_MAX = 15_000;
 const SILENT = `no response within ${ANSWER_MS_MAX / 1_000} s. A handler may be stuck in a synchronous loop: restart its process`;
@@ -19,8 +19,8 @@ const REFUSALS_MAX = 100;
 const REFUSAL_PAUSE_MS = 100;
 
 /**
- * The maximum number of concurrent checks in a remote process, whose real calls queue behind them. A check stops counting
- * after `BUSY_MS`, because the SDK waits briefly before it returns some verdicts.
+ * The maximum number of concurrent checks in a remote process. It is limited because real calls queue behind the checks. A
+ * check stops counting toward the limit after `BUSY_MS`, because the SDK waits briefly before it returns some verdicts.
  */
 const BUSY_MAX = 16;
 const BUSY_MS = 10;
@@ -30,14 +30,17 @@ const NOT_TRACED = { version: 0, trace: () => ({}) };
 export class Trials {
   readonly #wire: Wire | undefined;
   readonly #clock: Pick<Clock, "after" | "soon">;
-  /** The reason why no more checks are started. Each would take its full time and then fail in the same way. */
+  /**
+   * The failure that stopped further checks, if any. Every further check would wait for the timeout and fail in the same
+   * way.
+   */
   #givenUp: string | undefined;
   #verdicts = 0;
   readonly #busy = new Set<Promise<void>>();
 
   /**
-   * `wire` must be dedicated to replay checks, so that no attempt queues behind a journal. It is undefined for a program
-   * that does not run here.
+   * `wire` must be dedicated to replay checks, so that no attempt queues behind a journal. It is undefined if the
+   * deployment's code is not running in this process.
    */
   constructor(wire: Wire | undefined, clock: Pick<Clock, "after" | "soon">) {
     this.#wire = wire;
@@ -62,8 +65,8 @@ export class Trials {
   }
 
   /**
-   * Resolves when the code can accept another check. On the engine's own thread, checks run one at a time, so that they
-   * count as spare-time work.
+   * Resolves when the deployment can accept another check. In-process checks run one at a time, so that they count as
+   * background work on the engine's thread.
    */
   async room(): Promise<void> {
     const [oldest] = this.#busy;

@@ -17,13 +17,19 @@ import type { Sent } from "./bounded-failure.ts";
 /** Returns true if `url` served different code when the invocation was created than it does now. */
 export type HadOtherCode = (url: string, createdAt: number) => boolean;
 
-/** Matches the messages of released SDKs that sent no `INCOMPATIBLE_CODE`. Stored failures have these messages too. */
+/**
+ * Matches the error messages of older SDKs, which did not send `INCOMPATIBLE_CODE`. Stored failures also have these
+ * messages.
+ */
 export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
   / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;
 /** The retry delay. Compatible code ends the wait immediately, so this matters only if a replay check is inconclusive. */
 const WAIT_MS = 3_600_000;
 
-/** Returns the message to record. An error that specifies its own retry delay does not count against the retry policy. */
+/**
+ * Returns the message to record. An incompatibility error gets an explicit retry delay, so that it does not count against
+ * the retry policy. Other messages are unchanged.
+ */
 export function waitIfUnfit(
   tables: Tables,
   hadOtherCode: HadOtherCode | undefined,

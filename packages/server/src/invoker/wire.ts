@@ -9,7 +9,7 @@ import type { TraceHeaders } from "../tracing/trace-contexts.ts";
 export interface SessionListener {
   /**
    * Called for each message in the order it was sent. `body` is the encoded message, and the listener may retain it. `bytes`
-   * is the size that the message counts for until `consumed` is called. It defaults to the length of the body.
+   * is the message's flow-control size, which the engine later passes to `consumed`. It defaults to the length of the body.
    */
   onMessage(message: SdkMessage, body: Uint8Array, bytes?: number): void;
   /**
@@ -101,10 +101,7 @@ export interface Wire {
   send(): void;
   /** False while the deployment is not responding. */
   readonly isReachable: boolean;
-  /**
-   * If the deployment is unreachable because its handlers are running but reject this engine, the reason and a suggested
-   * fix.
-   */
+  /** The reason and a suggested fix, if the deployment's handlers are running but reject this engine. */
   readonly refusal?: string | undefined;
   /** Tries to reconnect even though no attempt needs the deployment. Only for transports with persistent connections. */
   lookAgain?(): void;

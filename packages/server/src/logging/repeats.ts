@@ -9,8 +9,8 @@ import type { LogLine } from "./log-line.ts";
 /** The length of a counting period. */
 export const PERIOD_MS = 60_000;
 /**
- * The number of lines per group and period that are written immediately. If the previous period suppressed more than this,
- * none are.
+ * The number of lines per group and period that are written immediately. If more than this many were suppressed in the
+ * previous period, no lines are written immediately.
  */
 const PASSED_MAX = 5;
 /** Beyond this number of groups, new groups are merged into one group per kind of line. */

@@ -145,7 +145,7 @@ export class HandlerMeters implements FoldWatcher {
     const meter = this.of(row.target);
     meter.byStatus[row.status] -= 1;
     meter.byStatus[status] += 1;
-    // Do this during recovery too, because the process may have died before it stored the incident.
+    // Record failed undo steps during recovery too, because the process may have died before it stored the incident.
     if (row.result?.kind === "failure") this.failedUndos.note(row);
     if (!this.#isLive) return;
     if (status === "completed") {
@@ -234,7 +234,7 @@ export function hasExpired({ result, attempt, extras }: Readonly<Invocation>): b
   return result.failure.metadata?.some(([, value]) => value === "queue-expired") === true;
 }
 
-/** Calls that a debounce or a singleton ended count as cancelled, not as failed. */
+/** The error names and codes that count as cancellations. They include calls that were ended by a debounce or a singleton. */
 const CANCEL_NAMES = new Set(["CancelledError", "superseded", "dropped"]);
 
 /** Classifies a result. A cancel is recognized by its message (engine and Restate SDKs) or by the name of the SDK's error. */
@@ -251,7 +251,7 @@ function eventOf({ awaiting, open }: Readonly<Invocation>): EventKind {
   if (awaiting === undefined) return "any";
   const { completions, signals, namedSignals } = awaiting;
   const [only] = completions;
-  // Every handler also waits for a cancel, which is a signal.
+  // Every handler also waits for the cancel signal, so one signal does not count as an additional event.
   const others = signals.length + namedSignals.length;
   if (completions.length > 1 || (only !== undefined && others > 1)) return "any";
   if (only === undefined) return "signal";

@@ -32,7 +32,7 @@ export class RejectedRequests {
     this.#wasCalled = wasCalled;
   }
 
-  /** Counts the error if it is such a rejection. Ignores all other errors. */
+  /** Counts the error if it means that the request is incompatible with the registered code. Ignores all other errors. */
   note(error: unknown, request?: RejectedBody): void {
     if (!(error instanceof HoldfastError)) return;
     const { service, handler = ALL_HANDLERS, promise, awakeable } = error.details;

@@ -2,7 +2,7 @@ import { errorCatalogue } from "@holdfast/protocol";
 
 import { sample, type Sample } from "./sample.ts";
 
-/** All counters start at zero, because Prometheus misses the first increase of a counter that did not exist before. */
+/** The rejection counters, initialized to zero because Prometheus misses the first increase of a new counter. */
 const REFUSALS = Object.entries(errorCatalogue)
   .filter(([, { source }]) => source === "ingress")
   .map(([code]) => [code, 0] as const);

@@ -1,9 +1,9 @@
 /**
  * Generates values for the `claim` column and recognizes this engine's own claims. The format is ENGINE:RUN:NUMBER.
  *
- * A copy of the log has the same ENGINE. Each process therefore has a random RUN and records every NUMBER in its log before
- * using it. A claim created after the copy appears in only one of the two logs. The record of a run is never removed,
- * because a rejected row can keep its claim indefinitely.
+ * An engine that runs on a copy of the log has the same ENGINE. To tell the two apart, each process has a random RUN and
+ * records every NUMBER in its log before using it. A claim created after the copy was made therefore appears in only one of
+ * the two logs. The record of a run is never removed, because a rejected row can keep its claim indefinitely.
  */
 
 import { randomUUID } from "node:crypto";
@@ -24,7 +24,7 @@ export class Claims {
   readonly #engine: EngineAccess;
   readonly #run = randomUUID();
   #count = 0;
-  /** For each ENGINE:RUN that was found to have claims from a copy, the last number that this log contains. */
+  /** Maps each ENGINE:RUN in which a copy's claims were found to the last number that this log contains. */
   readonly #copies = new Map<string, string>();
 
   constructor(engine: EngineAccess) {
@@ -46,7 +46,10 @@ export class Claims {
     return `${this.claimant.engine}:${this.#run}:${number}`;
   }
 
-  /** Returns true for this engine's claims. Also records a copy's claim in `claimant`, so its rows do not fill the next page. */
+  /**
+   * Returns true for this engine's claims. If the claim was made by a copy, `claimant` is updated to exclude it, so that the
+   * copy's rows do not fill the next page.
+   */
   isOwn(claim: string): boolean {
     const { engine } = this.claimant;
     if (!claim.startsWith(engine)) return false;

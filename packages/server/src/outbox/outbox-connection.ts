@@ -39,8 +39,8 @@ async function postgresConnection(url: string): Promise<OutboxConnection> {
 }
 
 /**
- * Never waits for a lock, because that would block the engine's thread. If the file is locked, the statement fails and is
- * retried later.
+ * Creates a SQLite connection. It never waits for a lock, because that would block the engine's thread. If the file is
+ * locked, the statement fails and is retried later.
  */
 function sqliteConnection(path: string): OutboxConnection {
   let db: DatabaseSync | undefined;

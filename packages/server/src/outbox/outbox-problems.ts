@@ -10,7 +10,7 @@ export type OutboxState = {
   readonly counts: OutboxCounts | undefined;
   /** Another engine's claim whose rows have been waiting for a long time. */
   readonly abandonedClaim: string | undefined;
-  /** How long keys have been kept beyond their retention, not counting the wait between polls. */
+  /** How long idempotency keys have been kept beyond their retention, excluding the wait between polls. */
   readonly heldMs: number;
 };
 

@@ -81,7 +81,7 @@ type Sql = {
   readonly handler: string;
   readonly inputBytes: string;
   readonly ageMs: string;
-  /** Returns a query for a value that changes when another table takes over the name. */
+  /** Returns a query for the table's identity. The result changes if the table is replaced by another with the same name. */
   readonly identity: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => string;
   readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
 };
@@ -201,7 +201,10 @@ export class OutboxTable {
     return this.#list(claimant, `${within(page)} AND ${this.#isWaiting(handlers)}`);
   }
 
-  /** Lists the rows of a page that are not final and that neither `listIndexed` nor `listWaiting` above `floor` would find. */
+  /**
+   * Lists the rows of a page that have a non-final error and that polls miss. Polls use `listIndexed`, and `listWaiting`
+   * above `floor`.
+   */
   listRetryable(
     claimant: Claimant,
     handlers: readonly string[],
@@ -239,7 +242,7 @@ export class OutboxTable {
     );
   }
 
-  /** Reads the given rows if `claimant` matches their claim and they are not final. */
+  /** Reads the given rows, except those that `claimant` has not claimed or that have a final error. */
   async read(ids: readonly string[], claimant: Claimant, bytesMax: number): Promise<OutboxRow[]> {
     const { inputBytes, ageMs, text } = this.#sql;
     const rows = await this.#connection.query(

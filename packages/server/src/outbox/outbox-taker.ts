@@ -42,8 +42,8 @@ const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
 /** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
 /**
- * Never reached. A round leaves at most `ROWS_PER_ROUND` receipts, and they outlive the next round only if the address
- * changes.
+ * Effectively no limit. A round leaves at most `ROWS_PER_ROUND` receipts, and they outlive the next round only if the outbox
+ * address changes.
  */
 const RECEIPTS_MAX = 2 ** 30;
 /** How long another engine has to take a row before this engine reports that it lacks the handler. */
@@ -60,7 +60,7 @@ export class OutboxTaker {
   readonly #limits: RowLimits;
   /** When this engine first saw each waiting row whose handler it lacks, by row id. */
   #foreignSince = new Map<string, number>();
-  /** Polls find rows up to this id only through the index. */
+  /** The floor ID. Polls find rows at or below it only through the index. */
   #floor = LOWEST_ID;
   /** The set of handlers that was registered when the rows up to the floor were read. */
   #floorHandlers = "";
@@ -81,9 +81,9 @@ export class OutboxTaker {
   }
 
   /**
-   * Every row that was committed before this time has been checked against the engine's keys, and every duplicate among
-   * those rows is deleted or final. A key whose retention ended by this time can be removed without letting a duplicate
-   * start.
+   * The time up to which all committed rows have been checked against the engine's keys. Every duplicate among those rows
+   * has been deleted or given a final error. A key whose retention ended by this time can therefore be removed without
+   * letting a duplicate start.
    */
   get checkedUntil(): number {
     return Math.min(this.#waitingCheckedAt, this.#retryableCheckedAt ?? Infinity);
@@ -119,7 +119,7 @@ export class OutboxTaker {
     this.#floorHandlers = handlers.join();
     const floor = this.#floor;
     const { pageEnd, belowRecent, highest = LOWEST_ID } = await this.#table.bounds(floor);
-    // Rows were deleted, and SQLite reuses their ids.
+    // Rows were deleted, so reset the floor. SQLite reuses the IDs of deleted rows.
     if (floor > LOWEST_ID && (belowRecent === undefined || highest <= floor)) {
       this.#resetFloor();
       return true;
@@ -178,7 +178,10 @@ export class OutboxTaker {
     return pauses ? "pause" : "continue";
   }
 
-  /** Resets the floor. The rows below it move from the retry pass to the polls, which have not checked them yet. */
+  /**
+   * Resets the floor. Polls then take over the rows below it from the retry pass, so the poll timestamp moves back to
+   * `checkedUntil`.
+   */
   #resetFloor(): void {
     this.#waitingCheckedAt = this.checkedUntil;
     this.#floor = LOWEST_ID;
@@ -201,8 +204,9 @@ export class OutboxTaker {
   }
 
   /**
-   * Splits rows into this engine's and other engines'. A duplicate of one of this engine's invocations belongs to this
-   * engine even if the handler is missing, because no other engine could recognize it.
+   * Splits rows into those for this engine and those for other engines. A row that duplicates one of this engine's
+   * invocations stays with this engine even if the handler is missing, because no other engine could recognize the
+   * duplicate.
    */
   #split(rows: readonly ListedRow[]): { own: ListedRow[]; foreign: Rejected[] } {
     const own: ListedRow[] = [];

@@ -45,7 +45,7 @@ export class Outbox {
   readonly #counter: RowCounter;
   readonly #taker: OutboxTaker;
   readonly #running: Promise<void>;
-  /** In engine time. */
+  /** The time at which the outbox was opened, in engine time. */
   readonly #openedAt: number;
   #failing: { readonly since: number; readonly lastAt: number; readonly reason: string } | undefined;
   #isRecovered = false;
@@ -97,7 +97,7 @@ export class Outbox {
     if (!this.#isRecovered) await this.#taker.recover();
     this.#isRecovered = true;
     const now = this.#clock.elapsed();
-    // If the engine is rejecting work, it reports that itself, and the rows stay in the table.
+    // Take no rows while the engine is rejecting work. They stay in the table, and the engine reports its own problem.
     const takes = this.#engine.health().refusal === undefined;
     let hasMore = takes && (await this.#taker.takeNew());
     if (takes && now >= this.#retryRefusedAt) {

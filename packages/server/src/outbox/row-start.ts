@@ -19,7 +19,7 @@ export type RowLimits = Pick<
   IngressSettings,
   "bodyBytesMax" | "keyBytesMax" | "idempotencyKeyBytesMax" | "jsonDepthMax"
 > & {
-  /** Start a row even if a handler of Holdfast's SDK would round an integer in its input. */
+  /** If true, a row is started even if its input contains an integer that Holdfast's SDK would round. */
   readonly acceptsLargeIntegers?: boolean;
 };
 

@@ -20,8 +20,8 @@ import { DELAY_BOUNDS_MS, Histogram } from "../metrics/histogram.ts";
 /** The maximum number of concurrent appends: one that is being synced, and one queued so that the disk is never idle. */
 const APPENDS_IN_FLIGHT_MAX = 2;
 /**
- * The limit for a log that several servers share. Its appends are so slow that a queued append would miss most of the
- * records that arrive in the meantime, and those records would then wait for both appends.
+ * The maximum number of concurrent appends to a shared log. These appends are slow, so a queued append would miss most of
+ * the records that arrive while it waits. Those records would then have to wait for both appends.
  */
 const SHARED_APPENDS_IN_FLIGHT_MAX = 1;
 /** The delay before an append is retried when the disk is full. */
@@ -41,7 +41,7 @@ const SLOW_APPEND_MS = 2_000;
  */
 const UNCONTESTED_MS = 750;
 
-/** The work to do once a batch is durable, in field order. */
+/** A batch of records, with the work to do once it is durable. Effects are performed before proposers are notified. */
 export type Batch = {
   readonly position: number;
   readonly effects: Effect[];
@@ -83,8 +83,10 @@ export class Batcher {
   /** Closed batches that are waiting to be appended, oldest first. */
   #waiting: Array<{ readonly batch: Batch; readonly payload: Uint8Array }> = [];
   /** In-flight appends, oldest first. */
-  readonly #appending: Array<{ readonly batch: Batch; /** From `Clock.elapsed`. */ readonly since: number }> =
-    [];
+  readonly #appending: Array<{
+    readonly batch: Batch;
+    /** The start time, from `Clock.elapsed`. */ readonly since: number;
+  }> = [];
   /** The time from handing a batch to the log until it is durable. */
   readonly appends: Histogram = new Histogram(DELAY_BOUNDS_MS);
   #inFlightBytes = 0;

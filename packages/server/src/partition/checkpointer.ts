@@ -27,13 +27,13 @@ const ENCODE_BYTES = 512 * 1024;
 const THAW_ROWS = 2_000;
 /**
  * Changes made during a checkpoint accumulate in memory for the next one. When they reach this multiple of the checkpoint
- * threshold, the store is falling behind, and external proposals must wait.
+ * threshold, the store is considered to be falling behind, and external proposals must wait.
  */
 const BEHIND = 2;
-/** Below these values, the store never counts as behind, however often checkpoints are requested. */
+/** Lower bounds for that backlog limit, so that very low checkpoint thresholds do not make the store count as behind. */
 const BEHIND_ROWS_MIN = 1_000;
 const BEHIND_BYTES_MIN = 1024 * 1024;
-/** Fewer consecutive empty batches than this do not justify a checkpoint. Recovery reads this many in a second. */
+/** The number of consecutive empty batches that triggers a checkpoint. Recovery reads this many in about a second. */
 const EMPTY_BATCHES_MAX = 20_000;
 /** The delay before a failed commit is retried. The log keeps all records in the meantime. */
 const RETRY_MS = 1_000;
@@ -139,7 +139,7 @@ export class Checkpointer {
     if (bytes > 0) this.#changedAt ??= this.#deps.clock.elapsed();
     if (this.#running !== undefined || this.#closed) return;
     const { thresholds, tables, clock } = this.#deps;
-    // An idle server with a shared log writes only heartbeats.
+    // An idle server with a shared log writes only heartbeats, which are empty batches and rarely need a checkpoint.
     this.#emptyBatches = bytes === 0 ? this.#emptyBatches + 1 : 0;
     if (bytes === 0 && tables.dirtyCount === 0 && this.#emptyBatches < EMPTY_BATCHES_MAX) return;
     if (tables.dirtyCount >= thresholds.dirtyRows || this.#bytesSince >= thresholds.logBytes) {
@@ -175,7 +175,7 @@ export class Checkpointer {
     this.#running = undefined;
     // An abandoned checkpoint leaves the tables frozen, so no further checkpoint can run.
     if (!isDone) this.#closed = true;
-    // Schedule the next checkpoint, because the rows changed in the meantime may be the last changes for a long time.
+    // Schedule the next checkpoint for rows that changed during this one. There may be no further batch to trigger it.
     else if (this.#deps.tables.dirtyCount > 0) this.noteBatch(0);
     this.#deps.onCaughtUp();
     return isDone;

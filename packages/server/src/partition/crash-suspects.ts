@@ -19,8 +19,9 @@ import { ENGINE_CRASHED, ENGINE_RESTARTED, type Invocation, type RecordBody } fr
 import { HoldfastError } from "@holdfast/protocol";
 
 /**
- * Both messages use the same code, so that the state machine counts the crashes as consecutive. After the next restart, the
- * message shows which invocations had resumed first.
+ * The failure messages for invocations that resume immediately and after a delay. Both use the same error code, so that the
+ * state machine counts the crashes as consecutive. After the next restart, the message shows which group an invocation was
+ * in.
  */
 const WENT_ON = "The engine crashed while this attempt ran";
 const FOLLOWS =

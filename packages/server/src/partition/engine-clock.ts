@@ -33,7 +33,7 @@ export class EngineClock implements Clock {
 
   /** How far this clock is ahead of the wall clock, in milliseconds. */
   get aheadOfWall(): number {
-    // The wall clock can advance between the two reads.
+    // Clamp to zero, because the wall clock can advance between the two reads.
     return Math.max(0, this.now() - this.#base.now());
   }
 

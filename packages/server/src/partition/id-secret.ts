@@ -14,8 +14,8 @@ const MARK_LENGTH = 12;
 /** The value of `ids.formerSecret` that means that there was no secret before. */
 const NONE = "none";
 /**
- * The prefix of `ids.formerSecret` that means that the former secret is lost. The secret's mark must follow, so that a
- * leftover setting cannot hide a later mistake.
+ * The `ids.formerSecret` prefix that declares the former secret lost. The secret's fingerprint must follow the prefix, so
+ * that a leftover setting cannot hide a later mistake.
  */
 const LOST = "lost:";
 
@@ -41,7 +41,7 @@ export class IdSecret {
   }
 
   /**
-   * Throws `config-invalid` if the data was written with another secret. Data from older versions has no mark and is
+   * Throws `config-invalid` if the data was written with another secret. Data from older versions has no fingerprint and is
    * compatible with any secret.
    */
   requireFor(tables: Tables): void {

@@ -90,7 +90,7 @@ export class InvocationIds {
         return this.#derived(scope ?? key, ["wf", ...within, service, key, reserved]);
     }
     if (idempotencyKey !== undefined && !isRun) {
-      // The parts are joined with commas, so a caller's name must not contain one if other parts follow.
+      // Escape the principal, because the parts are joined with commas and a comma in its name would be ambiguous.
       const owner = principal === undefined ? ["ik"] : ["pik", encodeURIComponent(principal)];
       const named = key === "" ? [service, handler] : [service, key, handler];
       const place = scope ?? (key === "" ? `${service},${idempotencyKey}` : key);

@@ -37,7 +37,7 @@ import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
 import { runningInvocations } from "./running-invocations.ts";
 import { TimerService } from "./timer-service.ts";
 
-/** How long closing waits for a shared log. */
+/** The time that `close` waits for a shared log. */
 const SHARED_CLOSE_MS = 3_000;
 
 /** Performs the effects that concern attempts. Implemented by the invoker. */
@@ -203,12 +203,12 @@ export class PartitionProcessor {
     this.#attempts = attempts;
     this.#recordsOfTimers = recordsOfTimers ?? this.#recordsOfTimers;
     this.meters.start();
-    // Earlier damage has already made recovery fail.
+    // Watch for damage from now on. Any earlier damage would have made recovery fail.
     this.#options.store.onDamaged?.((reason) => this.#fail(reason));
     this.#options.log.onFailed?.((reason) => {
       if (!this.#closing) this.#fail(reason);
     });
-    // Do this before the timers start, because invocations started by timers are on their first attempt.
+    // List these before the timers start, so that invocations started by timers are not restarted.
     const running = runningInvocations(this.tables, this.#options.store);
     const started = this.#proposeInternal({
       kind: "engine-started",
@@ -340,7 +340,7 @@ export class PartitionProcessor {
     if (this.#batcher.isFull) return new HoldfastError("disk-full");
     const { pendingBytesMax, log } = this.#options;
     const { pendingBytes } = this.#batcher;
-    // Another server may be the leader by now and could respond immediately.
+    // Reject if a shared log is slow, because another server may be the leader by now and could respond immediately.
     if (log.isShared === true && this.#batcher.isSlow) {
       const said = log.trouble ?? "it has not responded for several seconds";
       return new HoldfastError("not-ready", { reason: `the shared log is not accepting writes: ${said}` });
@@ -579,7 +579,8 @@ export class PartitionProcessor {
     this.#timers.close();
     this.#held.releaseAll();
     const { clock, log } = this.#options;
-    // Records that a shared log has not confirmed were never acknowledged, and another server may have taken over long ago.
+    // Do not wait long for a shared log. Unconfirmed records were never acknowledged, and another server may have taken
+    // over.
     const stop = log.isShared === true ? clock.after(SHARED_CLOSE_MS, () => this.#stopWaiting()) : undefined;
     await this.#whenDurable(this.#batcher.close());
     stop?.();

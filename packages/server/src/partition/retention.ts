@@ -16,7 +16,7 @@ import type { Clock } from "../base/clock.ts";
 const STEP = 200;
 /** A step also ends after this many bytes, because the state machine holds all of the step's rows in memory. */
 const STEP_BYTES = 32 * 1024 * 1024;
-/** An upper bound on how much later a record's timestamp can be than the time at which its invocations were selected. */
+/** The maximum expected delay between selecting invocations and timestamping the record that expires them. */
 const PROPOSAL_MS = 1_000;
 
 export type RetentionDeps = {

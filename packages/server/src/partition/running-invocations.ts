@@ -7,7 +7,7 @@ const RECOVERY_PAGE = 1_000;
 /** Returns the ids of the invocations that were running when the last process exited. */
 export function runningInvocations(tables: Tables, store: CheckpointStore): Set<string> {
   const ids = new Set<string>();
-  // Rows at rest are not running.
+  // Skip rows that are held in encoded form ("at rest"), because they are never running.
   for (const [id, row] of tables.invocations.loaded(() => false)) if (row?.status === "running") ids.add(id);
   let found = 0;
   let after: InvocationPlace | undefined;
@@ -29,8 +29,8 @@ export function runningInvocations(tables: Tables, store: CheckpointStore): Set<
 }
 
 /**
- * Compares the number found with the store's count. The list comes from an index, and a damaged entry must not leave an
- * invocation without an attempt.
+ * Throws if the number of running invocations found differs from the store's count. The list comes from an index, and a
+ * damaged index entry must not leave an invocation without an attempt.
  */
 function checkFound(store: CheckpointStore, found: number): void {
   const counted = store

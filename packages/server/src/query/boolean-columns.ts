@@ -1,6 +1,6 @@
 /**
- * Finds the result columns that are conditions, such as `d.id IS NOT NULL AS is_there`. SQLite has no boolean type, so the
- * values do not reveal this, but clients that read typed rows expect true instead of 1.
+ * Finds the result columns that are conditions, such as `d.id IS NOT NULL AS is_there`. Clients that read typed rows expect
+ * true instead of 1 in these columns. SQLite has no boolean type, so they can be identified only from the statement.
  *
  * Comparisons have lower precedence than arithmetic. An expression is therefore a condition if it contains a comparison
  * outside of parentheses and CASE.

@@ -1,6 +1,6 @@
 /**
- * Supplies the fields that Restate's journals record for a call in addition to those that the handler sent. Restate's tools
- * need all of them. If one is missing, they show the call without its callee.
+ * Supplies the call fields that Restate's journals record but the handler does not send. Restate's tools need all of them.
+ * If one is missing, they show the call without its callee.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -21,8 +21,8 @@ type Address = { readonly name: string; readonly handler: string; readonly scope
 type KeyedAddress = Address & { readonly key: string; readonly handler_ty: string };
 
 /**
- * Describes a call's target using the service's current registration. If the service is no longer registered, a key implies
- * that it was a virtual object.
+ * Describes a call's target using the service's current registration. If the service is no longer registered, a keyed call
+ * is assumed to target a virtual object.
  */
 export function calledTarget(tables: Tables, message: CallMessage): CalledTarget {
   const { service: name, key, handler, scope = null } = message;

@@ -18,7 +18,10 @@ function sizeOf(column: string): string {
  */
 const AT = `(3 + ${["i.id", "g.service", "g.handler", "i.key"].map(sizeOf).join(" + ")})`;
 
-/** NULL for an invocation that was not called by a handler. Requires `invocations AS i` and `invocation_groups AS g`. */
+/**
+ * A SQL expression for the caller's ID. It is NULL if the invocation was not called by a handler. Requires `invocations AS
+ * i` and `invocation_groups AS g`.
+ */
 export const CALLER_SQL = `CASE
   WHEN substr(i.value, 1, 1) = x'ff' THEN holdfast_caller(i.value)
   WHEN substr(i.value, ${AT}, 1) = x'01'

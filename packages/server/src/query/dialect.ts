@@ -12,7 +12,7 @@ const SCHEMAS: ReadonlySet<string> = new Set(["public", "information_schema"]);
 /** The types that map to TEXT, including timestamps. */
 const TEXT_TYPES: ReadonlySet<string> = new Set(["string", "utf8", "timestamp"]);
 const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
-  // `index` is both a journal column and a SQLite keyword that no permitted statement uses.
+  // Quote `index`, which is both a journal column and a SQLite keyword. No permitted statement uses the keyword.
   ["index", '"index"'],
   // SQLite's LIKE is already case-insensitive.
   ["ilike", "LIKE"],
@@ -80,7 +80,7 @@ function castType(tokens: readonly Token[], at: number): Rewriting | undefined {
   return TEXT_TYPES.has(type.text.toLowerCase()) ? { text: "TEXT", length: 1 } : undefined;
 }
 
-/** Rewrites `first_value(x ORDER BY y)` without OVER. It is an aggregate that SQLite does not have under this name. */
+/** Rewrites `first_value(x ORDER BY y)` without OVER, because SQLite has `first_value` only as a window function. */
 function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefined {
   if (!isWord(tokens[at], "first_value") || !isSymbol(tokens[at + 1], "(")) return undefined;
   const isOfWindow = isWord(tokens[partnerOf(tokens, at + 1) + 1], "over");

@@ -13,7 +13,7 @@ export type ReadEntry = {
   readonly message: JournalMessage | undefined;
 };
 
-/** Keeps only one part of the journal in memory, because the whole journal may exceed the memory of the process. */
+/** A journal that is read one part at a time, because the whole journal may not fit in the process's memory. */
 export class ReadJournal {
   readonly invocation: Readonly<Invocation>;
   readonly #tables: Tables;

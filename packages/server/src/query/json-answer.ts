@@ -35,7 +35,7 @@ export function* jsonLists(columns: readonly ResultColumn[], rows: Rows): Genera
   yield "]}";
 }
 
-/** Integers keep all of their digits, even if a JavaScript number cannot represent them. */
+/** Formats a cell as JSON. Integers keep all of their digits, even if a JavaScript number cannot represent them. */
 function jsonOf(type: ResultType, cell: Cell): string {
   if (cell === null) return "null";
   switch (type) {

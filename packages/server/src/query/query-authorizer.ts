@@ -1,6 +1,6 @@
 /**
- * Decides whether each table, column and function in a statement is allowed. Only the documented views and functions without
- * side effects are. SQLite calls the authorizer during parsing, so no syntax can bypass it.
+ * Authorizes each table, column and function in a statement. Only the documented views and side-effect-free functions are
+ * allowed. SQLite calls the authorizer during parsing, so no syntax can bypass it.
  */
 
 import { constants, type DatabaseSync, type StatementSync } from "node:sqlite";
@@ -71,7 +71,7 @@ export class QueryAuthorizer {
     place: { readonly schema: string | null; readonly accessor: string | null },
   ): boolean {
     if (this.#isTrusted || action === SQLITE_SELECT || action === SQLITE_RECURSIVE) return true;
-    // A view may access its underlying tables. Users cannot forge such a name, because the prefix is secret.
+    // A view may access its underlying tables. Users cannot forge the name of such a view, because its prefix is secret.
     const isInside = place.accessor?.startsWith(this.#prefix) === true;
     if (action === SQLITE_READ) {
       const table = first ?? "";

@@ -4,6 +4,6 @@ import module from "node:module";
 
 import { superviseQueries } from "./query-supervisor.ts";
 
-// Node writes the compile cache on a normal exit, but this process is always killed.
+// Flush the compile cache now. Node writes it only on a normal exit, and this process is always killed.
 module.flushCompileCache?.();
 superviseQueries();

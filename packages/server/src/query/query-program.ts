@@ -23,7 +23,7 @@ function programFile(): string {
   }
 }
 
-/** Bun and Deno do not have this module. */
+/** Returns true in a single executable application. Bun and Deno do not have the `node:sea` module. */
 function isSingleExecutable(): boolean {
   return process.getBuiltinModule("node:sea")?.isSea() ?? false;
 }

@@ -16,14 +16,14 @@ const LOOK_MS = 20;
 /** The fraction of the memory limit for the JavaScript heap. The rest is for the runtime and SQLite. */
 const HEAP_SHARE = 3 / 8;
 const MIB = 1024 * 1024;
-/** A nice value that ranks below the processes that serve callers. */
+/** The nice value of the query process, which gives it a lower priority than the processes that serve callers. */
 const LOW_PRIORITY = 10;
 
 /** Serves queries until the parent process disconnects. */
 export function superviseQueries(): void {
   if (process.send === undefined)
     throw new Error("Cannot run queries: this process must be started by a Holdfast server");
-  // The engine's own priority may be lower, and only root may raise it.
+  // Only lower the priority. The inherited priority may already be lower, and raising it requires root.
   if (getPriority() < LOW_PRIORITY) setPriority(LOW_PRIORITY);
   const supervisor = new Supervisor((reply, sent) => process.send?.(reply, undefined, undefined, sent));
   process.on("message", (task: QueryTask) => supervisor.start(task));

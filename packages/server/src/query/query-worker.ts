@@ -10,7 +10,7 @@ function main(): void {
   const port = parentPort;
   if (port === null) throw new Error("Cannot run queries: not in a worker thread");
   const reply = (message: QueryReply): void => port.postMessage(message);
-  // Node writes the compile cache on a normal exit, but this process is always killed.
+  // Flush the compile cache now. Node writes it only on a normal exit, and this process is always killed.
   module.flushCompileCache?.();
   reply({ kind: "ready" });
   port.on("message", (task: QueryTask) => {

@@ -7,7 +7,7 @@
 import type { Cell, ColumnType } from "./cell.ts";
 import { views } from "./views/views.ts";
 
-/** "whole" is a 64-bit integer. */
+/** The type of a result column. "whole" is a 64-bit integer. */
 export type ResultType = ColumnType | "whole" | "float";
 
 export type ResultColumn = { readonly name: string; readonly type: ResultType };

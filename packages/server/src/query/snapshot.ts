@@ -33,7 +33,8 @@ const INVOCATION_BYTES_KEPT = 8 * 1024 * 1024;
 const BUSY_TIMEOUT_MS = 5_000;
 
 const STATEMENT_LIMITS = {
-  // In bytes. The limit for the user's statement is in characters, and translation makes it longer.
+  // This limit is in bytes. It leaves headroom, because the user's limit is in characters and translation makes the
+  // statement longer.
   sqlLength: 8 * STATEMENT_LENGTH_MAX,
   column: 500,
   exprDepth: 200,
@@ -83,7 +84,7 @@ export class Snapshot implements SnapshotRows {
     defineTimeFunctions(database);
     this.#defineViewFunctions();
     const rows = authorizer.trusted(() => {
-      // A transaction sees a single commit from its first read on.
+      // From its first read on, the transaction sees one consistent snapshot.
       database.exec("BEGIN");
       createViews(database, prefix, options);
       return new StoreRows(database, path);

@@ -14,9 +14,9 @@ import { isTimeUnit } from "./sql-functions.ts";
 import { isSymbol, isWord, nameOf, type Token } from "./tokens.ts";
 import { views } from "./views/views.ts";
 
-/** The function for an operand that is compared with a time column. It rejects any value that is not a time. */
+/** The SQL function that wraps an operand compared with a time column. It rejects any value that is not a time. */
 const TIME = "time_to_compare";
-/** The function for an operand that is compared with an expression, which may also be a number such as a day count. */
+/** The SQL function that wraps an operand compared with an expression. It also accepts other values, such as a day count. */
 const MAYBE_TIME = "maybe_time_to_compare";
 export const TIME_FUNCTIONS: ReadonlySet<string> = new Set([TIME, MAYBE_TIME]);
 
@@ -161,7 +161,7 @@ class Operands {
     return this.#operand(first, last);
   }
 
-  /** Returns undefined for a row value, whose elements would each be an operand. */
+  /** Returns the operand in this token range, or undefined if the range is empty or is a row value such as `(a, b)`. */
   #operand(first: number, last: number): Operand | undefined {
     if (last < first) return undefined;
     const isInBrackets = isSymbol(this.#tokens[first], "(") && this.#partners.get(first) === last;

@@ -61,7 +61,7 @@ export class Calendar {
     return times;
   }
 
-  /** Returns the last occurrence in that range. The binary search takes about 40 steps, however many occurrences there are. */
+  /** Returns the last occurrence in the range (`after`, `until`]. The binary search takes about 40 steps for any range. */
   last(after: number, until: number): number | undefined {
     let found: number | undefined;
     for (let [low, high] = [after, until]; low < high;) {
@@ -74,8 +74,8 @@ export class Calendar {
   }
 
   /**
-   * Counts the occurrences in that range. For a cron expression, it counts hour by hour and stops after `hoursMax` hours
-   * that have occurrences.
+   * Counts the occurrences in the range (`after`, `until`]. For a cron expression, it counts hour by hour and stops after
+   * `hoursMax` hours that have occurrences.
    */
   count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
     const last = Math.min(until, this.#end);

@@ -17,7 +17,7 @@ export type CronFields = {
 };
 
 type FieldRange = {
-  /** The value at which "*" starts, and the value at which "*" and "5/2" end. */
+  /** The first and last values of the field. "*" spans this range, and a step such as "5/2" ends at `last`. */
   readonly first: number;
   readonly last: number;
   /** The smallest and largest numbers that can be written, if they differ from `first` and `last`. */
@@ -105,7 +105,7 @@ export function fromUnix(fields: CronFields): CronFields | undefined {
   const weekday = namedWeekdays(fields.weekday.slice(plus.length), UNIX_WEEK);
   if (weekday === undefined) return undefined;
   const spelled = { ...withPlainRanges(fields), weekday: plus + weekday };
-  // Expanding a step removes the "*" that Vixie's rule depends on.
+  // Apply Vixie's rule based on the original fields, because expanding a step removes the "*" that the rule depends on.
   return fromVixie(fields) === fields ? spelled : withBothDays(spelled);
 }
 

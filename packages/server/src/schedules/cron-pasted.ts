@@ -23,7 +23,7 @@ const REPAIRS: ReadonlyArray<readonly [fault: string, find: RegExp, replace: str
 
 const NAMES = /SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC/gi;
 const FIELD = /^(?!#)[\d*?/,#LWH()~+-]*$/i;
-/** A single plain word is more likely a misspelled weekday than a command. */
+/** Matches trailing text that looks like a command or comment. A single plain word is more likely a misspelled weekday. */
 const COMMAND = /^#|[a-z][./_]|[./$][a-z]|\s/i;
 
 export function unpasted(expression: string): Pasted {

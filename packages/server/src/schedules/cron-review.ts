@@ -1,7 +1,8 @@
 /**
  * Decides whether a new schedule may use a cron expression.
  *
- * - An expression that can only come from a scheduler that reads it differently is rejected, with its equivalent.
+ * - If an expression can only come from a scheduler that interprets it differently, it is rejected and the equivalent
+ *   Holdfast expression is suggested.
  * - An expression that is valid in several dialects keeps Holdfast's meaning, with a warning if the dialects disagree.
  */
 
@@ -116,8 +117,8 @@ function nonCronFinding(text: string): Finding | undefined {
 }
 
 /**
- * AWS has no seconds field, and its sixth field is the year. Its "?" is in a position where no dialect with seconds allows
- * one.
+ * Detects an AWS expression. AWS has no seconds field, and its sixth field is the year. Its "?" appears in a position where
+ * no dialect with seconds allows one.
  */
 function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | undefined {
   const looksLikeAws = parts[2] === "?" || parts[4] === "?" || /^\d{4}/.test(parts[5] ?? "");
@@ -126,7 +127,8 @@ function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | und
   const fields = parts.length === 6 ? cronFields(["0", ...parts]) : undefined;
   if (fields === undefined)
     return { reason: "AWS's cron(...) has six fields: minute, hour, day, month, weekday and year" };
-  // Without "?" or the wrapper, AWS would reject it too, so its weekday numbers may be Unix's.
+  // Without "?" or the cron(...) wrapper, AWS would also reject the expression. Suggest no equivalent, because the weekdays
+  // may use Unix numbering.
   if (!isWrapped && !parts.includes("?"))
     return { reason: 'a year needs seven fields, starting with the second, as in "0 0 12 * * * 2030"' };
   return rejected(reason, fromAws(fields));
@@ -146,7 +148,8 @@ function cronFinding(parts: readonly string[]): Finding {
   }
   const found =
     defect === undefined ? supportedFinding(parts, fields) : unsupportedFinding(parts, fields, defect);
-  // The note compares Spring with what the user is about to get: the equivalent, or else the expression itself.
+  // Compare Spring's meaning with the expression that the user will end up with: the suggested equivalent if this one is
+  // rejected, and otherwise this one.
   const cron = found.reason === undefined ? text : found.equivalent?.cron;
   const spring = parts.length === 6 && typeof cron === "string" ? springNote(fields, cron) : undefined;
   const notes = [found.warning, spring].filter((note) => note !== undefined);
@@ -167,7 +170,7 @@ function supportedFinding(parts: readonly string[], fields: CronFields): Finding
   const isQuartz = hasQuartzFormat(parts, fields);
   const quartz = isQuartz || fields.day === "?" ? readingOf(fromQuartz(fields)) : undefined;
   if (quartz !== undefined && quartz.words !== words) {
-    // Spring also has "?", but no year.
+    // Spring also accepts "?" but has no year field, so seven fields can only come from Quartz.
     if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartz(fields));
     const cause = hasWeekdayNumber(fields) ? QUARTZ_NUMBERS : QUARTZ_STEPS;
     return { warning: `${cause}. In Quartz ${alternative(quartz)}` };
@@ -189,7 +192,7 @@ function alternative({ cron, words }: Reading): string {
   return `it would run ${words}; for that meaning, use "${cron}"`;
 }
 
-/** A number after "/" or "#" is not a weekday. */
+/** Returns true if the weekday field has a numeric weekday. A number after "/" or "#" is not a weekday. */
 function hasWeekdayNumber({ weekday }: CronFields): boolean {
   return /(?:^|[,-])\d/.test(weekday);
 }
@@ -222,7 +225,8 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   const isQuartzOnly =
     fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
   const unix = fromUnix(fields);
-  // A range such as "7-1" wraps in Holdfast, but not in Spring. Spring's steps can also match a date that Unix's never match.
+  // Try Spring's dialect if the Unix reading fails. A range such as "7-1" wraps in Holdfast but not in Spring, and Spring's
+  // steps can match dates that Unix steps never match.
   const isSpring = parts.length === 6 && (hasWrappingRange(fields, false) || readingOf(unix) === undefined);
   const translated = isQuartzOnly
     ? fromQuartz(fields)
@@ -258,7 +262,10 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, defect
   };
 }
 
-/** Jenkins derives "H" from the name of the job, and OpenBSD draws "~" at random, so neither has an exact equivalent. */
+/**
+ * Rejects "H" and "~", which have no exact equivalent. Jenkins derives "H" from the job name, and OpenBSD picks a random
+ * value for "~".
+ */
 function hashedFinding(fields: CronFields): Finding {
   const fixed = (field: string, first: string): string =>
     field

@@ -20,9 +20,12 @@ const LONG_NAME =
   /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
 const BEFORE_LAST = /^L-(\d+)(W?)$/i;
 const DAYS_BEFORE_LAST_MAX = 30;
-/** Limited, because each "L-n" is a separate rule that needs its own search. */
+/** The maximum number of "L-n" items. Each one is a separate rule that needs its own search. */
 const BEFORE_LAST_ITEMS_MAX = 7;
-/** Each round of a search advances by half a month or more, and a date falls on every weekday within 40 years. */
+/**
+ * The round limit of a search. Each round advances by at least half a month, and every date falls on every weekday within 40
+ * years.
+ */
 const SEARCH_ROUNDS_MAX = 1_000;
 const LAST_DECADES = Date.UTC(9970, 0);
 const CACHED_EXPRESSIONS_MAX = 10_000;
@@ -76,7 +79,8 @@ function beforeLastOf(item: string): BeforeLast {
 
 /** Returns false if no date ever matches, such as February 30. */
 export function everFires(rule: CronRule): boolean {
-  // The library gives up only after centuries. Its last decades contain every kind of year, so a search there fails much sooner.
+  // Search only the last decades that the library supports, which contain every kind of year. A search from today would scan
+  // centuries before it failed.
   const pattern: CronPattern = Object.assign(Object.create(rule.pattern) as CronPattern, { starYear: true });
   if (nextWallTime({ ...rule, pattern }, LAST_DECADES) === NEVER) return false;
   return rule.pattern.starYear || nextWallTime(rule, 0) !== NEVER;

@@ -11,7 +11,7 @@ const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".spli
 const MONTHS = "January February March April May June July August September October November December".split(
   " ",
 );
-/** The library stores one bit for each of these in `dayOfWeek`. */
+/** The ordinal weeks of a month. The library stores one bit for each of them in `dayOfWeek`. */
 const WEEKS = ["first", "second", "third", "fourth", "fifth", "last"];
 /** The first five bits together cover every week of a month. */
 const EVERY_WEEK = 0b11111;
@@ -33,7 +33,7 @@ function ruleWords(rule: CronRule): string {
     ? `in ${listed(valuesOf(pattern.month), (month) => MONTHS[month] ?? "")}`
     : undefined;
   const limits = [months, yearWords(pattern)].filter((part) => part !== undefined);
-  // The months and years limit both alternatives of "and also".
+  // If the days are joined with "and also", use "but only" to show that the months and years restrict both parts.
   if (days !== undefined && limits.length > 0 && !needsBothDays(pattern))
     return `${time} ${days}, but only ${limits.join(" ")}`;
   return [time, days, ...limits].filter((part) => part !== undefined).join(" ");

@@ -28,7 +28,7 @@ export function dateWarnings(
   given: { readonly start?: unknown; readonly end?: unknown },
 ): string[] {
   const { start, end: _end, ...timing } = settings;
-  // An interval counts from its start.
+  // Keep `start` for an interval schedule, because its occurrences are counted from that time.
   const unbounded = start === undefined || timing.every === undefined ? timing : { ...timing, start };
   return (["start", "end"] as const).flatMap((field) => {
     const date = given[field];

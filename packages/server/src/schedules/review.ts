@@ -7,7 +7,7 @@ export type Equivalent = Pick<ScheduleFields, "cron" | "every" | "zone">;
 export type Review = {
   /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
   readonly objection?: string;
-  /** Options with the same meaning that the rejected value has in the scheduler it comes from. */
+  /** The Holdfast options that match the meaning of the rejected value in the scheduler it was written for. */
   readonly equivalent?: Equivalent;
   /** Set if the value is accepted but another scheduler reads it differently. */
   readonly warning?: string;

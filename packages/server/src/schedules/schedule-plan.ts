@@ -13,7 +13,7 @@ import { parseStoredDuration, parseInstant } from "@holdfast/protocol";
 
 import { Calendar } from "./calendar.ts";
 
-/** An occurrence may be this late without `catchUp`, so that a restart or a leader change misses none. */
+/** How late an occurrence may run if `catchUp` is not set. This prevents misses during a restart or leader change. */
 const CATCH_UP_DEFAULT_MS = 60_000;
 /** Counting late cron occurrences stops after this many non-empty hours, so that many schedules do not delay startup. */
 const LATE_HOURS_MAX = 200;
@@ -50,7 +50,7 @@ export class SchedulePlan {
   readonly #row: PlannedRow;
   readonly #catchUpMs: number | undefined;
   readonly #current: Stretch;
-  /** Oldest first, without overlaps. A schedule that is no longer declared has only its earlier timings. */
+  /** The timings, oldest first and without overlaps. A schedule that is no longer declared has only its earlier timings. */
   readonly #stretches: Stretch[] = [];
 
   /** Throws if `Calendar` throws for the current settings. */
@@ -63,7 +63,7 @@ export class SchedulePlan {
       try {
         this.#stretches.push({ ...earlier, calendar: new Calendar(earlier.timing) });
       } catch {
-        // This machine cannot parse the replaced timing. That must not block the settings that corrected it.
+        // Skip an earlier timing that this machine cannot parse. It must not block the settings that replaced it.
       }
     }
     if (row.ended === undefined) this.#stretches.push(this.#current);
@@ -75,8 +75,8 @@ export class SchedulePlan {
   }
 
   /**
-   * Returns the first occurrence after `time`. The jitter is a function of the name and the due time. It ends before the
-   * next occurrence, so occurrences keep their order.
+   * Returns the first occurrence after `time`. The jitter is derived from the schedule name and the due time. It never
+   * delays a run past the next occurrence, so occurrences keep their order.
    */
   after(time: number): PlannedTime | undefined {
     for (const { timing, calendar, after, until } of this.#stretches) {

@@ -161,7 +161,8 @@ function wordsOf(expression: string): string | undefined {
   try {
     return cachedWords(expression);
   } catch {
-    // Versions before schedules existed stored manifests unvalidated. Such a schedule has ended, and its status says why.
+    // Versions that predate schedules stored manifests without validating them. A schedule with an invalid expression has
+    // ended, and its status gives the reason.
     return undefined;
   }
 }

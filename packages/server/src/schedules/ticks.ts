@@ -1,4 +1,7 @@
-/** Computes what the state machine cannot: which occurrences of a schedule are due, which are too late, and which is next. */
+/**
+ * Does the calendar calculations for the state machine: which occurrences of a schedule are due, which are too late, and
+ * which is next.
+ */
 
 import {
   keyOfRun,

@@ -7,7 +7,10 @@ import { isZone } from "./zone.ts";
 
 const SHOWN_LENGTH = 100;
 
-/** Node accepts abbreviations that are not in the tz database, with surprising meanings. Its "BST" is in Bangladesh. */
+/**
+ * Matches abbreviations that Node accepts although they are not in the tz database. Their meanings can be surprising: Node
+ * reads "BST" as Bangladesh time.
+ */
 const ABBREVIATION = /^(?!UTC|GMT|[CEMW]ET|[EMH]ST)[A-Z]{2}T$/i;
 
 /** A place where each abbreviation is common, and its offset there. */

@@ -61,7 +61,10 @@ function jwtVerifier(
   return new JwtVerifier(rules, keys, () => clock.now(), onRefused);
 }
 
-/** An attacker who can impersonate the issuer could sign any token, so the URL must use TLS or point to this machine. */
+/**
+ * Parses the JWKS URL. It must use TLS or point to this machine, because an attacker who impersonates the issuer could sign
+ * any token.
+ */
 function keysUrl(text: string): URL {
   const key = "ingress.jwt.jwksUrl";
   const url = URL.parse(text);

@@ -79,7 +79,8 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   const tls = await openTls(values, opened);
   const directory = await openOwnDirectory(given.config);
   opened.defer(() => directory.lock.release());
-  // Components such as the disk watcher must use the directory that was actually free, not the configured one.
+  // Use the directory that was actually opened, which differs from the configured one if that was in use. Components such as
+  // the disk watcher read it from the configuration.
   const prepared = { ...given, config: { ...given.config, values: { ...values, data: directory.path } } };
   const entries = await openLog(values["log.url"], directory.path, log);
   opened.defer(() => entries.close());
@@ -138,7 +139,10 @@ async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<
   if (!own.equals(agreed)) writeFileSync(path, agreed, { mode: FILE_MODE });
 }
 
-/** A second server on the same machine falls back to free ports, unless its ports were configured explicitly. */
+/**
+ * Opens the listeners. If a default port is in use, for example by another server on this machine, a free port is used
+ * instead.
+ */
 async function openListeners({ config, log }: Prepared, tls: ListenerTls): Promise<Listeners> {
   const { sources } = config;
   let { values } = config;
@@ -331,8 +335,8 @@ class ClusterServer implements ClusterAccess {
       noteEntry(this.#parts.directory.path, log);
       this.#noted = log.tail();
     } catch {
-      // The disk may be full. The write is retried in a second, and skipping it only delays detecting a loss of all servers'
-      // logs.
+      // The disk may be full, and the write is retried in a second. The entry is used only to detect that the shared log has
+      // lost data, so a skipped write merely delays that.
     }
   }
 

@@ -59,7 +59,7 @@ const OTHER_VARIABLES = new Set([
 ]);
 const FILE_DEPTH_MAX = 64;
 const PREFIX = "HOLDFAST_";
-/** A name of at least this length, excluding the prefix, counts as misspelled even if two letters are wrong. */
+/** A variable name at least this long, excluding the prefix, counts as a typo if it is within two letters of a known name. */
 const LONG_NAME_LENGTH = 10;
 /** Variables that Kubernetes sets in every container if the namespace has a service named "holdfast" or "holdfast-…". */
 const KUBERNETES_NAME = /^HOLDFAST(_\w+)?_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/;

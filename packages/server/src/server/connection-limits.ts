@@ -1,7 +1,7 @@
 /**
  * Lowers the connection limits to fit the open file limit. Each client connection uses a file descriptor, as do each log
- * segment, the checkpoint and each handler connection. Idle client connections must not exhaust the descriptors that those
- * need.
+ * segment, the checkpoint and each handler connection. Idle client connections must not exhaust the descriptors that the
+ * log, the checkpoint and the handlers need.
  */
 
 import { readFileSync } from "node:fs";

@@ -74,8 +74,8 @@ async function requireEmpty(entries: EntryStore): Promise<void> {
 }
 
 /**
- * Reads the whole shared log while its servers keep running, and then ends the log. Its servers then stop, and a server can
- * be started on the directory.
+ * Copies a shared log into a directory while its servers keep running, and then marks the log as moved. The servers then
+ * stop, and a server can be started on the directory.
  */
 export async function copyToDirectory({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();

@@ -94,7 +94,8 @@ export function logOperator(log: ServerLog, did: OperatorAction): void {
       ? one.filter((part) => part !== undefined).join(" ")
       : `bulk ${action}: ${done} changed, ${refused} rejected, ${leftOut} skipped, selected by ${filter}`;
   const isDone = outcome === "done";
-  // Collapse rejected actions, which any client can repeat at will. Log each completed action, because every id matters.
+  // Suppress repeats of rejected actions, which any client can send at will. Log every completed action, because operators
+  // need each ID.
   const group = isDone || filter !== undefined ? NO_REPEATS : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, reason: ${reason}`;
   log.write("info", "operator", `${who}: ${what}${isDone ? "" : ` (${outcome})`}${why}`, did, group);

@@ -155,7 +155,7 @@ export function outboxContract(kind) {
       );
       await called(1);
       await until(async () => JSON.parse(await get("/invocations")).items.length === 0, "the key expires");
-      // The rows are counted after a pass over the rejected rows.
+      // The retry pass runs before the rows are counted, so the count shows that the conflicting row was not retried.
       await run(
         "INSERT INTO holdfast_outbox (handler, input, error) VALUES ('mail/send', '3', 'overloaded: full')",
       );

@@ -54,8 +54,8 @@ export async function openOwnDirectory({ values, sources }: LoadedConfig): Promi
 }
 
 /**
- * Rejects a directory that holds a copy of another log, which would make the log at this address appear to have lost
- * entries. The copy is not replaced, because it may be the last one if the database was lost.
+ * Rejects a directory that holds a copy of a different shared log. Using it would make the configured log appear to have
+ * lost entries. The copy is not overwritten, because it may be the only remaining one if the database was lost.
  */
 export function requireCopyOf(logId: string, directory: string): void {
   const path = join(directory, LOG_FILE);

@@ -16,8 +16,8 @@ export type ServerOptions = {
   /** Handlers to run in the server's own process. */
   readonly services?: readonly Servable[];
   /**
-   * For programs that replace code in place, as `holdfast dev` does. It identifies the invocations that were created under
-   * earlier code. These wait for compatible code if the current code is incompatible.
+   * Identifies the invocations that were created under earlier code, for programs such as `holdfast dev` that replace code
+   * in place. If the current code is incompatible with such an invocation, the invocation waits for compatible code.
    */
   readonly hadOtherCode?: HadOtherCode;
   /** Called after the engine's failure has been logged. The default is to exit with status 70. */
@@ -45,7 +45,7 @@ export type RunningServer = {
   readonly cluster: ClusterPart | undefined;
   /** Sends in-process requests to the admin API, regardless of the host in their URL. */
   readonly adminFetch: typeof fetch;
-  /** In a cluster, this is the local engine, which may only be a follower. */
+  /** The server's engine. In a cluster, this is the local engine, which might be a follower. */
   readonly engine: Engine;
   /** Stops listening, lets running steps finish, waits until accepted work is durable, and releases the directory. */
   close(): Promise<void>;
@@ -54,7 +54,7 @@ export type RunningServer = {
 /** Shuts down a server. `running` holds all of its open resources. */
 export async function closeServer(log: ServerLog, running: AsyncDisposableStack): Promise<void> {
   logStopping(log);
-  // Once the ports are closed, nothing keeps the process alive, and it would exit before the last records are durable.
+  // Keep the process alive after the ports are closed. It would otherwise exit before the last records are durable.
   const letProcessEnd = keepProcessAlive();
   await running.disposeAsync().finally(letProcessEnd);
   logStopped(log);

@@ -34,7 +34,7 @@ export type NumberSetting = Common & {
   readonly unit: SettingUnit;
   readonly min: number;
   readonly max: number;
-  /** Set for a limit on external input: the error that is returned when it is exceeded. Other numbers are tuning parameters. */
+  /** The error that is returned when the limit is exceeded. Set only for limits on external input, not for tuning parameters. */
   readonly code?: ErrorCode;
 };
 export type TextSetting = Common & { readonly type: "text"; readonly default: string };
@@ -90,7 +90,7 @@ function limit(unit: "bytes" | "ms", defaultValue: number, meaning: string, code
   return { type: "number", unit, default: defaultValue, meaning, min, max, code };
 }
 
-/** Durations may be written as "10m". */
+/** Defines a duration setting. Its value may be written with a unit, such as "10m". */
 function duration(defaultMs: number, meaning: string, min = 0): NumberSetting {
   return { type: "number", unit: "ms", default: defaultMs, meaning, min, max: 100 * YEAR };
 }
@@ -182,7 +182,7 @@ export const settings = {
       "traceparent",
       "tracestate",
       "x-*",
-      // Webhook senders sign their requests, and only the handler can verify the signature.
+      // Store webhook signature headers, because only the handler can verify them.
       "*-signature",
       "webhook-*",
       "svix-*",

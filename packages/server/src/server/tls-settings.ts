@@ -39,5 +39,5 @@ export async function openTls(values: Config, opened: AsyncDisposableStack): Pro
   return { ingress: await tlsOf("ingress"), admin: await tlsOf("admin"), certificates };
 }
 
-/** Setting values are normalized to lowercase. */
+/** Maps the lowercase setting values to Node's TLS version names. */
 const VERSIONS: Readonly<Record<string, SecureVersion>> = { "tlsv1.2": "TLSv1.2", "tlsv1.3": "TLSv1.3" };

@@ -35,7 +35,7 @@ export class GrpcSender implements SpanSender {
     if (this.#session !== undefined && !this.#session.closed && !this.#session.destroyed)
       return this.#session;
     const session = connect(this.#origin);
-    // Each request reports the error itself.
+    // Ignore session errors, because each request reports the error itself.
     session.on("error", () => {});
     this.#session = session;
     return session;

@@ -20,7 +20,7 @@ import { SpanKind, type Span } from "./span.ts";
 import { traceIn, TraceContexts, type TraceHeaders } from "./trace-contexts.ts";
 import { isSampled, readTraceParent, spanIdOf, traceParentOf, within, type SpanOf } from "./trace-ids.ts";
 
-/** Receives spans. It never throws and handles dropped spans itself. */
+/** Receives spans. An implementation never throws, and is responsible for reporting the spans that it drops. */
 export interface SpanSink {
   add(span: Span): void;
 }

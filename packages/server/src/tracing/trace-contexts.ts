@@ -18,7 +18,7 @@ const CALLERS_MAX = 32;
 const REMEMBERED_MAX = 10_000;
 
 const NONE: TraceHeaders = {};
-/** In the first version, the header ends after the flags. Later versions may have more fields. */
+/** Matches a `traceparent` header. In version 00, it ends after the flags. Later versions may have more fields. */
 const TRACE_PARENT =
   /^(?!ff)[0-9a-f]{2}-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-[!-~]{0,400})?$/;
 const FIRST_VERSION = "00-";
@@ -36,7 +36,7 @@ type Callers<Row extends Caller> = {
 export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
   readonly #tables: Callers<Row>;
   readonly #untraced: (root: string) => TraceHeaders;
-  /** Least recently used first. */
+  /** The cached contexts by invocation ID, least recently used first. */
   readonly #remembered = new Map<string, TraceHeaders>();
 
   /**

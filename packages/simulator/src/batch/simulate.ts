@@ -15,7 +15,7 @@ export const MAIN: string = fileURLToPath(new URL("../main.ts", import.meta.url)
 const MINUTES = 1;
 const JOBS_MAX = 2;
 const FAILURES_MAX = 5;
-/** The fraction of the seeds and of the time that goes to multi-server worlds. */
+/** The fraction of the seeds and of the time that is spent on multi-server simulations. */
 const CLUSTER_SHARE = 0.2;
 const NAME_WIDTH = 14;
 

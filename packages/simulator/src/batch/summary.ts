@@ -3,7 +3,7 @@
 import { MARKERS } from "../markers.ts";
 import type { BatchReport } from "./seed-report.ts";
 
-/** With at least this many seeds, every marker must be reached, every invariant checked, and the verb pairs covered. */
+/** The batch size from which full coverage is required: every marker, every invariant and nearly all verb pairs. */
 export const SEEDS_FOR_COVERAGE = 250;
 /** With at least this many seeds, every verb must be used. */
 const SEEDS_FOR_VERBS = 100;

@@ -6,7 +6,7 @@ import type { Random } from "../random.ts";
 
 export type Body = readonly Node[];
 
-/** "other schema" leaves the body unchanged. See `schema.ts`. */
+/** The kinds of change. "other schema" changes only the input schema and leaves the body unchanged. See `schema.ts`. */
 export const CHANGES = [
   "insert",
   "insert with ctx.since",
@@ -31,8 +31,8 @@ export function changeableProgram(random: Random): Program {
 }
 
 /**
- * Names every node. Nodes that throw for some attempts are made to succeed immediately, because they read external state
- * between steps.
+ * Gives every node a name. Nodes that throw only in some attempts are changed to never throw, because their behavior depends
+ * on external state that is read between steps.
  */
 function prepared(body: Body, prefix: string): Body {
   let count = 0;

@@ -52,14 +52,17 @@ export type Comparison = {
 };
 
 const START = 1_893_456_000_000;
-/** After this many event-loop ticks in which nothing becomes durable, only the passage of time can change anything. */
+/** The number of event-loop ticks without a durable write after which the engine is considered idle until the clock advances. */
 const IDLE_TURNS = 3;
-/** How long a version runs. The shortest lifetime is longer than the SDK waits before it reports a mismatch. */
+/** The possible lifetimes of a version. Even the shortest exceeds the SDK's delay before it reports a mismatch. */
 const LIFETIMES_MS = [500, 2_000, 20_000, 300_000];
 /** The number of steps in which the clock advances through a version's lifetime. */
 const TICKS = 6;
 
-/** A replay check waits only before it reports a mismatch. Nothing in these programs takes real time, so one tick suffices. */
+/**
+ * The timers for replay checks, which wait only before reporting a mismatch. Nothing in these programs takes real time, so
+ * short timers fire after one tick.
+ */
 const TRIAL_TIMERS = {
   set(ms: number, callback: () => void): () => void {
     const timer = { isSet: ms < 1_000 };
@@ -188,7 +191,7 @@ export class Deploys extends PlainHost {
       if (verdict === undefined) throw new Error(`${id} was not judged`);
       if (row?.attempt === checked.attempt) return [];
       const stop = this.#stops.get(id) ?? (row && this.#stopOf(row, each));
-      // An invocation that broke gets its old code back, with the next change applied to that.
+      // Adopt the new code only if the invocation survived it. Otherwise the next change is applied to its old code.
       if (stop === undefined) this.#bodies.set(id, after);
       const [hasFailed, isOpen] = [
         row?.result?.kind === "failure",
@@ -199,8 +202,8 @@ export class Deploys extends PlainHost {
   }
 
   /**
-   * Detects breakage that does not fail an attempt. It counts only if the invocation has had no step, call result or signal
-   * since the check.
+   * Detects breakage that does not fail an attempt. Breakage counts only if the invocation has had no step, call result or
+   * signal since the check, because the look-ahead cannot see past those.
    */
   #stopOf(row: Readonly<Invocation>, { name, checked }: Changed): string | undefined {
     const since = this.#engine.tables.journal(row).slice(checked.journalLength);

@@ -2,8 +2,8 @@
  * Checks that everything the engine sends follows from durable records (LOG-4), is in journal order (INV-10), and never
  * comes from a process that has exited (LOG-9). An attempt must go to the deployment that its record specifies (CFG-1).
  *
- * Each durable record permits each of its effects once. Records that are replayed during recovery permit none, because their
- * proposers are gone.
+ * Each effect of a durable record may be performed once. The effects of records that are replayed during recovery must not
+ * be performed, because their proposers are gone.
  */
 
 import type { JournalEntry } from "@holdfast/engine";
@@ -58,7 +58,7 @@ export class ActMonitor implements Monitor {
     }
   }
 
-  /** Drops an id's allowances. A removed invocation's id can be reused, and its leftovers must not apply to the new one. */
+  /** Drops an id's allowances. A removed invocation's id can be reused, and the new invocation must not inherit them. */
   #forget(id: string): void {
     for (const name of this.#allowances.keys()) if (name.startsWith(`${id}#`)) this.#allowances.delete(name);
   }

@@ -81,8 +81,8 @@ export class AgreementMonitor implements Monitor {
   }
 
   /**
-   * Checks that a step is left not undone only if its own program refused the undo. Nothing else may prevent an undo, not
-   * even a second cancel.
+   * Checks that an undo was skipped only because the program itself refused it. Nothing else may prevent an undo, not even a
+   * second cancel.
    */
   #checkUndone(id: string, result: Result): void {
     const metadata = result.kind === "failure" ? result.failure.metadata : undefined;

@@ -53,7 +53,8 @@ export class CancellationMonitor implements Monitor {
     // A cancellation also ends a replay that diverges from its journal, so check the cause. The mismatch would otherwise be
     // hidden.
     const cause = fields.get("holdfast.cause");
-    // If an attempt failed and started to undo, a replay that does not fail at that point runs into the recorded undo step.
+    // Allow one kind of mismatch. If an earlier attempt failed and started to undo, a replay that succeeds at that point
+    // encounters the recorded undo step.
     const meetsUndo = cause?.includes(`recorded: run \\"${UNDO_PREFIX}`) === true;
     this.#judge.holds(
       "CAN-4",

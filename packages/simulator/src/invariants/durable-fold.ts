@@ -62,7 +62,7 @@ const NAMING: ReadonlySet<number> = new Set([
 ]);
 
 export class DurableFold {
-  /** The invocations that the current record created. The same record may also complete one and retain nothing of it. */
+  /** The invocations that the current record created. The same record may also complete and remove them. */
   readonly #born = new Map<string, Readonly<Invocation>>();
   readonly #partition = new Partition(new Tables(new MemoryRows()), {
     created: (row) => this.#born.set(row.id, row),
@@ -135,8 +135,8 @@ export class DurableFold {
   }
 
   /**
-   * Returns a workflow's current run. If that run ended before it started, the workflow's next call removes it, and that
-   * call has a different id.
+   * Returns the id of a workflow's current run. If that run ended before it started, the workflow's next call removes it.
+   * That call has a different id, so the run must be looked up separately.
    */
   #runOf(workflow: ObjectName): string[] {
     const run = runOf(this.tables, workflow);
@@ -232,8 +232,8 @@ export class DurableFold {
   }
 
   /**
-   * Reads the final commands from the record itself. With no retention, the record that contains them also removes the
-   * journal, but the commands have still taken effect.
+   * Reads an invocation's final commands from the record instead of the journal. With zero retention, the record that
+   * contains them also removes the journal, but the commands have still taken effect.
    */
   #readUnkept(
     { body, at }: LogRecord,
@@ -264,8 +264,8 @@ export class DurableFold {
 }
 
 /**
- * Returns true if the row belongs to a different invocation than the account. An invocation that ended before it started
- * passes its id to the next call with the same key. Both happen in one record, so the row is never missing.
+ * Returns true if the row belongs to a different invocation than the account. If an invocation ended before it started, the
+ * next call with the same key reuses its id. The removal and the creation happen in one record, so the row is never missing.
  */
 function isAnother({ outcome }: Account, { status, completedAt }: Readonly<Invocation>): boolean {
   return outcome !== undefined && (status !== "completed" || completedAt !== outcome.at);

@@ -29,7 +29,7 @@ const THROWN: ReadonlySet<number> = new Set([500, 690]);
 /** A tolerance for rounding errors, because virtual time is fractional and its sums are inexact. */
 const ROUNDING_MS = 0.01;
 
-/** A time on both clocks, in milliseconds. Either clock may end a wait. */
+/** A point in time on both the monotonic clock and the wall clock, in milliseconds. Either clock may end a wait. */
 type Moment = { readonly elapsed: number; readonly at: number };
 
 type Execution = {
@@ -163,8 +163,8 @@ export class ExecutionMonitor implements Monitor {
 
   /**
    * Returns true if `other` belongs to an earlier, failed call of the same object key. Executions of killed or successful
-   * invocations delay no other execution. A lost attempt may arrive after its own invocation has failed, and its steps do
-   * not wait for each other.
+   * invocations never delay another execution. Executions of the same invocation are excluded, because a lost attempt may
+   * arrive after its invocation has failed.
    */
   #isOfLastCall(other: Execution, account: Account): boolean {
     if (other.account === undefined || other.account === account || !this.#refused.has(other.account))

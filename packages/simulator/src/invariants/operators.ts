@@ -100,7 +100,7 @@ type RunStep = {
   readonly hasSucceeded: boolean;
 };
 
-/** Returns the commands after the input. Commands that are not steps have no name. A failure with no effect needs no undo. */
+/** Returns the commands after the input, as steps. Commands that are not steps get an empty name. */
 function stepsOf(entries: readonly JournalEntry[]): readonly RunStep[] {
   const messages = entries.map(messageOf);
   return messages.slice(1).flatMap((message) => {

@@ -35,7 +35,10 @@ export class OutcomeMonitor implements Monitor {
   /** The invocations whose acceptance was reported to a client. */
   readonly #accepted = new Set<string>();
   readonly #told = new Map<string, ToldOutcome>();
-  /** The invocation for each target and idempotency key: first as created, then as reported to clients. */
+  /**
+   * The invocation for each target and idempotency key. `#byKey` holds the one that was created, and `#toldByKey` the one
+   * that was reported to clients.
+   */
   readonly #byKey = new Map<string, Account>();
   readonly #toldByKey = new Map<string, Account>();
   /** The ids of completed and of killed invocations. An id may be reused before a client receives its response. */

@@ -21,7 +21,7 @@ const SUBMIT_VERBS = new Set(["call", "send"]);
 const RESULT_VERBS = new Set(["call", "attach", "output"]);
 const QUERY_VERBS = new Set(["attach", "output", "status"]);
 
-/** Only this many of an object's first operations are checked, because the search's worst-case time explodes with more. */
+/** The maximum number of operations checked per object, because the worst-case search time grows exponentially. */
 const OPERATIONS_MAX = 400;
 
 type Sent = {

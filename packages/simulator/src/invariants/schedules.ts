@@ -1,9 +1,9 @@
 /**
- * Checks the server's schedule calculations, which the reference model takes from the records on trust.
+ * Checks the server's schedule calculations. The reference model reads them from the records without verifying them.
  *
  * - SCH-1: No occurrence is due twice.
  * - SCH-2: No occurrence is omitted or due early.
- * - SCH-3: Exactly the late occurrences are reported as late.
+ * - SCH-3: An occurrence is reported as late if and only if it is late.
  * - SCH-4: No occurrence starts two runs.
  */
 

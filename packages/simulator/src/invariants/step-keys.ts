@@ -13,7 +13,7 @@ import { messageOf } from "./entries.ts";
 import type { Judge, Monitor } from "./monitor.ts";
 import type { WorldEvent } from "./world-event.ts";
 
-/** The key that an invocation must give to the first step with each name. */
+/** Maps a step name to the idempotency key that the first step with that name must receive. */
 type Owed = Map<string, string>;
 
 export class StepKeyMonitor implements Monitor {

@@ -1,6 +1,7 @@
 /**
- * Checks fencing tokens as seen by a database that keeps the highest token for each row. The execution of a later attempt
- * counts as newer, regardless of when its function runs, because tokens exist to reject the writes of an abandoned attempt.
+ * Checks fencing tokens as seen by a database that keeps the highest token for each row. An execution from a later attempt
+ * counts as newer regardless of when its function runs, because the purpose of tokens is to reject writes from abandoned
+ * attempts.
  */
 
 import type { EventOf } from "./world-event.ts";

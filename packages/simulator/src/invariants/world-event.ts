@@ -53,7 +53,7 @@ export type WorldEvent =
       readonly life: number;
       readonly invocation: string;
       readonly attempt: number;
-      /** "" when no deployment serves the handler. */
+      /** The deployment id, or "" if no deployment serves the handler. */
       readonly deployment: string;
       readonly knownEntries: number;
       readonly journal: readonly JournalEntry[];

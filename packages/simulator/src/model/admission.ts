@@ -12,7 +12,7 @@ export function debounced(state: ModelState, invocation: ModelInvocation, startA
   const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
   if (debounceMs === 0) return startAt;
   let older = memberOf(state, invocation, "debounced");
-  // After `debounceMax`, a delayed call starts a new series, and the waiting call keeps its start.
+  // After `debounceMax`, a delayed call starts a new series. The call that is already waiting keeps its start time.
   if (older !== undefined && startAt > state.now && state.now - (older.seriesSince ?? 0) >= debounceMaxMs) {
     older.role = undefined;
     older = undefined;

@@ -156,7 +156,7 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
   const { completions, signals, namedSignals } = message;
   if (completions.length + signals.length + namedSignals.length === 0) throw violation();
   const isOver = hasArrived(invocation, message);
-  // The next attempt would start with the same journal and suspend in the same way.
+  // Reject the suspension, because the next attempt would start with the same journal and suspend in the same way.
   if (isOver && invocation.journal.length === invocation.knownEntries) throw violation();
   madeProgress(invocation);
   invocation.failuresSinceCommand = 0;

@@ -1,9 +1,10 @@
 /**
- * Models calls, sends and attaches. Rules (docs/internals/decisions/state-machine.md#calls-that-would-deadlock-fail-immediately):
+ * Models calls, sends and attaches. Rules
+ * (docs/internals/decisions/state-machine.md#calls-that-would-deadlock-fail-immediately):
  *
  * - The callee's id is delivered immediately. Its outcome is delivered when it is available.
- * - An idempotency key belongs to one input, and a workflow is called once. A restarted caller joins the calls that it had
- *   made.
+ * - An idempotency key belongs to one input, and a workflow is called once. A restarted caller joins the calls that its
+ *   earlier run made.
  * - An invocation that would wait for itself through calls, attaches and locks gets an error immediately. A callee that the
  *   call itself created completes with that failure. A callee that already existed continues.
  */
@@ -33,7 +34,7 @@ export function isBadKey(error: unknown): error is Refused {
   return error instanceof Refused && ["key-missing", "idempotency-key-invalid"].includes(error.code);
 }
 
-/** A call with an empty key fails. */
+/** Applies a call or send command. A call with an empty key fails with status 400. */
 export function call(
   state: ModelState,
   caller: ModelInvocation,
@@ -92,8 +93,8 @@ function submitCall(
       inherited,
       queueing: command.queueing,
     });
-  // Entries for calls that the new call superseded or cancelled precede it in the journal, like anything that arrives while
-  // a command is in transit.
+  // Record the command only now. Notifications from calls that this one superseded or cancelled precede it in the journal,
+  // like any notification that arrives while a command is in transit.
   record();
   answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;

@@ -18,7 +18,7 @@ const TARGETS = [
   { service: "flow", handler: "run" },
   { service: "hasty", handler: "go" },
 ];
-/** More invocations than this make a history slow. */
+/** The maximum number of invocations in a history. More would make the history slow to run. */
 const INVOCATIONS_MAX = 24;
 
 export const scheduleHistories: HistoryTheme = {
@@ -44,7 +44,7 @@ function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
     [...world.tables.invocations.all()].length > INVOCATIONS_MAX ? 0 : draws.oneOf([1, 1, 1, 2, 3]);
   // Use few distinct times, so that the same workflow run is sometimes requested twice.
   return Array.from({ length: count }, () => {
-    // Some times are close to the present, where a pause determines their outcome.
+    // Draw some times close to the present, so that their outcome depends on when the schedule was paused.
     const due = draws.below(2) === 0 ? 1_000 * draws.below(6) : world.now + draws.oneOf([-20, 0, 1]);
     const covers = { calendar: draws.oneOf([1, 1, 1, 2]), until: due + (due < 6_000 ? 1_000 : 1) };
     return { due, covers, id: world.idOf({ service: "mail", handler: "send", key: "" }, undefined) };
@@ -124,7 +124,7 @@ function fire(world: World, draws: Draws): void {
       ? { next: { due, at: due + draws.oneOf([0, 30]) } }
       : draws.oneOf([{}, { problem: "no such zone" }])),
   };
-  // A server that has since died may also have written this tick.
+  // Sometimes duplicate the tick, as if a server that has since died had also written it.
   const again = draws.below(6) === 5 ? [{ ...tick, times: drawTimes(world, draws) }] : [];
   draws.apply({ kind: "schedules-due", ticks: [tick, ...again] });
 }

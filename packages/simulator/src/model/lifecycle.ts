@@ -69,7 +69,7 @@ function run(state: ModelState, invocation: ModelInvocation): void {
   countStart(state, invocation);
   invocation.expiresAt = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind === "expiry");
-  // This applies even if the handler was removed after the call was accepted. The attempt then reports the error.
+  // Assign a deployment even if the handler was removed after the call was accepted. The attempt then reports the error.
   invocation.deployment ??= serviceOf(state, invocation.target.service)?.deployment;
   invocation.restateVersion = restateVersionFor(state, invocation);
   invocation.attempt += 1;
@@ -205,7 +205,7 @@ export function complete(state: ModelState, invocation: ModelInvocation, result:
   retain(state, invocation);
 }
 
-/** When a singleton completes, the call that replaces it starts. */
+/** Removes a completed invocation from its singleton group, and starts the call that replaces it. */
 function leaveGroup(state: ModelState, invocation: ModelInvocation): void {
   const next = invocation.role === "active" ? memberOf(state, invocation, "next") : undefined;
   invocation.role = undefined;
@@ -272,8 +272,8 @@ export function expire(state: ModelState, invocation: ModelInvocation): boolean 
 }
 
 /**
- * Returns true if the invocation has started any work. A restart counts as started, because it continues an earlier run. A
- * handler whose input was rejected does not.
+ * Returns true if the invocation has started any work. A restart counts as started, because it continues an earlier run. An
+ * invocation whose input was rejected does not count.
  */
 export function hasBegun({ attempt, source, journal, result, restateVersion }: ModelInvocation): boolean {
   const commands = journal.filter(({ message }) => isCommandType(message.type));

@@ -9,7 +9,7 @@ import type { Rate } from "@holdfast/protocol";
 import { limitsOf, prefixes, scopeBuckets } from "./limit-rules.ts";
 import type { ModelDebt, ModelInvocation, ModelState } from "./model-state.ts";
 
-/** How late a rate timer may fire without costing a start. */
+/** How late a rate-limit timer may fire without reducing the number of starts allowed. */
 const LATE_MS = 100;
 
 export function bucketsOf({ target, handlerBucket }: ModelInvocation): string[] {
@@ -46,7 +46,7 @@ function owed(debt: ModelDebt | undefined, { periodMs, burst }: Rate): number {
   return Math.min(amount, burst * periodMs);
 }
 
-/** Returns true if the bucket allows a start. This is as of the latest start or timer. Elapsed time alone changes nothing. */
+/** Returns true if the bucket allows a start, as of its latest start or timer. Elapsed time alone does not change the result. */
 export function allowsStart(state: ModelState, bucket: string): boolean {
   const { rate, concurrency } = limitsOf(state, bucket);
   if (rate === undefined || concurrency === 0) return concurrency > 0;
@@ -82,7 +82,10 @@ export function countStart(state: ModelState, invocation: ModelInvocation): void
   }
 }
 
-/** Sets each bucket's timer to when the next start is allowed, or otherwise to when the debt is paid. It is never postponed. */
+/**
+ * Sets each bucket's timer to the time when the next start is allowed. If a start is already allowed, sets it to the time
+ * when the debt is paid off. A timer is never postponed.
+ */
 export function setTimers(state: ModelState, buckets: Iterable<string>): void {
   for (const bucket of buckets) {
     const debt = state.debts.get(bucket);

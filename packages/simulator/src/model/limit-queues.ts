@@ -14,7 +14,7 @@ import { areOpen } from "./limit-buckets.ts";
 import { limitsOf, prefixes, scopeBuckets, SCOPES, SERVICES } from "./limit-rules.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
-/** A new call goes next after this many consecutive retries and resumptions. */
+/** After this many consecutive retries and resumptions, the next turn goes to a new call. */
 const STREAK_MAX = 4;
 
 export type Ticket = {
@@ -53,7 +53,10 @@ export function ticketsIn(state: ModelState): Ticket[] {
   return queued.flatMap((invocation) => [ownTicket(invocation), ...claimTicket(invocation)]);
 }
 
-/** Returns the places of a ticket that take part in the round-robin: those below the lowest place that a claim has parked. */
+/**
+ * Returns the places of a ticket that take part in the round-robin. A claim can park (suspend) a place, and only the places
+ * below the lowest parked one take part.
+ */
 function livePlaces(state: ModelState, { places }: Ticket): readonly string[] {
   const parked = new Set([...state.invocations.values()].map(({ claim }) => claim?.parked));
   return places.slice(places.findLastIndex((place) => parked.has(place)) + 1);

@@ -61,7 +61,7 @@ export type ModelInvocation = {
   expiresAt?: number | undefined;
   /** The position in the arrival order. Set only while the invocation is in the queue of a limit rule. */
   readySince?: number | undefined;
-  /** Set only while the invocation holds a concurrency slot or waits for one. */
+  /** The bucket of the handler rule that applies. Set only while the invocation holds a concurrency slot or waits for one. */
   handlerBucket?: string | undefined;
   claim?: ModelClaim | undefined;
   attempt: number;
@@ -71,7 +71,7 @@ export type ModelInvocation = {
   journal: ModelEntry[];
   /** The number of journal entries at the start of the latest attempt. */
   knownEntries: number;
-  /** "held" means that another cancellation is waiting for the cleanup to finish. */
+  /** The cancellation state. "held" means that a further cancellation is deferred until the cleanup has finished. */
   cancel: "none" | "told" | "held";
   /** The time at which a cancellation was last delivered to the handler. */
   cancelledAt?: number;
@@ -131,7 +131,7 @@ export type ModelObject = {
   readonly promises: Map<string, ModelPromise>;
 };
 
-/** `due` is a window because the model does not predict retry jitter, which adds up to a third to the delay. */
+/** A timer. `due` is a window because the model does not predict retry jitter, which adds up to a third to the delay. */
 export type ModelTimer = {
   readonly kind: "sleep" | "start" | "retry" | "expiry" | "promises" | "schedule";
   /** An invocation id, a schedule name or, for a "promises" timer, the name of the workflow. */
@@ -222,7 +222,7 @@ export class ModelState {
   readonly timers = new Map<number, ModelTimer>();
   timersSet = 0;
   readonly schedules = new Map<string, ModelSchedule>();
-  /** Keyed by pattern. */
+  /** The limit rules, keyed by pattern. */
   readonly limitRules = new Map<string, LimitRule>();
   limitChanges = 0;
   /** The documents that the server stores in the partition. */
@@ -237,7 +237,7 @@ export class ModelState {
    * ticket.
    */
   readonly streaks = new Map<string, number>();
-  /** Keyed by bucket. */
+  /** The rate-limit debts, keyed by bucket. */
   readonly debts = new Map<string, ModelDebt>();
   turnsTaken = 0;
   /** The effects of the current record. */

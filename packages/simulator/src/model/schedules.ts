@@ -151,8 +151,8 @@ function change(state: ModelState, schedule: ModelSchedule, changed: Partial<Mod
 }
 
 /**
- * Ends the current timing settings. If any of their occurrences may be due, the server has to report them, without further
- * jitter.
+ * Ends the current timing settings. If any of their occurrences may already be due, the server must still report them,
+ * without further jitter.
  */
 function endTiming({ now }: ModelState, schedule: ModelSchedule): void {
   const { next, since, ended } = schedule;

@@ -1,6 +1,6 @@
 /**
- * Records the result of applying a schema to a value. It is stored as a notification, not a command, and has the same
- * journal allowance as an undo.
+ * Records the result of applying a schema to a value. The result is stored as a notification, not a command, and gets the
+ * same extra journal capacity as an undo step.
  */
 
 import { MessageType, SCHEMA_SIGNAL, UNDO_PREFIX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";

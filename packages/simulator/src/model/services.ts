@@ -39,7 +39,10 @@ export function handlerOf(service: ServiceManifest | undefined, name: string): H
   return service?.handlers.find((handler) => handler.name === name);
 }
 
-/** Returns the stamp that a new invocation's input stores to identify the newest code, or "" if the handler has no schemas. */
+/**
+ * Returns the stamp that identifies the newest code and is stored with a new invocation's input. Returns "" if the handler
+ * has no schemas.
+ */
 export function schemaStamp(state: ModelState, target: ModelInvocation["target"]): string {
   const served = serviceOf(state, target.service);
   const fingerprints = handlerOf(served?.manifest, target.handler)?.certain?.fingerprints;

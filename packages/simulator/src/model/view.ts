@@ -34,7 +34,7 @@ import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { liveOn } from "./services.ts";
 import { messageText, resultText, textOf } from "./texts.ts";
 
-/** More buckets than any run creates. */
+/** A scan limit that exceeds the number of buckets in any run. */
 const BUCKETS_MAX = 100_000;
 
 export type Fields = ReadonlyMap<string, string | Window>;

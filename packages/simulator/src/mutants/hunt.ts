@@ -23,7 +23,7 @@ import { mutants } from "./mutants.ts";
 
 /** A bug counts as undetected after this many seeds have passed. */
 const SEEDS_MAX = 500;
-/** A bug that needed more seeds than this is rare. */
+/** A bug counts as rare if detecting it took more seeds than this. */
 const SEEDS_OF_COMMON_MAX = 20;
 const HISTORIES_MAX = 200;
 const FOLD = /^packages\/engine\/src\/(rules|records)\//;
@@ -64,14 +64,14 @@ export async function hunt(mutant: Mutant): Promise<Found | undefined> {
 }
 
 /**
- * Returns true for a rare bug. If the random draws have shifted, the search for such a bug takes minutes and can fail by
- * chance.
+ * Returns true for a rare bug. If a code change alters the random sequence, the search for such a bug takes minutes and can
+ * fail by chance.
  */
 export function isRare({ name }: Mutant): boolean {
   return (firstSeeds()[name] ?? 0) > SEEDS_OF_COMMON_MAX;
 }
 
-/** `simulator.process.test.ts` checks that these plans pass without their bugs. */
+/** Tries to detect a bug with its regression plan. `simulator.process.test.ts` checks that the plans pass without their bugs. */
 async function byPlan({ name }: Mutant): Promise<Found | undefined> {
   const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
   if (!existsSync(file)) return undefined;

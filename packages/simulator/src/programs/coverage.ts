@@ -4,7 +4,7 @@ import { isCommandType, isNotificationType, MessageType, messageTypeName } from 
 
 import { VERBS, type Verb } from "./verbs.ts";
 
-/** One attempt of an invocation issued `second` after `first`. */
+/** A pair of verbs, where one attempt issued `second` after `first`. */
 export type VerbPair = { readonly first: Verb; readonly second: Verb };
 
 type Unreachable = {

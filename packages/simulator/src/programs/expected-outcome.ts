@@ -52,8 +52,8 @@ function matches(pattern: unknown, value: unknown): boolean {
 }
 
 /**
- * After a handler has cancelled itself, a failure outside a step completes it as cancelled. A `catch` in the program does
- * not prevent this.
+ * Predicts a program's outcome. After a handler has cancelled itself, a failure outside a step completes it as cancelled,
+ * even if the program has a `catch`.
  */
 function endingOfProgram({ body }: Program): Ending {
   const ending = endingOf(body, "");

@@ -40,7 +40,7 @@ export function generateProgram(random: Random, options: ProgramOptions = {}, gi
   return { target, body };
 }
 
-/** Favors workflows, because their main handlers can do nearly everything that other handlers can. */
+/** Draws a target. It favors workflows, because their main handlers can do nearly everything that other handlers can. */
 function drawTarget(random: Random): Target {
   if (random.chance(0.5)) return { service: "flow", key: FRESH_KEY, handler: "run" };
   if (random.chance(0.4)) return { service: "plain" };

@@ -34,7 +34,7 @@ export async function interpretLateWait(
   place: string,
 ): Promise<string> {
   const awakeable = node.leaves === "awakeable" ? [ctx.awakeable().promise] : [];
-  // The attempt may suspend on the losing sleep during the timer, so that sleep has to complete eventually.
+  // Keep the losing sleep short. The attempt may suspend on it during the non-durable timer, so it must complete eventually.
   const loser = node.leaves === "race-loser" ? [ctx.sleep("1m")] : [];
   await Promise.race([...loser, ctx.sleep("1ms")]);
   const deadline = node.leaves === "awakeable" ? ctx.sleep("6s") : undefined;

@@ -60,8 +60,8 @@ function complete({ ctx }: Scope, id: string, reject: boolean): void {
 }
 
 /**
- * Asks an external client to settle something. The client may never do so, so the result of the wait must not depend on this
- * step.
+ * Asks an external client to settle an awakeable or promise. The client may never do so, so the result of the wait must not
+ * depend on this step.
  */
 async function handOver(scope: Scope, place: string, ask: () => void): Promise<void> {
   const name = `hand over ${place}`;

@@ -37,7 +37,7 @@ import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 import { verbsOf } from "./verbs.ts";
 
 export const SLEPT = "slept";
-/** Long enough that the wait cannot end before the cancellation arrives. */
+/** The duration of a sleep that a cancellation must interrupt. It is long enough not to end before the cancellation arrives. */
 const CANCELLED_WAIT = "1d";
 const RETRY_AFTER_MS = 3_000;
 

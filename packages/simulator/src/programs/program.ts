@@ -106,7 +106,7 @@ export type RunNode = {
   readonly isCut?: true;
   /** The step and its undo function ignore their abort signal, and keep running after they are stopped. */
   readonly deaf?: true;
-  /** How long they may keep running. Defaults to the SDK's value. */
+  /** How long the step and its undo function may keep running after they are stopped. Defaults to the SDK's value. */
   readonly stopTimeoutMs?: number;
   /**
    * How the undo behaves if the invocation fails: it succeeds immediately, succeeds slowly, succeeds on a retry, or fails
@@ -122,7 +122,7 @@ export type RunNode = {
 export const RETRY_AFTERS = ["fraction", "over", "duration", "seconds", "date", "nonsense"] as const;
 export type RetryAfter = (typeof RETRY_AFTERS)[number];
 
-/** A negative `ms` means a wait until a time in the past. The same applies to all other waits and timeouts. */
+/** A sleep. A negative `ms` means a wait until a time in the past, as it does for all other waits and timeouts. */
 export type SleepNode = {
   readonly kind: "sleep";
   readonly ms: number;
@@ -150,7 +150,7 @@ export type AfterSend = "attach" | "attach-address" | "output" | "cancel" | "can
 export type SendNode = FlowControl & {
   readonly kind: "send";
   readonly program: Program;
-  /** 0 means no delay. */
+  /** The delay of the send in milliseconds. 0 means no delay. */
   readonly delayMs: number;
   /** The idempotency key, as in `CallNode`. */
   readonly id?: string;
@@ -168,8 +168,8 @@ export type DeadlockNode = { readonly kind: "deadlock"; readonly by: "call" | "a
 export type CancelSelfNode = { readonly kind: "cancel-self" };
 
 /**
- * The party that settles what a handler waits for. `nobody` requires a timeout, and so does `outside` because external
- * clients can crash.
+ * The party that settles the awakeable or promise that a handler waits for. `nobody` requires a timeout. So does `outside`,
+ * because external clients can crash.
  */
 export type Settler = "self" | "sent" | "called" | "outside" | "nobody";
 

@@ -44,7 +44,10 @@ function step(plan: RunNode["plan"]): Recipe {
   };
 }
 
-/** Kept short because later work has to wait for the step, and no attempt may be inactive for longer than the abort timeout. */
+/**
+ * The maximum duration of a step that ignores its abort signal. It is short because later work has to wait for the step, and
+ * no attempt may be inactive for longer than the abort timeout.
+ */
 const DEAF_MS_MAX = 8_000;
 
 /** A step that keeps running after it is stopped, sometimes for longer than its stop timeout. */
@@ -277,7 +280,7 @@ export const leafRecipes: readonly Recipe[] = [
   writeState("set"),
   writeState("clear"),
   writeState("clear-all"),
-  // Weighted more heavily, because each increment verifies that a key has a single writer.
+  // `increment` is listed three times, because each increment verifies that a key has a single writer.
   increment,
   increment,
   increment,

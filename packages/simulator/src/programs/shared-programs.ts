@@ -5,7 +5,7 @@
 
 import type { Program } from "./program.ts";
 
-/** Keyed by idempotency key. */
+/** The shared programs, keyed by idempotency key. */
 export const SHARED_BY_ID: Readonly<Record<string, Program>> = {
   "shared-plain": { target: { service: "plain" }, body: [step(), { kind: "sleep", ms: 2_000, named: true }] },
   "shared-failing": {

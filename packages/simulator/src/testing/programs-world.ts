@@ -11,13 +11,13 @@ import type { Outcome } from "../programs/expected-outcome.ts";
 import { PlainHost } from "../programs/plain-host.ts";
 import { programServices, type ServicesVersion } from "../programs/services.ts";
 
-/** After this many event loop ticks in which nothing becomes durable, only advancing the clock can cause progress. */
+/** The number of event-loop ticks without a durable write after which the engine is considered idle until the clock advances. */
 const IDLE_ROUNDS = 4;
 /** The virtual time after which an unfinished batch is considered stuck. */
 const PATIENCE_MS = 200 * 86_400_000;
 /** The interval between the operator's checks, in virtual milliseconds. Each check reads all invocations. */
 const OPERATOR_INTERVAL_MS = 6 * 3_600_000;
-/** Long enough that no invocation expires while a batch is running. */
+/** The retention period, which is long enough that no invocation expires while a batch is running. */
 const RETENTION_MS = 1_000 * 86_400_000;
 
 export class World extends PlainHost {

@@ -101,7 +101,8 @@ export class Clients {
         return;
       case "status":
         this.#about(operation.of, (id) => {
-          // An admin API view may show state that is not durable yet. See docs/internals/decisions/log.md#reads-wait-for-durability.
+          // Use the verb "view", which is not checked, because the admin API may show state that is not durable yet. See
+          // docs/internals/decisions/log.md#reads-wait-for-durability.
           this.#ask({ verb: "view", to: ADMIN, call: get(`/invocations/${id}`), invocation: id });
         });
         return;

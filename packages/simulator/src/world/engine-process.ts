@@ -20,7 +20,7 @@ export const INGRESS = "engine:8080";
 export const ADMIN = "engine:9070";
 const LOG_DIRECTORY = "/data/log";
 const NONCE_BYTES = 8;
-/** The same value as in the log's thread. */
+/** The idle time before the log is sealed. It matches the value in the log's thread. */
 const SEAL_AFTER_MS = 20;
 
 export type EngineProcessEvents = {

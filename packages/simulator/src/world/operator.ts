@@ -1,6 +1,6 @@
 /**
- * Operator actions that are applied directly to the engine. Their HTTP requests use methods other than POST, so they are not
- * plain requests.
+ * Operator actions that are applied directly to the engine. Their HTTP requests use methods other than POST, which the
+ * simulated listener's plain-request parser does not handle.
  */
 
 import { objectKey } from "@holdfast/engine";

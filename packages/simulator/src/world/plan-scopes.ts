@@ -11,7 +11,7 @@ import type { Operation, OperationBody, Plan } from "./plan.ts";
 
 const LIMIT_KEYS = [undefined, undefined, "a", "a/x", "b"] as const;
 const PATTERNS = ["s", "s", "*", "s/a", "s/*", "s/a/*"] as const;
-/** 0 removes the limit. */
+/** The concurrency limits to draw from. 0 removes the limit. */
 const CONCURRENCIES = [0, 1, 1, 2, 3] as const;
 
 type Submit = Operation & { readonly kind: "submit" };

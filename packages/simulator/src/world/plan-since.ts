@@ -7,7 +7,7 @@ import type { Node, Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
 import type { Plan } from "./plan.ts";
 
-/** Enough names that most are used once and some are repeated. */
+/** The number of distinct change names. It is large enough that most names are used once and some are repeated. */
 const NAMES = 20;
 
 export function withSince(random: Random, plan: Plan): Plan {

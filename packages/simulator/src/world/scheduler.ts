@@ -18,7 +18,7 @@ type ScheduledEvent = {
 /** The reason why a run ended. */
 export type RunEnd = "idle" | "time" | "stopped" | "events";
 
-/** Captured before a trap can replace it. */
+/** The real `setImmediate`, captured before a trap can replace it. */
 const realImmediate = setImmediate;
 
 export class Scheduler {

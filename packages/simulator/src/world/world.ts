@@ -29,7 +29,7 @@ import type { WorldMarker } from "./world-markers.ts";
 
 /** The minimum delay before a process that failed to start is started again, in milliseconds. */
 const START_AGAIN_MS = 5_000;
-/** Must match the log's frame alignment. */
+/** The frame alignment in bytes. It must match the log's. */
 const FRAME_ALIGNMENT = 512;
 /** The probability that a sector being written during a power cut contains neither its old nor its new data. */
 const GARBAGE = 0.1;
@@ -320,7 +320,10 @@ export class World {
     for (const rot of this.#rot.splice(0)) this.#flip(rot);
   }
 
-  /** Recovery has ignored this damage, so it is in a part that is not read. Repair it, so that later damage can be recognized. */
+  /**
+   * Repairs corruption that recovery did not notice because it is in a part that is not read. This lets later damage be
+   * recognized.
+   */
   #repairQuietRot(): void {
     for (const rot of this.#rot.splice(0)) {
       const stillThere = this.disk.list(LOG_DIRECTORY).some((name) => rot.path.endsWith(`/${name}`));

@@ -14,7 +14,7 @@ import { packBackup, type BackupFile, type PackedBackup } from "./archive.ts";
 
 const PIECE_BYTES = 256 * 1024;
 
-/** A backup of this directory could not be restored, or would lack acknowledged work. */
+/** The data directory is damaged, so a backup of it could not be restored or would lack acknowledged work. */
 export class DirectoryDamagedError extends Error {
   override readonly name = "DirectoryDamagedError";
 }

@@ -53,7 +53,7 @@ type Waiting = { readonly resolve: () => void; readonly reject: (reason: Error) 
 /** A log stored as a directory of segment files and written by a dedicated thread. */
 export class EmbeddedLog implements PartitionLog {
   readonly epoch: number;
-  /** The findings of recovery. */
+  /** A report of what recovery found when the log was opened. */
   readonly report: LogOpenReport;
   readonly #disk: Disk;
   readonly #directory: string;
@@ -69,8 +69,8 @@ export class EmbeddedLog implements PartitionLog {
   /** Appends sent to the writer, one element per request. */
   #posted: Outstanding[][] = [];
   /**
-   * The number of requests that were in flight when an earlier one found the disk full. The writer responds to them with
-   * "full" as well.
+   * The number of requests that were in flight when an earlier request found the disk full. The writer also responds to each
+   * of them with "full".
    */
   #refused = 0;
   #flushScheduled = false;
@@ -96,7 +96,7 @@ export class EmbeddedLog implements PartitionLog {
         start();
       }
     };
-    // Without a thread the reply can arrive before the link is returned.
+    // If the writer runs without a thread, its reply can arrive before `createLink` returns.
     const start = (): void => {
       if (early.link === undefined || early.reply === undefined) return;
       log = new EmbeddedLog(options, early.link, early.reply);
@@ -178,7 +178,10 @@ export class EmbeddedLog implements PartitionLog {
     if (this.#failure !== undefined) listener(this.#failure);
   }
 
-  /** Writes the idle seal now. The log's thread does this automatically. Without a thread, the caller must do it. */
+  /**
+   * Writes a seal now. The log's thread does this automatically when idle. Without a thread, the caller must call this
+   * method.
+   */
   seal(): Promise<void> {
     return this.#request({ kind: "seal" });
   }

@@ -26,7 +26,7 @@ export const FRAME_TRAILER_BYTES = 4;
 export const FRAME_ALIGNMENT = 512;
 export const NONCE_BYTES = 8;
 
-/** Keeps the length of a frame within an unsigned 32-bit number and a single buffer. */
+/** The maximum payload size. It keeps the frame length within an unsigned 32-bit number and a single buffer. */
 export const PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024;
 
 const MAGIC = 0x52464648;
@@ -34,7 +34,7 @@ const FIRST_BYTE = MAGIC & 0xff;
 const KIND_BATCH = 1;
 const KIND_SEAL = 2;
 const NONCE_AT = 40;
-/** The header of every version has a nonce and a checksum. */
+/** The minimum header size. In every format version, the header has a nonce and a checksum. */
 const HEADER_BYTES_MIN = NONCE_AT + NONCE_BYTES + 4;
 const HEADER_BYTES_MAX = 512;
 
@@ -129,7 +129,8 @@ export function decodeHeader(
     return { kind: "torn" };
   const checksum = view.getUint32(headerBytes - 4, true);
   if (crc32(bytes.subarray(offset, offset + headerBytes - 4)) !== checksum) return { kind: "torn" };
-  // Check the nonce before the version. In a reused file, the bytes after the last frame are old data that callers sent.
+  // Check the nonce before the version. In a reused file, the bytes after the last frame are stale caller data, which must
+  // not be reported as an unsupported version.
   if (!sameNonce(bytes, offset + NONCE_AT, nonce)) return { kind: "foreign" };
 
   const version = view.getUint8(4);

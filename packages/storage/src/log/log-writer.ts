@@ -21,8 +21,8 @@ import { SpareSegment } from "./spare-segment.ts";
 const GROWTH = 4;
 
 /**
- * The next segment is zero-filled while the active segment's fill level is between these two marks, at a proportional pace.
- * A batch may have to wait for one slice of zeros, so slices are large and rare. With 4 KiB batches, fewer than one in a
+ * The next segment is zero-filled gradually while the active segment fills from `FILL_FROM` to `FILL_UNTIL`. A batch may
+ * have to wait for one slice of zeros, so slices are large and infrequent. With 4 KiB batches, fewer than one batch in a
  * hundred waits.
  */
 const FILL_FROM = 1 / 8;
@@ -91,9 +91,9 @@ export class LogWriter {
   /**
    * Makes the group durable, or stores none of it and returns "full".
    *
-   * Crash argument: the group is written to one segment, after all durable data, in sectors of its own. It is not
-   * acknowledged until phase 4 returns, so until then recovery may find all of it, part of it or none of it. After phase 4,
-   * its frames are intact on disk, and the next frame, seal or segment proves that.
+   * Crash safety: the group is written to one segment, after all durable data, in sectors of its own. It is not acknowledged
+   * until phase 4 returns, so until then recovery may find all of it, part of it or none of it. After phase 4, its frames
+   * are intact on disk, and the next frame, seal or segment proves that.
    */
   append(group: FrameGroup): "ok" | "full" {
     this.#requireUsable();

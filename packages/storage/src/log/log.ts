@@ -44,8 +44,8 @@ export interface PartitionLog {
   read(from: number): AsyncIterable<LogBatch>;
   trim(upTo: number): Promise<void>;
   /**
-   * True if other processes may take over this log. A read-only operation must then append something first, because another
-   * process may have written in the meantime.
+   * True if other processes may take over this log. A reader must then complete an append before it trusts what it read,
+   * because another process may have written in the meantime.
    */
   readonly isShared?: boolean;
   /** The reason that an append is waiting, as reported by the system that stores a shared log. */

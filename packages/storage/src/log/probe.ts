@@ -11,7 +11,10 @@ const PROBE_BYTES = 4096;
 /** The time budget for the measurement. On a slow disk it stops early, so that it does not delay startup. */
 const PROBE_MICROS_MAX = 80_000;
 
-/** No drive makes 4 KiB durable this fast. A disk that appears faster is keeping the data in memory. */
+/**
+ * The sync time below which a warning is logged. No drive makes 4 KiB durable this fast, so the data must still be in
+ * memory.
+ */
 const SUSPICIOUS_MICROS = 20;
 
 const MOUNTS_FILE = "/proc/self/mounts";

@@ -12,7 +12,7 @@ import {
 } from "./frame.ts";
 import { SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 
-/** Large enough to make reads cheap, and small enough that startup does not need a whole segment in memory. */
+/** The size of the read window. It is large enough to make reads cheap, but keeps startup from loading a whole segment. */
 const WINDOW_BYTES = 1024 * 1024;
 const ZEROS = new Uint8Array(64 * 1024);
 

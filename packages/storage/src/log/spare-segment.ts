@@ -86,9 +86,9 @@ export class SpareSegment {
   /**
    * Turns the file into a segment. `frames` holds the batches that are rewritten into it, directly after the header.
    *
-   * Crash argument: until phase 3 completes, the file is only a spare, which the next open removes. Once it has the
-   * segment's name, its contents are durable, because phase 2 came first. If a crash loses the name before the directory is
-   * synced, the spare remains, and nothing in it was acknowledged.
+   * Crash safety: until phase 3 completes, the file is only a spare, which the next open removes. Once it has the segment's
+   * name, its contents are durable, because phase 2 came first. If a crash loses the name before the directory is synced,
+   * the spare remains, and nothing in it was acknowledged.
    */
   promote(
     header: Omit<SegmentHeader, "capacity" | "isReused">,

@@ -113,7 +113,7 @@ export class ThreadLink implements WriterLink {
 /** Schedules a function to run later. Functions run in the order in which they were scheduled. */
 export type Defer = (run: () => void) => void;
 
-/** The same limit as with a thread, so that both links behave alike. */
+/** The maximum number of requests in flight. It matches `ThreadLink`, so that both links behave alike. */
 const LOCAL_REQUESTS_MAX = MAILBOX_SLOTS;
 
 /**

@@ -17,7 +17,10 @@ export class EntryMemory {
   /** The maximum total size of all entries, in bytes. */
   capacityBytes: number = Number.POSITIVE_INFINITY;
   usedBytes = 0;
-  /** True if the backend's standby is unavailable, and an administrator terminates every session that waits for it. */
+  /**
+   * Simulates an unavailable standby. While this is true, every session that waits for the standby is terminated, as if by
+   * an administrator.
+   */
   isStandbyAway = false;
   /** The next entry, if a terminated session wrote it. It blocks other writers but is not durable. */
   doubtful: Uint8Array | undefined;
@@ -83,7 +86,7 @@ export class MemoryEntries implements EntryStore {
 
   put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
     const memory = this.#memory;
-    // `slice` of a Buffer does not copy.
+    // Copy with the constructor, because `slice` on a Buffer does not copy.
     const copy = new Uint8Array(bytes);
     return this.#carry(() => {
       if (position !== memory.last + 1 || memory.doubtful !== undefined) return "refused";

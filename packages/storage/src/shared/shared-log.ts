@@ -45,7 +45,7 @@ const RETRY_MS_MAX = 500;
  * become leader. The log then verifies the append before reporting it.
  */
 const LATE_MS = 1_000;
-/** The same threshold for a verification, which takes several requests, in milliseconds. */
+/** The equivalent of `LATE_MS` for a verification, which takes several requests, in milliseconds. */
 const LOOKED_LATE_MS = 3 * LATE_MS;
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
@@ -96,11 +96,11 @@ export class SharedLog implements PartitionLog {
   #epoch = 0;
   #isLeading = false;
   #isFenced = false;
-  /** A position after which this process stored a `begin` without yet verifying that it continues the previous entry. */
+  /** The position before this process's `begin` entry, while the hash chain across that point is still unverified. */
   #unproved: number | undefined;
   /**
-   * The time at which this process last started to store an entry, in milliseconds. A leader does so twice per second unless
-   * it is frozen.
+   * The time at which this process last started to store an entry, in milliseconds. A leader stores an entry at least twice
+   * per second unless it is frozen.
    */
   #putAt = 0;
   /** Appends that have not resolved, oldest first. */
@@ -284,11 +284,12 @@ export class SharedLog implements PartitionLog {
       if (outcome === "refused") await this.#requireTail();
       return false;
     }
-    // Verify the chain. A backend that has lost entries may have other entries in their place, with the same next position.
+    // Verify the chain. A backend that has lost entries may hold different entries at the same positions, and would still
+    // have accepted the put.
     this.#unproved ??= this.tail();
     if (this.#unproved >= this.#first) await readWhole(this.#store, this.#unproved);
     this.#unproved = undefined;
-    // Set the flag every time, because the first leader may have died before it could.
+    // Set the flag on every takeover, because the first leader may have died before setting it.
     await this.#store.agree(USED, EMPTY);
     this.#epoch = begin.end.epoch;
     this.#isLeading = true;
@@ -390,7 +391,8 @@ export class SharedLog implements PartitionLog {
 
   async #settle(append: Append): Promise<AppendOutcome> {
     let asked = this.#now();
-    // While this leader was silent, the backend may have lost entries and received the same number from another leader.
+    // Verify the append if this leader has been silent. In the meantime, the backend may have lost entries and accepted the
+    // same number of entries from another leader.
     const wasSilent = asked - this.#putAt >= LATE_MS;
     this.#putAt = asked;
     const isLate = (ms: number): boolean => this.#now() - asked >= ms;

@@ -21,7 +21,8 @@ export function countMatching(
     const [range] = rangesOf({ ...conditions, order, limit: 1 }, [stored]);
     if (range === undefined) return [];
     const where = range.conditions.map(({ sql }) => sql).join(" AND ");
-    // If the group is the only condition, its size is already known, and the first index entry is the oldest.
+    // If the group is the only condition, skip counting. The group's size is already known, and its first index entry is the
+    // oldest.
     const isWhole = range.conditions.length === 1;
     const sql = `
       SELECT ${isWhole ? "0" : "count(*)"} AS count, min(created_at) AS oldest

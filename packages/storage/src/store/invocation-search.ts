@@ -28,7 +28,7 @@ import type { StoredGroup } from "./store-state.ts";
 import type { GroupOrder, InvocationHit, InvocationOrder, InvocationPlace, SearchQuery } from "./store.ts";
 import { IS_COMPRESSED } from "./stored-value.ts";
 
-/** Shorter prefixes, such as "inv_", match too many ids for a search by id. */
+/** The minimum prefix length for using the id index. Shorter prefixes, such as "inv_", match too many ids. */
 const PREFIX_LENGTH_MIN = 8;
 
 /** The SQL function, defined by `FailureSearch`, that returns a row's failure group from its number and checksum. */
@@ -127,10 +127,9 @@ export class InvocationSearch {
   }
 
   /**
-   * Returns conditions that select the rows whose values contain these strings. It first scans the table in storage order,
-   * which takes less than half as long as scanning it in index order. If many rows match, it leaves the filtering to the
-   * index scan, which then soon finds enough. Most of the time is spent searching the values, so rows of other groups are
-   * skipped.
+   * Returns conditions that select the rows whose values contain these strings. The table is first scanned in storage order,
+   * which takes less than half as long as in index order. If many rows match, filtering is left to the index scan, which
+   * then reaches its limit quickly. Searching the values takes most of the time, so rows in unselected groups are skipped.
    */
   #containing(query: SearchQuery, texts: readonly string[]): readonly Condition[] {
     const contents = texts.map(contains);
@@ -310,7 +309,7 @@ function upTo({ order }: IndexQuery, range: Range, { sortValue }: InvocationPlac
   return { ...range, conditions: [...range.conditions, limit] };
 }
 
-/** Returns the condition that a value may contain `text`. Values are compared as bytes, in which strings are UTF-8. */
+/** Returns a SQL condition for values that may contain `text`. It compares UTF-8 bytes and matches all compressed values. */
 export function contains(text: string): Condition {
   return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED})`, new TextEncoder().encode(text));
 }

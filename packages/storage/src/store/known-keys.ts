@@ -1,7 +1,7 @@
 /**
- * Most store lookups are for rows that do not exist, such as an invocation with a given idempotency key or an object with a
- * given key. Each lookup would traverse a tree whose pages the last commit has just changed. For these tables, this module
- * keeps a Bloom filter of all keys. A key that is not in the filter is not in the store.
+ * Keeps a Bloom filter of all keys in the `invocations` and `objects` tables. Most lookups in these tables are for rows that
+ * do not exist, such as an invocation with a given idempotency key. Each such lookup would traverse a B-tree whose pages the
+ * last commit has just changed. A key that is not in the filter is not in the store.
  *
  * The filter is loaded in slices after the store is opened. Until it is complete, every lookup goes to the file. Keys that
  * are committed in the meantime are added, and keys of deleted rows are not removed, so the filter is always a superset of

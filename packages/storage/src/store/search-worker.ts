@@ -65,7 +65,7 @@ class Searcher {
   }
 
   answer(request: Exclude<SearchRequest, { kind: "close" }>): SearchReply {
-    // From its first read on, a transaction sees a single commit.
+    // From its first read on, the transaction sees one consistent snapshot.
     this.#database.exec("BEGIN");
     this.#state = undefined;
     try {

@@ -40,7 +40,7 @@ export const PRESENT_FORMAT: StoreFormat = {
   summaryOf: stateOf,
 };
 
-/** Older formats that have the current tables. Upgrading such a store only changes its format number. */
+/** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
 export const RENUMBERED_FORMATS: readonly StoreFormat[] = [5, 6].map((version) => ({
   ...PRESENT_FORMAT,
   version,

@@ -5,7 +5,7 @@ import { OLD_FORMATS, PRESENT_FORMAT, RENUMBERED_FORMATS, type StoreFormat } fro
 import { APPLICATION_ID } from "./store-tables.ts";
 import { StoreFormatError } from "./store.ts";
 
-/** SQLITE_NOTADB */
+/** The result code SQLITE_NOTADB. */
 const NOT_A_DATABASE = 26;
 
 /**
@@ -22,7 +22,8 @@ export const BUSY_TIMEOUT_MS = 5000;
 export function openForWriting(path: string): DatabaseSync {
   const database = open(path, false);
   try {
-    // This pragma takes effect only on a new file. It would write to any other file, even one from a newer version.
+    // Set this pragma only on a new file. On an existing file it has no effect but still writes to the file, which may
+    // belong to a newer version.
     if (pragma(database, "page_count") === 0) database.exec("PRAGMA auto_vacuum = INCREMENTAL");
     database.exec(`
       PRAGMA journal_mode = WAL;

@@ -20,7 +20,7 @@ export type StoreState = {
 
 type StateRow = Readonly<Record<string, unknown>>;
 
-/** This is a single statement, so that another process cannot commit between two reads. */
+/** Selects the summary in a single statement, so that another process cannot commit between two reads. */
 export const SELECT_STATE = `
   SELECT applied_position, completed_bytes, checksum, g.id AS group_id, service, handler, status, deployment, result, reason, count
   FROM store LEFT JOIN invocation_groups AS g ON TRUE ORDER BY g.id`;

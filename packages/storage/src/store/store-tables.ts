@@ -10,7 +10,7 @@ import type { StoreTable } from "./store.ts";
  */
 export const STORE_VERSION = 7;
 
-/** Marks the file as ours: "HFST". */
+/** The SQLite application ID that identifies a Holdfast store: "HFST". */
 export const APPLICATION_ID = 0x48465354;
 
 export const KEY_VALUE_TABLES: ReadonlyArray<Exclude<StoreTable, "invocations" | "journal">> = [

@@ -1,11 +1,11 @@
 /**
- * Migrates a store from an older format to the current one. All rows are copied into a new file next to the old one, which
- * the new file then replaces.
+ * Migrates a store from an older format to the current one. All rows are copied into a new file in the same directory, which
+ * then replaces the old file.
  *
  * A crash at any point leaves either the old store or the new one. Until the rename, the old store is complete and is only
- * read, and the next start begins the migration again. The new file is synced before the rename. SQLite would apply the old
- * store's write-ahead log to the new file, so none may exist at that moment. It is emptied and removed first, and a lock
- * keeps other processes from creating another.
+ * read, and the next start begins the migration again. The new file is synced before the rename. The old store's write-ahead
+ * log must not exist at that moment, because SQLite would apply it to the new file. It is therefore emptied and removed
+ * first, and a lock keeps other processes from creating another.
  *
  * Every row is verified while it is copied, and the rows must add up to the old store's counts.
  */

@@ -66,7 +66,7 @@ function main(options: StoreWorkerOptions): void {
       // Do not clear the failure of a commit in progress. It must reach the caller.
       if (failure !== undefined) return;
       attempt((open) => (open.shrink() ? shrinkSoon() : undefined));
-      // Shrinking is optional, like settling, so ignore its failure. It starts again after the next commit.
+      // Shrinking is optional, so ignore its failure. It starts again after the next commit.
       failure = undefined;
     }, SHRINK_PAUSE_MS);
   };
@@ -89,7 +89,7 @@ function main(options: StoreWorkerOptions): void {
         return;
       case "settle":
         attempt((open) => open.settle());
-        // Settling is optional, so ignore its failure. If the disk is really failing, the next commit reports it.
+        // The WAL checkpoint is optional, so ignore its failure. If the disk is really failing, the next commit reports it.
         failure = undefined;
         port.postMessage({ kind: "settled" } satisfies StoreReply);
         shrinkSoon();
@@ -100,7 +100,7 @@ function main(options: StoreWorkerOptions): void {
         return;
       case "copy-end":
         writer?.endCopy();
-        // The copy prevented the file from shrinking.
+        // Resume shrinking, which was suspended during the copy.
         shrinkSoon();
         return;
       case "close":

@@ -101,7 +101,7 @@ export class StoreWriter {
   readonly #path: string;
   readonly #database: DatabaseSync;
   readonly #statement: (sql: string) => StatementSync;
-  /** Undefined between transactions. */
+  /** The groups of the current transaction. Undefined between transactions. */
   #groups: Groups | undefined;
   #completedBytes = 0;
   #isShrinking = false;
@@ -174,8 +174,8 @@ export class StoreWriter {
   }
 
   /**
-   * Runs `run` without waiting for locks. A query may hold an older snapshot, but the next commit retries, and by then the
-   * query has finished.
+   * Runs `run` without waiting for locks. If a query holds an older snapshot, the work is retried after the next commit, by
+   * which time the query has finished.
    */
   #withoutWaiting(run: () => void): void {
     this.#database.exec("PRAGMA busy_timeout = 0");
@@ -237,8 +237,8 @@ export class StoreWriter {
     if (share > FREE_SHARE_MIN) {
       this.#isShrinking = true;
       this.#database.exec(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`);
-      // Settle now. The next commit may be a long way off, and until then the write-ahead log would accumulate a copy of all
-      // remaining rows.
+      // Checkpoint the write-ahead log now. The next commit may be a long way off, and until then the log would accumulate a
+      // copy of all remaining rows.
       this.settle();
     }
     // The file gets shorter only when the write-ahead log is moved into it, which must wait while a query holds an older

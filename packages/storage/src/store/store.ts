@@ -1,15 +1,15 @@
 /**
  * The interface to the checkpoint store, which holds the rows of the engine's tables as of one log position. Only
- * checkpoints write to it, in one transaction together with the position that they reflect. It is read synchronously when
- * the in-memory tables miss.
+ * checkpoints write to it. Each checkpoint writes its rows and its position in one transaction. The store is read
+ * synchronously when a row is not in memory.
  *
  * `store.contract.ts` tests every implementation against this contract:
  * - `commit` is atomic. After a crash, either all of its writes and its position are present, or none of them.
- * - Commits are sequential (the caller never starts one before the previous one has resolved), and are durable when
- *   they resolve.
+ * - Commits are sequential (the caller never starts one before the previous one has resolved), and are durable when they
+ *   resolve.
  * - Reads see exactly the last resolved commit. They are synchronous and may run while a commit is in flight.
- * - The key of a journal chunk is its invocation's id, a slash, and a number. The invocation's row must already exist
- *   or be written by the same commit.
+ * - The key of a journal chunk is its invocation's id, a slash, and a number. The invocation's row must already exist or be
+ *   written by the same commit.
  * - Keys are ordered by UTF-16 code units, like JavaScript's `<`, for the ASCII-safe keys that the engine creates.
  */
 
@@ -190,7 +190,7 @@ export type FoundFailures = {
   readonly looked: number;
   /** The number of invocations that may have failed. */
   readonly total: number;
-  /** All failures from this time on were examined. In epoch milliseconds. */
+  /** The time from which all failures were examined, in epoch milliseconds. */
   readonly completeFrom: number;
 };
 

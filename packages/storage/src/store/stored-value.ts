@@ -9,17 +9,17 @@
 // Named imports would fail on a Node that lacks the Zstandard functions, which would break all storage.
 import zlib from "node:zlib";
 
-/** No engine row starts with this byte, because a row's first byte is its version. */
+/** The first byte of a compressed value. No engine row starts with it, because a row's first byte is its version. */
 const MARK = 0xff;
 const HEADER_BYTES = 5;
 /** A SQL condition that is true if a value is compressed. */
 export const IS_COMPRESSED = "substr(value, 1, 1) = x'ff'";
 
-/** Smaller values are not compressed, because that would take longer than writing them and save few bytes. */
+/** The minimum size for compression. Compressing smaller values would take longer than writing them and save few bytes. */
 export const COMPRESSED_BYTES_MIN = 16 * 1024;
 /** The maximum ratio of compressed to original size. Above it, the saving does not justify decompressing on every read. */
 const SHRUNK_TO_MAX = 7 / 8;
-/** For a value of at least sixteen times this size, a sample of this size from its middle is test-compressed first. */
+/** The sample size for testing compressibility. The sample is taken from the middle of values at least 16 times this size. */
 const SAMPLE_BYTES = 16 * 1024;
 
 /** The fastest Zstandard level that also compresses text without repetitions, such as base64. */

@@ -104,7 +104,7 @@ export async function openAt(path: string, at: number, { isDown = false } = {}) 
 
 type Opened = Awaited<ReturnType<typeof openAt>>;
 
-/** Starts the work for one place. This takes three minutes of virtual time. */
+/** Starts the invocations and schedules for one of `PLACES`. This takes three minutes of virtual time. */
 async function startWork({ client, jobs, mail, rooms, advance }: Opened, place: string): Promise<void> {
   for (const [name, options] of Object.entries(EXPRESSIONS))
     await client.schedules.create(`${place}.${name}`, jobs.work, options);

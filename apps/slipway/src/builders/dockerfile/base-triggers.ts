@@ -11,7 +11,10 @@ import { secretIdOf, type Translation } from "./dockerfile-translation.ts";
 const WARNINGS_MAX = 20;
 
 export interface BaseTriggers {
-  /** False if a base image has or may have triggers. Triggers run before the cache key that covers the image's configuration. */
+  /**
+   * False if a base image has or may have triggers. The layer cache is then unsafe, because triggers run before the cache
+   * key that covers the image's configuration takes effect.
+   */
   readonly allowsCache: boolean;
   /** Values for `--build-arg`. */
   readonly args: ReadonlyMap<string, string>;

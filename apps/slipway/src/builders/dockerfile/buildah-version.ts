@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 
 const TIMEOUT_MS = 30_000;
 
-/** The first minor version of buildah 1 with each feature, according to buildah's changelog. */
+/** Maps each feature to the first buildah 1.x minor version that supports it, according to buildah's changelog. */
 export const FEATURES = {
   "a relative mount target without an absolute WORKDIR": 29,
   "RUN --network=none": 30,
@@ -16,7 +16,7 @@ export const FEATURES = {
   "COPY --parents": 40,
 } as const;
 
-/** Older versions, such as that of Ubuntu 22.04, have no `--build-context`. */
+/** Older versions, such as the one in Ubuntu 22.04, do not support `--build-context`. */
 export const BUILD_CONTEXTS_SINCE = 27;
 
 export type Feature = keyof typeof FEATURES;

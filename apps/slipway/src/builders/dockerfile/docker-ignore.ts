@@ -1,4 +1,7 @@
-/** Applies `.dockerignore` with Docker's rules. buildah reads only UTF-8, and old versions do not apply the file to bind mounts. */
+/**
+ * Applies `.dockerignore` using Docker's rules. This is not left to buildah, because buildah reads only UTF-8 and its old
+ * versions do not apply the file to bind mounts.
+ */
 
 import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
@@ -18,7 +21,7 @@ export class PathPattern {
 
   constructor(pattern: string) {
     const parts = pattern.match(/\*\*\/?|\\.|\[(?:\\.|[^\]\\[])+\]|./gsu) ?? [];
-    // Docker treats a leading "**" before plain text as any prefix.
+    // In Docker, a leading "**" followed by plain text matches any prefix.
     const isSuffix = /^\*\*[^/*?[\\][^*?[\\]*$/.test(pattern);
     this.#tokens = parts.map((part, index): Token => {
       if (part.startsWith("**")) return isSuffix || index === parts.length - 1 ? "**" : "directories";
@@ -75,9 +78,9 @@ export class DockerIgnore {
   }[];
 
   /**
-   * `dockerfile` is relative to `root`, the context.
+   * `root` is the build context. `dockerfile` is relative to `root`.
    *
-   * @throws TerminalError "build_detect_failed" if the file cannot be decoded.
+   * @throws TerminalError "build_detect_failed" if the ignore file cannot be decoded.
    */
   constructor(root: string, dockerfile: string) {
     const names = [

@@ -52,7 +52,8 @@ export function parseDockerfile(text: string): Dockerfile {
   const instructions: Instruction[] = [];
   let next = 0;
   const unindented = new Set(lines.map((line) => line.replace(/^\t+/, "")));
-  // buildah may not accept `<< EOF`. Without a line that ends the heredoc, the operator is a shift, as in `$((1 << 2))`.
+  // Remove the space from `<< EOF`, which buildah may not accept. If no line terminates the heredoc, `<<` is a shift
+  // operator, as in `$((1 << 2))`, so leave it unchanged.
   const removeSpace = (all: string, operator?: string, name = ""): string =>
     operator !== undefined && unindented.has(unquote(name)) ? operator + name : all;
   const readHeredoc = (word: string): readonly Heredoc[] => {

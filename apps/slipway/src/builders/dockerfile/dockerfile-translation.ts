@@ -77,7 +77,10 @@ const NEWEST_TESTED = 43;
 /** Older versions keep the writes to a bind mount, and discard the writes to a VOLUME. */
 const ISOLATES_WRITES_SINCE = 39;
 const KEEPS_VOLUME_WRITES_SINCE = 37;
-/** Older versions release only the lock of a RUN's last cache mount, so a later RUN waits forever for any other. */
+/**
+ * Older versions release only the lock on a RUN's last cache mount. A later RUN that needs one of the other locks waits
+ * forever.
+ */
 const RELEASES_ALL_LOCKS_SINCE = 29;
 /** Older versions substitute variables in the heredoc of a RUN before the shell reads it. */
 const KEEPS_HEREDOCS_SINCE = 36;
@@ -211,10 +214,13 @@ class Translator {
     return state;
   }
 
-  /** buildah pulls an image if `origin` is not the exact name or the index of a stage that it has already built. */
+  /**
+   * Checks the `--from` source of an ONBUILD trigger. buildah treats `origin` as an image to pull unless it is the exact
+   * name or the index of a stage that is already built.
+   */
   #checkTriggerOrigin(origin: string, stage: Stage): void {
     const { all } = this.#stages;
-    // The triggers of a stage are translated. Those of an image are not.
+    // Triggers inherited from a parent stage are translated. Triggers from a base image run unchanged.
     const name = stage.parent === undefined ? origin : this.#origin(origin);
     const index = /^\d+$/.test(name)
       ? Number(name)
@@ -352,7 +358,7 @@ class Translator {
     if (!/^[A-Za-z_]\w*$/.test(variable)) this.#reject(`env=${variable} is not a valid variable name.`);
     // The command may run as any USER.
     if (!mount.has("mode")) mount.set("mode", "0444");
-    // The dot preserves trailing line feeds.
+    // Command substitution strips trailing newlines. Appending a dot, which is removed afterwards, preserves them.
     const read = `"$(cat "${target ?? `/run/secrets/${id}`}" && echo .)"`;
     exports.push(`${variable}=${read} || exit; export ${variable}="\${${variable}%.}"; `);
   }
@@ -397,7 +403,10 @@ function withOneLock(flags: readonly Flag[]): readonly Flag[] {
   });
 }
 
-/** Docker matches `--exclude` relative to each source, and buildah relative to the context. With `--parents`, both use the context. */
+/**
+ * Rewrites `--exclude` patterns for buildah, which matches them relative to the build context. Docker matches them relative
+ * to each source. With `--parents`, both tools use the context.
+ */
 function withContextExcludes(instruction: Instruction): readonly Flag[] {
   const { flags } = instruction;
   if (flags.some(({ name, value }) => name === "parents" && value !== "false")) return flags;

@@ -12,8 +12,8 @@ const PATHS_SHOWN = 10;
 const ENV_FILE = /(^|\/)\.env(\.[^/]*)?$/;
 
 /**
- * Adds omitted paths to an upload if the Dockerfile names them. Reports omitted paths that it copies only as part of a
- * directory.
+ * Adds a normally omitted path to the upload if the Dockerfile references it by name. If the Dockerfile only copies a parent
+ * directory, the path stays omitted and is reported.
  */
 export class DockerfileUpload {
   readonly #ignore: DockerIgnore;

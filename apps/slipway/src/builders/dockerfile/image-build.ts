@@ -38,7 +38,10 @@ import { translateDockerfile, type Translation, type TranslationInput } from "./
 import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
 import { EMPTY_CONTEXT, unknownUserIn } from "./stage-state.ts";
 
-/** Only Docker's format keeps SHELL, HEALTHCHECK and ONBUILD. Tags move, so every build resolves them again. */
+/**
+ * Uses the Docker image format, because only that format preserves SHELL, HEALTHCHECK and ONBUILD. Tags are mutable, so
+ * every build resolves them again.
+ */
 const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host"];
 /** In older versions, `--pull` is a boolean. */
 const PULL_POLICIES_SINCE = 24;
@@ -53,7 +56,10 @@ const PAUSE_MS_MAX = 30_000;
 const NAME_CHARACTERS = 16;
 /** The variables in Slipway's environment that the operator can use to configure buildah. */
 const BUILDAH_SETTINGS = /^(BUILDAH_\w+|CONTAINERS_\w+|STORAGE_(DRIVER|OPTS))$/;
-/** `NO_BASE` matches buildah's last line when it cannot pull a base image. `PASSING` matches the transient causes. */
+/**
+ * `NO_BASE` matches the last line of buildah's output when it cannot pull a base image. `PASSING` matches the pull errors
+ * that are transient.
+ */
 const NO_BASE = /^error:? creating build container: (.*)/i;
 const PASSING =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
@@ -80,13 +86,16 @@ interface Prepared {
 interface Buildah {
   /** Runs buildah with the given arguments. `command` is the text shown in the log. */
   run(command: string, ...words: readonly string[]): Promise<void>;
-  /** Returns the image's JSON configuration. Undefined if the pull fails: the build then pulls again and reports the reason. */
+  /**
+   * Pulls the image and returns its JSON configuration. Returns undefined if the pull fails. In that case, the build step
+   * pulls the image again and reports the error.
+   */
   pull(image: string): Promise<string | undefined>;
 }
 
 interface Pulled {
   readonly buildah: Buildah;
-  /** Unlike the prepared translation, it accounts for `configs`. */
+  /** The translation that takes `configs` into account, which `Prepared.translation` does not. */
   readonly translation: Translation;
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
@@ -185,10 +194,12 @@ export class ImageBuilds {
       const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
         for (const base of known.bases) configs.set(base, await buildah.pull(base));
         translation = translateDockerfile({ ...prepared.input, configs, unknownUsers });
-        // An ONBUILD trigger can add a stage, whose images and secrets need other logins and another storage.
+        // An ONBUILD trigger can pull in another stage, whose images and secrets need different credentials and storage.
+        // Start over if so.
         if (inputCount(translation) > inputCount(known)) return undefined;
         return buildImage(build, prepared, { buildah, translation, configs }).catch((error: unknown) => {
-          // Only buildah can tell whether the stage's /etc/passwd has the USER at a WORKDIR.
+          // A WORKDIR fails if the current USER is missing from the stage's /etc/passwd. Only buildah can detect this, so
+          // check its error.
           const user = unknownUserIn(lastLineOf(error));
           if (user === undefined || unknownUsers.has(user)) throw error;
           unknownUsers.add(user);
@@ -213,7 +224,7 @@ export class ImageBuilds {
     for (const name of [...translation.images].flatMap(nameOfBase))
       await this.#options.images.requireAccess(request.scope, name);
     const bases = await this.#basesFor(translation.images, aside, log);
-    // buildah's cache key omits secrets, so each set of values has a storage of its own.
+    // buildah's cache key omits secrets, so use a separate storage directory for each set of secret values.
     const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
     const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
     return this.#storages.use(storage, async ({ options, temporary }) => {
@@ -280,7 +291,10 @@ function inputCount({ images, bases, secrets }: Translation): number {
   return images.size + bases.size + secrets.size;
 }
 
-/** Writes the image to "layout" in `aside`. Returns the warnings that the prepared translation did not have. */
+/**
+ * Builds the image into the "layout" subdirectory of `aside`. Returns only the warnings that are not already in the prepared
+ * translation.
+ */
 async function buildImage(
   { request, root, log }: Build,
   { path, aside, input, translation: early }: Prepared,
@@ -349,8 +363,9 @@ function unusedIgnoreFiles(root: string, dockerfile: string, { file }: DockerIgn
 }
 
 /**
- * Keeps RUN within the limits of buildah's own process. As root, current versions try to raise them, which fails in a container.
- * buildah lowers its own limits to those of the kernel.
+ * Returns `--ulimit` options that keep RUN commands within the resource limits of the buildah process. When run as root,
+ * current buildah versions try to raise the limits, which fails in a container. The values are also capped at the kernel's
+ * maximums, because buildah lowers its own limits to those.
  */
 async function resourceLimits(): Promise<readonly string[]> {
   const read = (path: string): Promise<string> => readFile(`/proc/${path}`, "utf8").catch(() => "");

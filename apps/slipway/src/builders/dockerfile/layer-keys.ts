@@ -57,8 +57,8 @@ function printKey(key: string): string {
 }
 
 /**
- * Returns whether an ONBUILD trigger reads inputs that buildah's key omits. No key can precede a trigger, so such a build
- * cannot use the cache.
+ * Returns whether an ONBUILD trigger reads inputs that buildah's cache key omits. A cache-key ARG cannot be inserted before
+ * a trigger, so such a build cannot use the cache.
  */
 export function hasUnkeyedTrigger({ instructions }: Dockerfile): boolean {
   return instructions.some((instruction) => instruction.isTrigger && needsKey(instruction));

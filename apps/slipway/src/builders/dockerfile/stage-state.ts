@@ -1,9 +1,13 @@
 /**
- * Tracks the variables and the user of a stage as BuildKit does, and produces the instructions that make buildah agree.
+ * Tracks a stage's variables and user as BuildKit does, and generates extra instructions that make buildah behave the same
+ * way. The differences are:
  *
- * - A stage inherits the values of its parent's ARGs. Depending on its version, buildah inherits nothing, or the unevaluated text.
- * - The later of an ARG and an ENV with the same name applies until the stage ends. In buildah, the ENV always applies.
- * - WORKDIR creates missing directories for the current USER. buildah leaves that to the next RUN or COPY, which chooses the owner.
+ * - In BuildKit, a stage inherits the values of its parent's ARGs. Depending on its version, buildah inherits nothing or the
+ *   unevaluated text.
+ * - In BuildKit, if an ARG and an ENV have the same name, the later one applies until the stage ends. In buildah, the ENV
+ *   always applies.
+ * - In BuildKit, directories that WORKDIR creates belong to the current USER. In buildah, the next RUN or COPY creates them
+ *   and determines the owner.
  */
 
 import type { BaseConfig } from "./base-config.ts";
@@ -12,7 +16,7 @@ import { evaluate, splitPair, wordsOf, type Instruction } from "./dockerfile-syn
 
 /** The name of a build context that is an empty directory. */
 export const EMPTY_CONTEXT = "slipway-empty-directory";
-/** BuildKit's value for an image without PATH. */
+/** The default PATH that BuildKit uses if the image does not define one. */
 const DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const UNKNOWN_OWNER = new RegExp(String.raw`--from=${EMPTY_CONTEXT} --chown=(\S+) .*looking up UID/GID`);
 const ROOT = /^(root|0)?(:(root|0))?$/;
@@ -36,7 +40,7 @@ export class StageState {
   readonly #warn: (warning: string) => void;
   /** The ENV of the resulting image. */
   readonly #env: Values;
-  /** For each ARG with a value, the word that declares it again in a child stage. */
+  /** For each ARG that has a value, the argument text that redeclares it in a child stage. */
   readonly #declarations: Map<string, string>;
   /** The variables visible to the next instruction. */
   readonly #values: Values;
@@ -96,7 +100,10 @@ export class StageState {
     );
   }
 
-  /** Copying an empty directory creates the missing directories, and leaves existing ones unchanged. */
+  /**
+   * Returns a COPY that creates the WORKDIR with the correct owner. Copying an empty directory creates any missing
+   * directories and leaves existing ones unchanged.
+   */
   #createDirectory({ line, rest }: Instruction): readonly Instruction[] {
     const { hasContexts, unknownUsers } = this.#build;
     const user = this.#owner();
@@ -159,7 +166,7 @@ export class StageState {
   }
 }
 
-/** The USER that buildah could not resolve at a WORKDIR, if that is the error in the last line of its output. */
+/** Returns the user name if `lastLine` is buildah's error for a USER that it could not resolve at a WORKDIR. */
 export function unknownUserIn(lastLine: string): string | undefined {
   return UNKNOWN_OWNER.exec(lastLine)?.[1];
 }

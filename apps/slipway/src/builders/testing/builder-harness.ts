@@ -18,7 +18,7 @@ type Files = Readonly<Record<string, string | object>>;
 
 const roots: string[] = [];
 
-/** Deletes the buildah storages. In rootless mode, only buildah can delete its files. */
+/** Deletes buildah's storage directories. In rootless mode, only buildah can delete the files in them. */
 export function deleteStorages(): void {
   for (const root of roots.splice(0))
     if (process.getuid?.() !== 0) spawnSync("buildah", ["unshare", "rm", "-rf", join(root, "buildah")]);

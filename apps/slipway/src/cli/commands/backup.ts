@@ -40,7 +40,8 @@ async function backUp(context: CommandContext, given: string): Promise<ExitCode>
   const file = newFile(context, given);
   const manifest = await explained("backup_failed", "No backup was created", async () => {
     await using backup = await openBackup(context);
-    // Loading this package blocks the event loop. Before the request, the server could close the idle connection during that time.
+    // Import this package only after sending the request. The import blocks the event loop, and the server could close an
+    // idle connection in the meantime.
     const { writeBackupFile } = await import("@holdfast/server");
     const partial = `${file}.partial`;
     using _ = removedAtSignal(partial);
@@ -115,8 +116,8 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
     const bytes = Number(headers.get("x-slipway-bytes"));
     return { bytes, contents: contents(), [Symbol.asyncDispose]: () => Promise.resolve() };
   } catch (error) {
-    // These errors mean that Slipway was running. If it crashed, backing up its directory would prevent a service manager
-    // from restarting it.
+    // These errors mean that Slipway was running, so do not fall back to its data directory. If Slipway has crashed, a
+    // direct backup would prevent a service manager from restarting it.
     const { code } = properties(properties(error)["cause"]);
     if (code === "UND_ERR_HEADERS_TIMEOUT")
       throw new BackupError(
@@ -150,8 +151,8 @@ async function checkFile(context: CommandContext, given: string | undefined): Pr
 }
 
 /**
- * Returns whether the argument is a backup file rather than a project. Project names contain no dots or slashes. If a file
- * is named like a project, its first bytes decide.
+ * Returns whether the argument refers to a backup file rather than a project. Project names contain no dots or slashes. If
+ * the argument could be either, checks whether a file of that name starts like a backup.
  */
 export async function meansBackup({ caller }: CommandContext, given: string): Promise<boolean> {
   if (/[./\\]/.test(given)) return true;

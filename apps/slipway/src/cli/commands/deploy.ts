@@ -71,8 +71,8 @@ async function begin(
 }
 
 /**
- * Requests the deployment. If the database becomes unavailable during the request, retries until it is back. The key makes
- * the retries idempotent.
+ * Requests the deployment. If the database becomes unavailable during the request, retries until it recovers. The request's
+ * idempotency key makes the retries safe.
  */
 async function send(
   context: CommandContext,

@@ -87,8 +87,8 @@ async function examine({ caller, options }: CommandContext): Promise<readonly Fi
 }
 
 /**
- * Checks the external database. The embedded database needs no check. A running Slipway may have settings that this command
- * was not given.
+ * Checks the external database. The embedded database needs no check. A running Slipway may have been started with database
+ * settings that were not passed to this command.
  */
 async function findDatabase(config: Config, isRunning: boolean): Promise<readonly Finding[]> {
   const subject = "database";

@@ -73,7 +73,8 @@ export function addLook(program: Command, run: Runner): void {
 
 async function showAll(context: CommandContext): Promise<void> {
   const { options, caller, client } = context;
-  // Request this first, because the status route rejects requests in an older format that has no code or hint.
+  // Request the projects first for a better error message. The status route returns errors in an older format that has no
+  // code or hint.
   const projects = await client.projects();
   const status = await client.status();
   // Piped output is JSON, for backward compatibility.

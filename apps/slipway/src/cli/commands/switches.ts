@@ -151,7 +151,10 @@ function addStopAndWake(program: Command, run: Runner): void {
     );
 }
 
-/** If the version was started for this switch, prints the result of its first request, including any warnings. */
+/**
+ * If the deployment had to be started for this traffic switch, prints the result of the first request to it, including any
+ * warnings.
+ */
 async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
   const { steps } = await client.deployment(deployment);
   const visit = steps.findLast(({ name }) => name === "visit");
@@ -162,7 +165,7 @@ async function printStart({ client, caller }: CommandContext, deployment: string
 
 async function answerSwitch(context: CommandContext, made: Activation): Promise<ExitCode> {
   const { outcome, from, to } = made;
-  // The switch has happened, so a failed request must not hide the result.
+  // The traffic switch has already succeeded, so ignore errors in this follow-up request and still print the result.
   if (outcome === "switch") await printStart(context, to).catch(() => undefined);
   const instead = from === undefined ? "" : `, in place of ${from}`;
   const text: Readonly<Record<string, string>> = {

@@ -143,7 +143,7 @@ class LinkDriver implements Driver, DatabaseConnection {
   async #check(): Promise<void> {
     if (this.#users > 0) return;
     await this.acquireConnection();
-    // A link that does not wait for the server reports the error on the next statement.
+    // Ignore errors. If the link is configured to fail instead of retrying, the next statement reports the error.
     await this.#link.check().catch(() => undefined);
     await this.releaseConnection();
   }

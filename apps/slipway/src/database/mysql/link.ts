@@ -22,7 +22,10 @@ const RETRY_MS = 50;
 const RETRY_MS_MAX = 1_000;
 /** The timeout for schema changes, which may copy a table. */
 const SCHEMA_MS = 600_000;
-/** The maximum size of the recent transactions kept for replay on a server that lacks them. */
+/**
+ * The maximum total size of the recent transactions that are kept in memory. They are replayed if the server has lost them,
+ * as after a failover.
+ */
 const KEPT_CHARACTERS_MAX = 4_000_000;
 
 export interface Statement {
@@ -145,8 +148,8 @@ export class Link {
   }
 
   /**
-   * Retries `work` until a server responds. Errors that need an operator are thrown during startup, and retried at any later
-   * time.
+   * Retries `work` until a server responds. An error that needs operator action is thrown during startup. After startup,
+   * such errors are retried too.
    */
   async #persist<Result>(work: (session: Session) => Promise<Result>, isStart = false): Promise<Result> {
     const { onWait } = this.#options;
@@ -183,7 +186,7 @@ export class Link {
     this.#session = undefined;
   }
 
-  /** Opens a session and restores it to the state of the previous one. */
+  /** Opens a new session and restores the state that the previous session had. */
   async #connect(): Promise<Session> {
     const { address, owner, silenceMs, onOpen } = this.#options;
     const session = (this.#session = new Session(address, silenceMs));
@@ -259,8 +262,8 @@ async function sendAgain(session: Session, writes: readonly Statement[]): Promis
 }
 
 /**
- * Rethrows an error as a database problem. Failures during session setup or commit are never caused by the caller's
- * statement.
+ * Rethrows an error as a `DatabaseError`. Used for session setup and commit, where the caller's statement is never the cause
+ * of a failure.
  */
 function asTrouble(error: unknown): never {
   throw troubleOf(error) ?? refused("The database returned an error.", reasonOf(error));

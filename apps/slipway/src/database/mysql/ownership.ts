@@ -6,11 +6,11 @@ import { refused } from "../database-error.ts";
 import { IDLE_S, type Session } from "./session.ts";
 
 export const OWNER_TABLE = "slipway_owner";
-/** The owner ID of a database whose rows have been moved out. Any data directory may claim it. */
+/** The owner ID of a database whose rows have been moved elsewhere. Any data directory may claim such a database. */
 export const NO_OWNER = "";
 const LOCK_WAIT_S = 2;
 
-/** Identifies a data directory to its database. */
+/** Identifies the data directory that owns a database. */
 export interface Owner {
   readonly id: string;
   /** The machine and path, for error messages. */
@@ -27,8 +27,8 @@ export interface Standing {
 }
 
 /**
- * Gives the session exclusive use of the database. Any earlier session of the same run has ended by then, so the outcome of
- * its last commit is final.
+ * Gives the session exclusive use of the database. When this function returns, any earlier session of the same Slipway run
+ * has ended, so the outcome of that session's last commit is final.
  */
 export async function takeDatabase(session: Session, owner: Owner, run: string): Promise<Standing> {
   const { name, earlier } = await session.row("select database() as name, is_used_lock(?) as earlier", [run]);

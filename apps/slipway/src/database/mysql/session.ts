@@ -58,8 +58,8 @@ export class Session {
       charset: "UTF8MB4_BIN",
       decimalNumbers: true,
       connectTimeout: 0,
-      // Without TLS, MySQL 8 sends a public key to encrypt the password with. An attacker on the network could substitute
-      // another key.
+      // Allow public key retrieval only on loopback. Without TLS, MySQL 8 sends a public key for encrypting the password,
+      // and an attacker on the network could substitute another key.
       allowPublicKeyRetrieval: isLoopback(host),
       flags: ["-LOCAL_FILES"],
       ...(tls === "off" ? {} : { ssl }),
@@ -101,7 +101,7 @@ export class Session {
     return new Promise<Answer>((resolve, reject) => {
       if (this.#loss !== undefined) throw this.#loss;
       const statement = this.#connection.format(text, [...values]);
-      // The server would close the connection on every attempt.
+      // Fail here, because the server would close the connection on every attempt to send an oversized statement.
       if (Buffer.byteLength(statement) + 1 >= this.#bytesMax)
         throw new Error(`A row is larger than the database's max_allowed_packet, ${this.#bytesMax} bytes.`);
       const timer = setTimeout(() => this.#lose(away("it did not respond")), silenceMs);

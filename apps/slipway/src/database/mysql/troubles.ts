@@ -1,6 +1,6 @@
 /**
- * Distinguishes server problems from statement errors. Reasons never include the host or user, because the API shows them to
- * any caller.
+ * Distinguishes server problems from statement errors. The messages never include the host or user, because the API shows
+ * them to any caller.
  */
 
 import { properties } from "../../model/properties.ts";

@@ -22,15 +22,15 @@ export interface BuildRequest {
   /** The environment's variables, passed to the build. */
   readonly variables?: Readonly<Record<string, string>>;
   /**
-   * The names of the variables that only hold other projects' URLs. A source that mentions none of them does not depend on
-   * them.
+   * The names of the link variables, which hold other projects' URLs. If the source mentions none of these names, the build
+   * does not depend on their values.
    */
   readonly links?: readonly string[];
   /** The names of the variables that are not secrets. Only these may appear in an image's history. */
   readonly plain?: readonly string[];
   /**
-   * Forces a new build, because pages may be generated from external data that has changed. By default, an earlier build of
-   * the same input is reused.
+   * Forces a new build, for example because the pages are generated from external data that has changed. By default, an
+   * earlier build of the same input is reused.
    */
   readonly isFresh?: boolean;
   /** Queued production builds start before preview builds. Priority never stops a running build. */
@@ -60,7 +60,10 @@ export interface ImageConfig {
   readonly account?: ImageAccount;
   /** The ENTRYPOINT arguments that precede every command. By default, commands replace ENTRYPOINT. */
   readonly wrapper?: readonly string[];
-  /** Set with `wrapper`, to recognize a command that names it. */
+  /**
+   * The image's WORKDIR and PATH. Set together with `wrapper`, and used to detect a command that already invokes the
+   * wrapper.
+   */
   readonly lookup?: ProgramLookup;
   /** A Linux signal number. Default: SIGTERM. */
   readonly stopSignal?: number;
@@ -103,7 +106,7 @@ export interface Built {
   readonly externalSettings?: Readonly<Record<string, unknown>>;
   /** The settings from slipway.json, with all defaults applied. */
   readonly settings: AppSettings;
-  /** Complete sentences about possible problems. They were also written to the log before the build. */
+  /** Warnings about possible problems, as complete sentences. They are also written to the log before the build. */
   readonly warnings?: readonly string[];
   /** Whether an earlier build of the same source was used. */
   readonly isCached: boolean;

@@ -1,4 +1,7 @@
-/** Each project has one set of caches for production and one for its previews, because a build can write anything into a cache. */
+/**
+ * Identifies a set of caches. Each project has one set for production and one for its previews, because a build can write
+ * anything into a cache.
+ */
 export interface CacheOwner {
   /** The project ID. */
   readonly project?: string;

@@ -1,10 +1,13 @@
-/** The state of a host name's TLS certificate. If there is neither a certificate nor a problem, one is being ordered. */
+/**
+ * The state of a host name's TLS certificate. If it shows neither a certificate nor a problem, a certificate is being
+ * ordered.
+ */
 export interface CertificateState {
   /** The certificate's issuer. */
   readonly issuer?: string;
   /** The expiry time, in epoch milliseconds. */
   readonly validUntil?: number;
-  /** The reason why there is no certificate, or why there soon will be none. */
+  /** The reason why the certificate is missing or is about to become unavailable. */
   readonly problem?: string;
   /** The suggested fix for `problem`. */
   readonly hint?: string;

@@ -35,12 +35,15 @@ export interface HostTraffic {
 
 export interface DrainOptions {
   /**
-   * True if the deployment still receives traffic. It keeps serving new requests while a long request is in flight. The edge
-   * proxy then holds new requests for up to a second, until the short ones finish. After the drain, it holds them a few
-   * seconds longer, which gives the caller time to set the routes to `held`.
+   * True if the deployment still receives traffic. The deployment keeps serving new requests while any long request is in
+   * flight. Once only short requests remain, the edge proxy holds new requests for up to a second until those finish. After
+   * the drain, the proxy holds new requests for a few more seconds, which gives the caller time to set the routes to `held`.
    */
   readonly isLive?: boolean;
-  /** With `isLive`, true if the routes will not be set to `held`. Requests then do not wait after the drain. */
+  /**
+   * True if the caller will not set the routes to `held`, so requests need not wait after the drain. Applies only with
+   * `isLive`.
+   */
   readonly staysOpen?: boolean;
 }
 

@@ -44,7 +44,7 @@ export interface InstanceSpec {
   readonly cpus?: number;
   /** The port that the image listens on in its container. Default: the exposed port, or any port. */
   readonly port?: number;
-  /** See `Plan`. Used only in messages. */
+  /** See `Plan.portGuess`. Used only in messages. */
   readonly portGuess?: PortGuess;
   readonly imageConfig?: ImageConfig;
   /** Information that only clusters need. */
@@ -53,8 +53,8 @@ export interface InstanceSpec {
     readonly place: string;
     readonly patch?: readonly PatchDocument[];
     /**
-     * True if an earlier Slipway release deployed the version. Its objects are merged as they were then, so that no pod
-     * restarts.
+     * True if an earlier Slipway release deployed this version. The patch is then merged using that release's rules, so that
+     * no pod restarts.
      */
     readonly hasLegacyPatch?: boolean;
   };
@@ -70,14 +70,14 @@ export interface DesiredInstances {
   readonly generation: number;
   readonly instances: readonly InstanceSpec[];
   /**
-   * Deployments whose release command may have run without being recorded. A region that knows the command's outcome retains
-   * it.
+   * Deployments whose release command may have run but whose result is not recorded yet. A region that has the result must
+   * retain it.
    */
   readonly releasing?: readonly string[];
   /**
-   * The live deployment of each environment, keyed by environment ID, if it is running or has stopped only for its
-   * successor. A region that scales instances starts the environment's next version at the same size. A local region hands
-   * its files to the next version.
+   * The live deployment of each environment, keyed by environment ID. A deployment is included if it is running, or was
+   * stopped only to make way for its successor. A region that scales instances starts the next version with the live
+   * deployment's instance count. A local region hands the live deployment's files to the next version.
    */
   readonly live?: Readonly<Record<string, string>>;
 }
@@ -94,7 +94,7 @@ export interface CheckRequest {
   readonly isDispensable: (state: "unreachable" | "full") => boolean;
 }
 
-/** Each entry is a sentence without its final period. */
+/** The problems and warnings that a check found. Each entry is a sentence without its final period. */
 export interface CheckResult {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
@@ -166,7 +166,7 @@ export interface Address {
 /** A one-off command that a user runs alongside a deployment's instances. */
 export interface RunningCommand {
   readonly input: Writable;
-  /** The command's output. The command blocks while this is not being read. */
+  /** The command's output. The command blocks if the caller does not read it. */
   readonly output: AsyncIterable<CommandOutput>;
   /** Resolves with the exit code, as a shell reports it. */
   readonly exited: Promise<number>;
@@ -208,8 +208,8 @@ export interface Region {
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];
   /**
-   * Returns complete sentences for each deployment about what it is waiting for in this region, and about external changes
-   * to it.
+   * Returns status notes for each deployment, as complete sentences. The notes describe what the deployment is waiting for
+   * in this region, and any changes made to it outside Slipway.
    */
   notes?(): ReadonlyMap<string, readonly string[]>;
   /** Calls the listener whenever the result of `list` or `notes` changes. Returns a function that unsubscribes. */
@@ -238,8 +238,8 @@ export interface Region {
   /** Checks whether the region would accept a version, without starting anything. Waits while the region is unreachable. */
   check?(request: CheckRequest, signal: AbortSignal): Promise<CheckResult>;
   /**
-   * Returns warnings about how a prepared deployment's image runs differently here than under Docker, and about stored files
-   * that it will not see.
+   * Returns warnings for a prepared deployment. They describe how its image behaves differently here than under Docker, and
+   * which stored files it will not see.
    */
   imageWarnings?(version: ImageVersion): Promise<readonly string[]>;
   /** Paths that the deployment's containers have written outside their volumes. */
@@ -252,8 +252,8 @@ export interface Region {
    */
   keepsFiles(deployment: string, environment: string): Promise<boolean>;
   /**
-   * Returns the paths of those files and directories that are inside the deployment's working directory. A container would
-   * not see them.
+   * Returns the paths of the persistent files and directories that are inside the deployment's working directory. A
+   * container would not see them.
    */
   filesInFolder(deployment: string, environment: string): Promise<readonly string[]>;
   /** Stops all instances. With `keep`, leaves them running for the next Slipway process. A cluster always keeps them. */

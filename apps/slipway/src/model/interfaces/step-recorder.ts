@@ -8,8 +8,8 @@ export interface StepExecution {
 }
 
 /**
- * Records step results. Returns the recorded result for a step that finished but that the engine did not record because of a
- * crash.
+ * Records step results. If a step finished but a crash prevented the engine from recording it, the recorder supplies the
+ * result.
  */
 export interface StepRecorder {
   /**

@@ -17,8 +17,9 @@ export type LeaveOut = (path: string, isFolder: boolean) => boolean;
 
 export interface PutOptions {
   /**
-   * How to handle symbolic links that point outside the tree. A source's links are rejected, because they would dangle once
-   * it is unpacked elsewhere. An artifact may link to software installed on the machine. Default: "refuse".
+   * How to handle symbolic links that point outside the tree. In a source tree they are rejected, because they would dangle
+   * once the tree is unpacked elsewhere. In an artifact they are kept, because they may point to software installed on the
+   * machine. Default: "refuse".
    */
   readonly linksOut?: "refuse" | "keep";
 }

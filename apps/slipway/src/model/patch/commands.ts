@@ -7,7 +7,7 @@ import type { ReadDocument } from "./read-patch.ts";
 import { isCompleteDeployment } from "./translate.ts";
 
 export interface ResolvedCommands {
-  /** These documents precede all others, so the patch can override them. */
+  /** Default documents. They are merged first, so the patch can override them. */
   readonly defaults: readonly PatchDocument[];
   readonly warnings: readonly string[];
 }
@@ -31,11 +31,13 @@ export function resolveCommands(documents: readonly ReadDocument[], built: Built
       warnings.push(`The image's ENTRYPOINT with the container's args replaces ${target}.`);
     else if (start && sets(own, "args"))
       warnings.push(`The container's args are appended to ${target}. To replace it, set "command".`);
-    // A worker that reads PORT would otherwise listen on the server's port instead of the one in its probes.
+    // Do not pass PORT to this worker. A worker that reads PORT would listen on the web server's port instead of the port
+    // that its probes use.
     if (complete.length > 0 && name !== "web")
       defaults.push({ kind: "Deployment", metadata: { name }, omitsPort: true });
     if (complete.length === 0 || (start && !hasCommand && !usesEntrypoint)) continue;
-    // This command was written for kubectl, where it runs as process 1. Null removes Slipway's command.
+    // The manifest was written for kubectl, where the command runs as PID 1, so do not share the process namespace.
+    // `command: null` removes Slipway's own command.
     const spec = {
       shareProcessNamespace: false,
       ...(usesEntrypoint && { containers: [{ name: APP_CONTAINER, command: null }] }),

@@ -12,7 +12,7 @@ const texts = z.record(
   z.string('must be a string. Write "1" instead of 1'),
   'must be a map of strings whose keys do not begin with "slipway/"',
 );
-/** Nodes still obey the annotation that `appArmorProfile` replaced. */
+/** Rejects the legacy AppArmor annotation. `appArmorProfile` has replaced it, but nodes still honor it. */
 const annotations = texts.refine(
   (all) =>
     !Object.keys(all).some((name) => name.startsWith("container.apparmor.security.beta.kubernetes.io/")),
@@ -87,7 +87,7 @@ const volume = only("name emptyDir downwardAPI", {
   }),
 });
 
-/** An allowlist, so that a field added by a later Kubernetes release grants nothing. */
+/** The allowed pod fields. This is an allowlist, so that fields added in later Kubernetes releases are rejected by default. */
 const pod = only(
   `nodeSelector affinity tolerations topologySpreadConstraints priorityClassName runtimeClassName schedulerName
    dnsPolicy dnsConfig hostAliases shareProcessNamespace hostUsers enableServiceLinks hostname os`,
@@ -142,7 +142,7 @@ export type PatchedContainer = z.infer<typeof container>;
 
 const NODE_ACCESS = "because it gives access to the node. Remove it";
 const CLAIM_INSTEAD = "Use a persistentVolumeClaim or an emptyDir";
-/** Completes "is not allowed, …" for fields that are common in manifests. */
+/** Advice for rejected fields that are common in manifests. Each value completes the sentence "… is not allowed, …". */
 const ADVICE: ReadonlyMap<string, string> = new Map([
   ...["hostNetwork", "hostPID", "hostIPC", "hostPort", "hostIP"].map((name) => [name, NODE_ACCESS] as const),
   ["hostPath", `because it gives access to the node. ${CLAIM_INSTEAD}`],
@@ -154,7 +154,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
   ["paused", "because a paused Deployment starts no pods. Remove it"],
 ]);
 
-/** One sentence for each field of the document that a patch may not set. No sentence quotes a value. */
+/** Returns one message for each field in the document that a patch may not set. The messages never quote values. */
 export function fieldProblems(document: unknown): readonly string[] {
   return (patchDocument.safeParse(document).error?.issues ?? []).flatMap((issue) => {
     if (issue.code !== "unrecognized_keys")

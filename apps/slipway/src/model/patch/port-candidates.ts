@@ -1,4 +1,4 @@
-/** Ranks the ports that a patch and an image name by how likely they are to serve the application's HTTP traffic. */
+/** Ranks the ports in a patch and an image by how likely they are to serve the application's HTTP traffic. */
 
 import { fieldsAt, itemsOf, PROBES, type Fields } from "../cluster-patch.ts";
 import { NON_HTTP_PORTS, USUAL_HTTP_PORTS } from "../image-ports.ts";
@@ -35,7 +35,7 @@ export class PortCandidates {
     this.named = this.numberOf(this.#entries.find(({ name }) => TRAFFIC_NAMES.includes(name))?.["name"]);
   }
 
-  /** Undefined unless the container declares a port with this name or number. */
+  /** Resolves a port name or number to a port number. Returns undefined if the container does not declare that port. */
   numberOf(port: unknown): number | undefined {
     if (port === undefined) return undefined;
     const entry = this.#entries.find(({ name, containerPort }) => name === port || containerPort === port);
@@ -55,7 +55,10 @@ export class PortCandidates {
     ];
   }
 
-  /** A probe may use a management port, so it does not outrank the image's only port or a usual HTTP port. */
+  /**
+   * The declared ports that are likely to serve HTTP, best first. A probe may use a management port, so probed ports rank
+   * below the image's only exposed port and below exposed common HTTP ports.
+   */
   get likelyDeclared(): readonly number[] {
     const exposed = this.#exposed;
     const convincing = exposed.filter((port) => exposed.length === 1 || USUAL_HTTP_PORTS.includes(port));
@@ -63,7 +66,10 @@ export class PortCandidates {
     return this.likely(ranked.filter((port) => this.declared.includes(port)));
   }
 
-  /** An image also exposes the ports of its base image, so a probe's port comes first. */
+  /**
+   * The exposed ports that are likely to serve HTTP, best first. Probed ports rank first, because an image also exposes the
+   * ports of its base image.
+   */
   get likelyExposed(): readonly number[] {
     return this.likely([...this.probed.filter((port) => this.#exposed.includes(port)), ...this.#exposed]);
   }
@@ -78,7 +84,7 @@ export class PortCandidates {
   }
 }
 
-/** The numbers and names of the ports that the probes of containers use. */
+/** Returns the port numbers and names that the containers' probes use. */
 export function probePortsOf(apps: readonly Fields[]): readonly unknown[] {
   return apps
     .flatMap((app) => PROBES.map((probe) => fieldsAt(app, probe)))

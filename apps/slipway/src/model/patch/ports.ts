@@ -27,15 +27,15 @@ export interface KnownPorts {
 }
 
 export interface PortChoice {
-  /** Set if the patch decides the port. */
+  /** The port, if the patch determines it. */
   readonly port: number | undefined;
   readonly guess: PortGuess | undefined;
   readonly warnings: readonly string[];
 }
 
 /**
- * Chooses the traffic port. A partial patch decides only if neither slipway.json nor the image has a port, because earlier
- * releases used the image's port.
+ * Chooses the port that receives traffic. A partial patch determines the port only if neither slipway.json nor the image
+ * specifies one. This keeps compatibility with earlier Slipway releases, which used the image's port.
  */
 export function choosePort(
   documents: readonly ReadDocument[],
@@ -65,7 +65,7 @@ export function choosePort(
   const probed =
     server !== undefined && (setting ?? stated ?? image) === undefined ? ports.probed[0] : undefined;
   const chosen = setting === undefined ? (stated ?? probed) : undefined;
-  // The patch does not decide a port that only the image names.
+  // If the chosen port comes only from the image, do not report it as determined by the patch.
   const port = chosen === image && ofManifest.length === 0 ? undefined : chosen;
   const used = setting ?? port ?? image;
   const isCertain = setting !== undefined || used === variable || used === named;
@@ -83,7 +83,7 @@ export function choosePort(
 interface Selection {
   /** See `PortChoice`. */
   readonly port: number | undefined;
-  /** The port that gets the traffic, unless Slipway is free to choose one. */
+  /** The port that receives traffic. Undefined if Slipway can choose any port. */
   readonly used: number | undefined;
   /** Set if only a probe names the port. */
   readonly probed: number | undefined;
@@ -91,7 +91,7 @@ interface Selection {
   readonly skippedTls: number | undefined;
   /** See `portVariableOf`. */
   readonly variable: number;
-  /** The targets of Services that may serve HTTP. */
+  /** The Service target ports that may serve HTTP. */
   readonly main: readonly number[];
   /** See `proxyOf`. */
   readonly proxy: string | undefined;
@@ -134,12 +134,15 @@ function portWarnings(
   return warnings;
 }
 
-/** NaN unless `env` has a literal PORT. */
+/** Returns the literal value of PORT in the containers' `env`, or NaN if there is none. */
 function portVariableOf(apps: readonly Fields[]): number {
   return Number(apps.flatMap(({ env }) => itemsOf(env)).findLast(({ name }) => name === "PORT")?.["value"]);
 }
 
-/** Returns the web process's documents, its complete manifest, and the TCP ports of the Services in the file that select it. */
+/**
+ * Returns the web process's documents and its complete manifest. Also returns the TCP ports of the Services in the patch
+ * that select the web process.
+ */
 function webOf(documents: readonly ReadDocument[], skipped: readonly Fields[]) {
   const web = documentsFor(
     documents.map(({ document }) => document),
@@ -188,8 +191,8 @@ function proxyOf(web: readonly PatchDocument[], targets: readonly unknown[]): st
 }
 
 /**
- * The kubelet cannot run a probe or hook whose port name the container does not declare. For the server, such a name is replaced with
- * the application's port.
+ * Resolves the port names in probes and hooks. The kubelet cannot run a probe or hook that uses a port name that the
+ * container does not declare. In the web container, such a name is replaced with the application's port.
  */
 export function resolvePortNames(read: ReadDocument, all: readonly ReadDocument[]): ReadDocument {
   const { document } = read;

@@ -54,7 +54,10 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
   return assigned;
 }
 
-/** Every process runs the deployed image. Reports workers whose complete manifest names a different image than the server's. */
+/**
+ * Reports workers whose complete manifest specifies a different image than the web process. Slipway runs the deployed image
+ * for every process, so that image would not be used.
+ */
 export function workerImageFindings(
   documents: readonly ReadDocument[],
   deployed: string | undefined,
@@ -110,7 +113,7 @@ function processesByName(
   return byName;
 }
 
-/** The name of the Deployment or process that a document is about. */
+/** Returns the name of the Deployment or process that a document targets. */
 function targetOf({ source, document }: ReadDocument, complete: readonly ReadDocument[]): unknown {
   const { scaleTargetRef, selector } = fieldsAt(source, "spec");
   if (document.kind === "HorizontalPodAutoscaler" && scaleTargetRef !== undefined)
@@ -125,7 +128,7 @@ export function selects(selector: Fields, document: PatchDocument): boolean {
   return Object.entries(selector).every(([name, value]) => labels[name] === value);
 }
 
-/** Moves the labels that select the server into a document that workers do not get. */
+/** Moves the web process's selector labels into a separate document that does not apply to workers. */
 function splitLabels(server: ReadDocument, skipped: readonly Fields[]): readonly ReadDocument[] {
   const { document, source } = server;
   const { template = {} } = document.spec ?? {};

@@ -2,7 +2,7 @@
 
 import { fieldsAt, itemsOf, PROBES, type Fields, type PatchDocument } from "../cluster-patch.ts";
 
-/** For a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */
+/** These patterns match a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */
 const TLS = /^(https|tls|grpcs|kubernetes\.io\/wss)($|-)/i;
 const H2C = /^(h2c|http2|grpc(?!-web)|kubernetes\.io\/h2c)($|-)/i;
 const TLS_ADVICE =
@@ -14,7 +14,10 @@ export interface PortProtocol {
   readonly isH2c: boolean;
 }
 
-/** `servicePorts`: the ports of the Services that select the server. */
+/**
+ * Returns the protocol that the patch indicates for a port. `servicePorts` are the ports of the Services that select the web
+ * process.
+ */
 export function protocolOf(
   port: unknown,
   web: readonly PatchDocument[],
@@ -43,7 +46,10 @@ export function protocolOf(
   return { tls: labels.some((label) => TLS.test(label)) ? "declared" : undefined, isH2c };
 }
 
-/** A complete message, or undefined if the protocols agree. `setting` is "protocol" in slipway.json. */
+/**
+ * Returns a message that describes a protocol mismatch, or undefined if there is none. `setting` is the "protocol" value in
+ * slipway.json.
+ */
 export function protocolMismatch(
   port: number,
   { tls, isH2c }: PortProtocol,

@@ -1,4 +1,4 @@
-/** Validates the documents of a patch. Nothing here depends on the image or on the cluster, so it runs before the build. */
+/** Validates the documents of a patch. The validation needs neither the image nor the cluster, so it runs before the build. */
 
 import { closestName } from "../closest-name.ts";
 import {
@@ -38,8 +38,8 @@ export interface ReadPatch {
 }
 
 /**
- * Returns the value to store for the setting "kubernetes". Objects that Slipway does not apply lose their content, so that the data
- * of a Secret is not stored.
+ * Returns the value to store for the "kubernetes" setting. Objects that Slipway does not apply are stripped of their
+ * content, so that Secret data is never stored.
  *
  * @throws TerminalError "settings_invalid" that lists all problems.
  */
@@ -49,7 +49,7 @@ export function readPatch(value: unknown): readonly PatchDocument[] {
   return sources as readonly PatchDocument[];
 }
 
-/** Throws as `readPatch` does. */
+/** Validates and translates the documents of a patch. Throws the same errors as `readPatch`. */
 export function readDocuments(value: unknown): ReadPatch {
   return readSources(sourcesOf(value));
 }
@@ -78,8 +78,8 @@ function isDeeperThan(value: unknown, levels: number): boolean {
 }
 
 /**
- * Returns whether to skip a document: a complete object of another kind, or a standalone Job. A misspelled kind is an error
- * instead.
+ * Returns whether to skip a document. Complete objects of other kinds and standalone Jobs are skipped. A kind that looks
+ * misspelled is not skipped, so that it is reported as an error.
  */
 function isSkipped(value: unknown): value is Fields {
   const { apiVersion, kind, metadata } = fieldsAt(value);

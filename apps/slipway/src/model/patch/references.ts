@@ -75,7 +75,7 @@ function referencesIn(value: unknown, field = ""): readonly Reference[] {
   const [kind, key = ""] = referringOf(field);
   if (kind === undefined) return Object.entries(value).flatMap(([name, each]) => referencesIn(each, name));
   const isOptional = value["optional"] === true && kind !== "PersistentVolumeClaim";
-  // A Secret is `secretName` in a volume, and `name` in a projected one.
+  // A volume names its Secret in `secretName`. A projected volume uses `name`.
   return [value[key], value["name"]]
     .filter((name) => typeof name === "string")
     .map((name) => ({ kind, name, isOptional }));

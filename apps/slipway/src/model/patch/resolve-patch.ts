@@ -1,4 +1,7 @@
-/** Combines a patch with what the build has found. The result is stored in the plan, so a version never changes afterwards. */
+/**
+ * Combines a patch with the build result. The outcome is stored in the plan, so a deployed version's configuration never
+ * changes afterwards.
+ */
 
 import { documentsFor, invalidPatch, PATCH_FILE, without, type PatchDocument } from "../cluster-patch.ts";
 import { guessAmong, type PortGuess } from "../image-ports.ts";
@@ -13,7 +16,7 @@ const WARNINGS_MAX = 50;
 
 export interface ResolvedPatch extends Pick<Built, "settings" | "workers"> {
   readonly portGuess: PortGuess | undefined;
-  /** Complete sentences. */
+  /** The warnings, as complete sentences. */
   readonly warnings: readonly string[];
 }
 

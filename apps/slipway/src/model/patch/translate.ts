@@ -13,7 +13,7 @@ import {
 import { SUBSTITUTE_ID } from "../image-user.ts";
 import { annotationsNaming, withAnnotationsRenamed } from "./annotations.ts";
 
-/** Collects complete sentences about one document. */
+/** The problems and warnings for one document, as complete sentences. */
 export interface Findings {
   readonly problems: string[];
   readonly warnings: string[];
@@ -32,7 +32,10 @@ const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<str
     container: { terminationMessagePolicy: ["File", "FallbackToLogsOnError"], stdin: [false], tty: [false] },
   };
 
-/** Kubernetes requires a selector in every Deployment, and a patch has no use for one. */
+/**
+ * Returns whether the document is a complete Deployment rather than a partial patch. Kubernetes requires a selector in every
+ * Deployment, whereas a partial patch does not need one.
+ */
 export function isCompleteDeployment(document: Fields): boolean {
   return document["kind"] === "Deployment" && fieldsAt(document, "spec")["selector"] !== undefined;
 }
@@ -42,7 +45,7 @@ export function imageBaseName(image: unknown): string | undefined {
   return typeof image === "string" ? image.split("@")[0]?.split("/").at(-1)?.split(":")[0] : undefined;
 }
 
-/** `sidecars`: the names of containers that have an image in any document. */
+/** Translates one object. `sidecars` holds the names of the containers that have an image in any document. */
 export function translate(given: Fields, sidecars: ReadonlySet<unknown>, findings: Findings): Fields {
   // In a patch, null removes a field. In a complete object, it means that the field is not set.
   const source = isCompleteDeployment(given) ? (mapFields(given, withoutNulls) as Fields) : given;
@@ -78,7 +81,7 @@ function deploymentSpec(spec: Fields, { warnings }: Findings): Fields {
   return withoutImplied(without(spec, REPLACED_IN_SPEC), IMPLIED.spec);
 }
 
-/** Also converts autoscaling/v1. */
+/** Translates a HorizontalPodAutoscaler spec. Also accepts the autoscaling/v1 format. */
 function autoscalerSpec(spec: Fields): Fields {
   const { scaleTargetRef: _, targetCPUUtilizationPercentage: averageUtilization, ...others } = spec;
   if (averageUtilization === undefined) return others;
@@ -118,7 +121,7 @@ export function withAppRenamed(value: unknown, name: unknown): unknown {
   });
 }
 
-/** Undefined if the document has only sidecars. */
+/** Returns the application's container, or undefined if the document has only sidecars. */
 export function appContainerOf(
   document: Fields,
   sidecars: ReadonlySet<unknown>,
@@ -132,7 +135,7 @@ export function appContainerOf(
     const found = containers.filter(matches);
     return found.length === 1 ? found[0] : undefined;
   };
-  // A container that has no image anywhere cannot be a sidecar.
+  // A sidecar needs an image, so a container that has no image in any document must be the application.
   if (!isCompleteDeployment(document))
     return sole(({ name }) => typeof name === "string" && !sidecars.has(name));
   const title = fieldsAt(document, "metadata")["name"];

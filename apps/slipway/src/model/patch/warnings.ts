@@ -33,7 +33,7 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ],
 ]);
 
-/** A sentence without its final period. */
+/** Advice for init containers that wait for a migration. The text omits its final period. */
 export const INIT_CONTAINER_ADVICE = `If an init container waits for the migration, it blocks the release command. Move it to a separate "kind: Deployment" document with "metadata: { name: web }" and no selector. There, 'image: "${APP_IMAGE}"' selects the deployed image`;
 
 export function skippedWarnings(skipped: readonly Fields[]): readonly string[] {
@@ -63,7 +63,10 @@ export function workerWarnings(
 /** Matches the variables that service links define. The kubelet always sets those of the Service "kubernetes". */
 const SERVICE_LINK =
   /\$[({]?(?!KUBERNETES_(?:SERVICE|PORT))([A-Z][A-Z\d_]{0,62}_(?:SERVICE_(?:HOST|PORT(?:_[A-Z\d_]+)?)|PORT_\d+_(?:TCP|UDP|SCTP)(?:_(?:ADDR|PORT|PROTO))?))\b/g;
-/** A service link also defines NAME_PORT. A shell variable with such a name usually has another source. */
+/**
+ * Matches the NAME_PORT variables that service links also define. Only the `$(NAME_PORT)` form is matched, because a shell
+ * variable with such a name usually comes from elsewhere.
+ */
 const PORT_LINK = /\$\((?!KUBERNETES_PORT\))([A-Z][A-Z\d_]{0,62}_PORT)\)/g;
 
 export function serviceLinkWarnings(
@@ -83,7 +86,10 @@ export function serviceLinkWarnings(
   ];
 }
 
-/** `documents` are those of one pod. An explicit `enableServiceLinks` has the same effect as under kubectl. */
+/**
+ * Returns the service link variables that one pod's documents use but that will not be set. Returns nothing if the pod sets
+ * `enableServiceLinks` explicitly, because the field then behaves as it does under kubectl.
+ */
 function missingLinksOf(documents: readonly PatchDocument[]): readonly string[] {
   const pods = documents.map((each) => fieldsAt(each, "spec", "template", "spec"));
   if (pods.some((pod) => "enableServiceLinks" in pod)) return [];
@@ -194,7 +200,10 @@ function containerWarnings({ document, source }: ReadDocument, { image: deployed
   return warnings;
 }
 
-/** Kubernetes computes utilization as a share of the request. */
+/**
+ * Warns if an autoscaler targets the utilization of a resource that has no request. Kubernetes computes utilization as a
+ * percentage of the request.
+ */
 function autoscalerWarnings(
   document: PatchDocument,
   patch: readonly PatchDocument[],

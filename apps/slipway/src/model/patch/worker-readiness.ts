@@ -1,6 +1,6 @@
 import { documentsFor, fieldsAt, itemsOf, type PatchDocument } from "../cluster-patch.ts";
 
-/** The fields with which a patch defines when a worker is ready. A worker does not get the server's probes. */
+/** Returns the names of the patch fields that define a worker's readiness. Workers do not inherit the web process's probes. */
 export function readinessFieldsOf(
   patch: readonly PatchDocument[] | undefined,
   worker: string,

@@ -1,7 +1,7 @@
 /**
- * Snapshots an environment's files in the layout that they have while no version runs (`environment-files.ts`). The first
- * version that starts after a restore then receives them. A backup therefore does not need the versions' working directories
- * or their process state.
+ * Snapshots an environment's files in the layout that is used while no version is running (see `environment-files.ts`).
+ * After a restore, the first version to start receives the files. A backup therefore does not need the versions' working
+ * directories or their process state.
  */
 
 import { existsSync } from "node:fs";
@@ -47,10 +47,11 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
   const snapshot = await Snapshot.begin(scratch, { writers: { pids, goOn } });
   const files = new EnvironmentFiles(join(dataDirectory, "files"), environment);
   const place = `files/${basename(files.path)}`;
-  // Follow links, because an administrator may have linked these to another disk.
+  // Follow symbolic links, because an administrator may have moved these directories to another disk.
   for (const name of ["data", "volumes", "volume-seeds", "aside"])
     await snapshot.add(bytesOf(join(files.path, name)), `${place}/${name}`, stat);
-  // These are a volume's files between two moves. Skip an incomplete copy of an image's files, which is recreated later.
+  // "incoming" holds volume files that are in the middle of being moved. Skip incomplete copies of an image's files, which
+  // are recreated later.
   for (const { name } of await entriesOf(join(files.path, "incoming")))
     if (!name.endsWith(".part") || existsSync(join(files.path, "volumes", name)))
       await snapshot.add(bytesOf(join(files.path, "incoming", name)), `${place}/incoming/${name}`);
@@ -66,7 +67,8 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
         await snapshot.add(bytesOf(from), `${by === heir ? `${place}/app` : aside}/${bytesOf(path)}`);
         continue;
       }
-      // A file whose name is not UTF-8 cannot move to another version, so store it where a switch would put it.
+      // A file whose name is not UTF-8 cannot be handed to another version. Store it under "aside", as a traffic switch
+      // would.
       for (const name of await readdir(dirname(from), "latin1").catch(() => [])) {
         if (Buffer.from(name, "latin1").toString() !== basename(path)) continue;
         await snapshot.add(join(bytesOf(dirname(from)), name), join(aside, bytesOf(dirname(path)), name));
@@ -79,7 +81,8 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
 async function createdIn(files: EnvironmentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
   const waiting = join(files.path, "app");
   const paths = (await entriesOf(waiting)).map(({ name }) => name);
-  // After a crash during a move, the owner has some of its files and the rest are still waiting.
+  // After a crash during a move, some files have reached the version that owns them and the rest are still in the waiting
+  // directory.
   const all: Created[] = [{ by: files.owner ?? "unknown", root: waiting, paths }];
   for (const version of versions)
     all.push({ by: version.deployment, root: version.app, paths: await lookInto(version) });
@@ -98,8 +101,8 @@ async function lookInto(version: VersionFolder): Promise<readonly string[]> {
 }
 
 /**
- * Returns the version whose files are carried forward: the live version, or the one with the latest writes if a switch has
- * since taken the live version's files.
+ * Returns the version whose files the next version inherits. This is normally the live version. If a traffic switch has
+ * since moved the live version's files, it is the version with the most recent writes.
  */
 async function heirAmong(all: readonly Created[], live: string | null): Promise<string | undefined> {
   if (live !== null && all.some(({ by }) => by === live)) return live;

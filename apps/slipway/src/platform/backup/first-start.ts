@@ -36,8 +36,8 @@ export async function settleRestored(parts: Parts, tell: (message: string) => vo
 }
 
 /**
- * Stops replaced versions. They were running only to finish requests, and one that started before the live version would
- * take its files.
+ * Stops replaced versions, which were running only to finish requests. If one of them started before the live version, it
+ * would take the live version's files.
  */
 async function stopReplaced(change: Change, now: number): Promise<void> {
   const rows = await change

@@ -26,7 +26,10 @@ import { farBlobs, type FarBlobs } from "./stored-blobs.ts";
 
 /** The file name of the Holdfast engine's backup. */
 export const ENGINE = "engine.tar";
-/** The number of times that starting versions may interrupt their environment's snapshot. After that, they wait for it. */
+/**
+ * The number of times that a starting version may interrupt its environment's snapshot. After that, the version must wait
+ * for the snapshot to finish.
+ */
 const YIELDS_MAX = 20;
 const REPOSITORY_TRIES_MAX = 3;
 const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
@@ -136,7 +139,8 @@ async function snapshotOwn(
   for (const name of [ENGINE, ROWS]) await snapshot.add(bytesOf(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
-  // A tree gets its holder before it is stored, and is referenced by a row only afterwards.
+  // A tree is first held, then stored, and only then referenced by a row. A held tree that no row references may therefore
+  // not be stored yet.
   const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageStore(blobs).keysOf(images))];
@@ -192,7 +196,7 @@ async function snapshotRepository(
   const from = join(dataDirectory, path);
   for (let tries = 1; ; tries++) {
     const snapshot = await Snapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
-    // Give up on the repository. Without it, the project's next push is only larger.
+    // Give up and omit the repository. The only consequence is that the project's next push is larger.
     if (tries > REPOSITORY_TRIES_MAX) return snapshot;
     for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
       if (existsSync(join(from, name))) await snapshot.add(bytesOf(join(from, name)), `${path}/${name}`);

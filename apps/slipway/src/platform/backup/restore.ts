@@ -25,7 +25,10 @@ import { Unpacker } from "./unpacker.ts";
 
 /** The top-level entries that a restore writes. */
 const PARTS = [ROWS, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
-/** Entries that do not count as data. They are created by the lock, the file system or the operator who prepares the start. */
+/**
+ * Entries that are ignored when checking whether the directory is empty. They come from the lock, the file system or the
+ * operator's initial setup.
+ */
 const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", CONFIG_FILE];
 const PRIVATE_FOLDER = 0o700;
 

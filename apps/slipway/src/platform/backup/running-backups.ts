@@ -76,14 +76,14 @@ export class RunningBackups {
   }
 
   /**
-   * Snapshots the engine and the rows in one transaction, which blocks other transactions. It only pins the contents of the
-   * two copies. They are written afterwards, except for rows from MySQL.
+   * Snapshots the engine and the database in one transaction, which blocks other transactions. The transaction only pins the
+   * two snapshots, which are written to disk afterwards. MySQL rows are the exception and are copied inside the transaction.
    */
   async #cut(scratch: string): Promise<void> {
     const { dataDirectory, database } = this.#machine;
     const engine = this.#engine;
     await using stack = new AsyncDisposableStack();
-    await engine.checkpoint(); // This leaves little work for the checkpoint inside the transaction.
+    await engine.checkpoint(); // Checkpointing now shortens the transaction below.
     const { packed, rows } = await database.change(async (change) => {
       const copy = stack.use(await engine.backup());
       if (findRows(dataDirectory).kind === "sqlite")

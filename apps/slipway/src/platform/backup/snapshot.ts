@@ -68,7 +68,7 @@ export class Snapshot {
   bytes = 0;
   /** The paths that this process is not allowed to read. */
   readonly lacks: string[] = [];
-  /** True if an entry was deleted between listing its directory and adding it. */
+  /** True if an entry was deleted after its directory was listed but before it was added to the snapshot. */
   hasMissed = false;
   readonly #directory: string;
   readonly #options: SnapshotOptions;

@@ -11,8 +11,8 @@ import { whilePaused } from "./paused.ts";
 /** The suffixes of a database's journal files. */
 const JOURNALS = ["-wal", "-journal"];
 /**
- * The minimum age of a file that counts as idle. File times are coarse, so a write within this time of another may not
- * change the timestamp.
+ * How long a file must be unmodified to count as idle. File timestamps are coarse, so two writes within this interval may
+ * leave the same timestamp.
  */
 const AT_REST_MS = 1_000;
 const TRIES_MAX = 20;
@@ -30,10 +30,11 @@ export interface Writers {
 }
 
 /**
- * Copies the database as of a single commit. Returns the suffixes of the copy's files: "" and those of any journals.
+ * Copies the database as of a single commit. Returns the suffixes of the copied files: "" for the database, plus one for
+ * each journal.
  *
- * In WAL mode, a reader blocks no writers. In other modes its lock blocks writers, and many of them fail immediately, so
- * they are paused while the lock is held.
+ * In WAL mode, a reader does not block writers. In other modes, the read lock blocks writers, and many programs fail
+ * immediately instead of waiting. The writing processes are therefore paused while the lock is held.
  */
 export async function copyDatabase(
   file: Buffer,

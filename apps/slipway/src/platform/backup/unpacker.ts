@@ -17,7 +17,7 @@ type Unpacked = Required<Entry<Buffer>>;
 export class Unpacker implements AsyncDisposable {
   readonly #directory: Bytes;
   readonly #earlier: Bytes;
-  /** The directories that this unpacker created. None of them can be a link. */
+  /** The directories that this unpacker created, which are therefore known not to be symbolic links. */
   readonly #folders = new Map<Bytes, Pick<Unpacked, "mode" | "time">>();
   readonly #unsynced: FileHandle[] = [];
 

@@ -7,7 +7,7 @@ import type { RowsConfig } from "../config.ts";
 import { requireRightKind } from "./open-rows.ts";
 import { newcomerOf, ownerOf, requireSameMoment } from "./whereabouts.ts";
 
-/** Checks whether Slipway could access its rows in MySQL at startup. Changes nothing and takes no lock. */
+/** Checks whether Slipway would be able to open its MySQL database at startup. Changes nothing and takes no lock. */
 export async function examineRows(
   config: RowsConfig,
   isRunning: boolean,

@@ -1,4 +1,4 @@
-/** Opens a data directory's rows, in SQLite or MySQL. The caller must hold the directory's lock. */
+/** Opens a data directory's database, either SQLite or MySQL. The caller must hold the directory's lock. */
 
 import { join } from "node:path";
 
@@ -34,7 +34,7 @@ export async function openRows(config: RowsConfig, waiting?: Waiting): Promise<D
   const presence = new Presence();
   const onWait = waiting === undefined ? {} : { onWait: teller(address, presence, waiting) };
   if (found.kind !== "mysql") {
-    // Empty the database, which still has stale rows if it was used before a move.
+    // Clear the database. It may hold stale rows from before an earlier `move-rows`.
     await using taken = await openMysql({ address, owner: claimantOf(directory), ...onWait });
     await using none = await Database.open(sqliteDialect(":memory:"));
     await copyRows(none.read, taken.read);

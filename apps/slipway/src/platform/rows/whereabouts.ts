@@ -1,9 +1,9 @@
 /**
- * Records where a data directory's rows are. Starting without them would stop every application and delete its files, so
- * Slipway never guesses.
+ * Records which database holds a data directory's rows. Starting with an empty database would stop every application and
+ * delete its files, so Slipway never guesses the location.
  *
- * While the rows are in MySQL, a marker file takes the place of the SQLite file. A single rename switches between the two,
- * and no Slipway version mistakes the marker for an empty database.
+ * While the rows are in MySQL, a marker file takes the place of the SQLite file. A single rename switches between the two.
+ * No Slipway version can mistake the marker for an empty database.
  */
 
 import { randomUUID } from "node:crypto";
@@ -37,8 +37,9 @@ export function findRows(directory: string): Whereabouts {
   if (size !== undefined && size > NOTE_BYTES_MAX) return { kind: "sqlite" };
   const [line = ""] = size ? readFileSync(path, "utf8").split("\n") : [];
   if (line.startsWith(NOTE)) return { kind: "mysql", address: line.slice(NOTE.length) };
-  // The marker, and possibly the count, may have been deleted. Treating the directory as new would empty its database. The
-  // key file is created after the marker, so it shows that the marker existed.
+  // The marker file, and possibly the transaction count file, may have been deleted. Treating the directory as new would
+  // then clear its MySQL database. `secrets.key` is created after the marker, so its presence shows that the marker once
+  // existed.
   const has = (name: string): boolean => existsSync(join(directory, name));
   if (has(CHANGES) || (has(ID) && has("secrets.key"))) return { kind: "mysql", address: "MySQL" };
   return { kind: size === undefined ? "nowhere" : "sqlite" };

@@ -1,4 +1,4 @@
-/** The state that Slipway stored in its engine at commit 8fc2ad8, and the handlers that read it. */
+/** Describes the state that Slipway stored in its engine at commit 8fc2ad8, and provides handlers that read it. */
 
 import { object, shared, type SharedContext } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
@@ -73,8 +73,8 @@ const region = object("region", {
 });
 
 /**
- * Reads the old state, and kills all invocations whose handlers no longer exist. Those invocations are not part of the
- * state, so this is safe to repeat. After the first call, the engine's directory has a format that the old version rejects.
+ * Reads the old state, and kills all invocations whose handlers no longer exist. This is safe to repeat, because killing
+ * them does not change the state. After the first call, the engine's directory has a format that the old version rejects.
  */
 export async function takeOver(directory: string): Promise<FirstSlice> {
   const engine = await Holdfast.open({

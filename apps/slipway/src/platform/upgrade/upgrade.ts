@@ -53,7 +53,8 @@ export async function upgradeData(parts: UpgradeParts): Promise<string | undefin
   await database.change((change) =>
     writeRows(change, { old, deployments, regions, at, nameOf: (one) => nameOf(one, dataDirectory) }),
   );
-  // The cache key includes the project, which exists only now. After a crash here, the build is repeated.
+  // Cache the builds after the commit, because the cache key includes the project ID, which did not exist before. A crash
+  // here only causes a rebuild.
   for (const deployment of deployments) await rememberBuild(parts, deployment);
   return (
     `Upgraded data from an earlier version of Slipway (applications: ${old.domains.size}, ` +

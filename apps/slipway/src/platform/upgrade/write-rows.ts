@@ -24,9 +24,9 @@ export interface Known extends OldDeployment {
   readonly steps: readonly OldStep[];
   /** The result of the build, if it had finished. */
   readonly built?: Built;
-  /** The packed source, if packing had finished. */
+  /** The source archive, if it had been created. */
   readonly tree?: Tree;
-  /** The application's directory within a source that has not been packed yet. */
+  /** The application's directory within the source. Set if the source archive had not been created yet. */
   readonly folder?: string;
 }
 
@@ -64,8 +64,8 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
     .values({
       id: projectId,
       name: parts.nameOf(latest),
-      // If two applications had the same name, the second took over the first one's host name. The project keeps the latest
-      // directory. A deployment from the other directory is asked to choose another name.
+      // If two applications had the same name, the second took over the first one's host name. Keep only the most recent
+      // directory as the origin. A deployment from the other directory is then rejected until the user chooses another name.
       origins: JSON.stringify([latest.directory]),
       createdAt,
       deletionId: null,

@@ -1,6 +1,6 @@
 /**
- * Controls the requests of `acme-client`. By default, it waits forever for a response and can sleep for days during an
- * order.
+ * Adds timeouts and retry limits to the requests of `acme-client`. By default, that library waits forever for a response and
+ * can sleep for days during an order.
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -154,7 +154,7 @@ export function refusal(problem: unknown, askedMs?: number): OrderError {
   });
 }
 
-/** Replaces the DNS hint in an error from creating the account, which is unrelated to any host name. */
+/** Replaces the DNS hint in an account creation error, because creating an account does not involve any host name. */
 export function ofAccount(error: unknown): unknown {
   if (!(error instanceof OrderError) || error.trouble.hint !== DNS_HINT) return error;
   return new OrderError(error.message, { ...error.trouble, hint: `Check --acme-email. ${BINDING_HINT}` });
@@ -166,7 +166,7 @@ export function notAcme(detail: string): OrderError {
 }
 
 function noAnswer(error: unknown): OrderError {
-  // The causes of the HTTP client's errors only repeat their messages.
+  // Ignore `cause`. In the HTTP client's errors, it only repeats the message.
   const { code = "", message: said = "" } = error as Partial<NodeJS.ErrnoException>;
   if (code === "ERR_CANCELED") return new OrderError(SILENT, { kind: "outage", hint: SERVER_HINT });
   if (code === "ERR_BAD_RESPONSE") return notAcme("it is truncated or too long");

@@ -41,7 +41,7 @@ export class CertificateAuthority {
   /** A fingerprint of the settings. It does not reveal the binding's secret. */
   readonly account: string;
   readonly #options: AuthorityOptions;
-  /** Concurrent orders share one account creation, because a binding may be valid only once. */
+  /** The account creation in progress. Concurrent orders share it, because an external account binding may be single-use. */
   #opening: Promise<Client> | undefined;
 
   constructor(options: AuthorityOptions) {
@@ -55,15 +55,15 @@ export class CertificateAuthority {
   }
 
   /**
-   * Returns the certificate, its chain and its private key as PEM. Waits only for short delays. Longer delays are reported
-   * as an `OrderError`.
+   * Returns the certificate, its chain and its private key as PEM. Waits if the authority requests a short delay. Throws an
+   * `OrderError` if it requests a longer one.
    */
   async order(host: string, signal = new AbortController().signal): Promise<string> {
     const { patience = PATIENCE, binding } = this.#options;
     try {
       return await this.#order(host, new AcmeRequests(patience, signal));
     } catch (error) {
-      // Redact the secret. The authority knows it, and its error messages are shown to users.
+      // Redact the HMAC key. The authority may quote it in an error message, and those messages are shown to users.
       if (binding === undefined || !(error instanceof OrderError)) throw error;
       throw new OrderError(error.message.replaceAll(binding.hmacKey, "(secret)"), error.trouble);
     }

@@ -39,8 +39,8 @@ export interface RenewerOptions {
    */
   readonly order: ((host: string, signal: AbortSignal) => Promise<string>) | undefined;
   /**
-   * The authority behind `order`: whether it may sign internal names, and the account used. Failures of another account do
-   * not delay orders.
+   * Describes the authority that `order` uses: whether it may sign internal names, and the ACME account. Failures that were
+   * recorded for a different account do not delay orders.
    */
   readonly authority?: { readonly isPrivate: boolean; readonly account: string } | undefined;
   /** Returns the host names that receive traffic. */
@@ -264,7 +264,7 @@ export class CertificateRenewer implements Certificates {
     );
     const before = this.#told;
     this.#told = states;
-    // Skip new host names. The caller that added one has already received its state.
+    // Skip newly added host names. The caller that added one has already received its state.
     const changed = [...states].filter(([host, state]) => (before.get(host) ?? state) !== state);
     if (changed.length > 0) this.#listener(changed.map(([host]) => host));
   }

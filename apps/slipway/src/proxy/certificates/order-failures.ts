@@ -51,8 +51,8 @@ export interface OrderFailure {
 }
 
 /**
- * Returns the record that is stored while an order is in flight, and that remains if Slipway exits. An interrupted first
- * order is retried immediately.
+ * Returns the failure record that is stored while an order is in flight. It takes effect only if Slipway exits before the
+ * order completes. An interrupted first order is retried immediately.
  */
 export function interrupted(failures: number, now: number): OrderFailure {
   return {
@@ -70,8 +70,8 @@ export function interrupted(failures: number, now: number): OrderFailure {
 export function failed(error: unknown, failures: number, now: number, validUntil = Infinity): OrderFailure {
   const trouble = error instanceof OrderError ? error.trouble : undefined;
   const usual = doubled(trouble?.kind ?? "refused", failures + 1);
-  // Shorten the wait, so that several attempts fit in a short remaining lifetime. Such attempts do not increase the later
-  // backoff.
+  // If the current certificate expires soon, shorten the wait so that several attempts fit before it expires. These extra
+  // attempts do not increase the backoff.
   const wait = Math.min(usual, Math.max((validUntil - now) / 2, WAIT_MS_MIN));
   const text = reasonOf(error).slice(0, REASON_CHARACTERS_MAX);
   return {

@@ -41,8 +41,8 @@ export interface EngineRequest {
 }
 
 /**
- * Paths omit the API version, because recent engines reject old versions and old engines reject recent ones. The endpoints
- * used here are the same in all versions.
+ * A Docker API client. Request paths omit the API version, because recent engines reject old versions and old engines reject
+ * recent ones. The endpoints used here are the same in all versions.
  */
 export class ContainerEngine {
   readonly socket: string;

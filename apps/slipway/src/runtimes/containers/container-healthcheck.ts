@@ -11,8 +11,8 @@ import { EngineGone, type ContainerEngine } from "./container-engine.ts";
 import { outputsIn } from "./output-frames.ts";
 
 /**
- * A marker file in an instance's directory: the current container has passed its check once. After a takeover, Slipway does
- * not wait for the check again.
+ * A marker file in an instance's directory that records that the current container has passed its health check. A new
+ * Slipway process that adopts the container does not wait for the check again.
  */
 export const PASSED_FILE = "healthcheck-passed";
 

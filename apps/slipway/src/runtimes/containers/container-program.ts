@@ -21,7 +21,10 @@ const PAUSE_MS = 500;
 const LAST_WORDS_MS = 2_000;
 /** The default of `ContainerRun.engineWaitMs`. */
 const ENGINE_WAIT_MS = 60_000;
-/** How often the wait for the container's exit is reissued to detect a hung engine, in milliseconds. */
+/**
+ * The interval at which the request that waits for the container's exit is reissued, in milliseconds. Reissuing it detects a
+ * hung engine.
+ */
 const RENEW_MS = 30_000;
 const MEGABYTE = 1024 * 1024;
 const SIGKILL = 9;
@@ -50,9 +53,9 @@ interface Inspected {
 }
 
 /**
- * One run of a container, the counterpart of `Program` for a process. The container counts as running until its exit is
- * certain, because the next version then takes over its files. While the engine is unreachable, the container's processes
- * are found on the host by their environment variables.
+ * One run of a container. This is the container counterpart of `Program`. The container counts as running until its exit is
+ * confirmed, because the next version takes over its files once it has exited. While the engine is unreachable, the
+ * container's processes are found on the host by their environment variables.
  */
 export class ContainerProgram {
   /** A container has no process group on the host. */
@@ -111,7 +114,8 @@ export class ContainerProgram {
       this.#isRunning = false;
       this.#relays?.close();
       this.#connection?.destroy();
-      // If this is skipped, the next run removes the container, or Slipway does once the instance's directory is gone.
+      // If this removal is skipped, the instance's next run removes the container. Otherwise, Slipway removes it after the
+      // instance's directory has been deleted.
       if (this.#id !== undefined && !this.#isCutOff)
         await this.#engine.remove(this.#id).catch(() => undefined);
       for (const timer of this.#overdue) clearTimeout(timer);

@@ -191,7 +191,8 @@ export class Containers {
       Labels: { ...labelsOf(dataDirectory, home), ...((hasInput || needsCode) && { [COMMAND_LABEL]: "1" }) },
       OpenStdin: hasInput,
       StdinOnce: hasInput,
-      // In seconds. It applies only when the engine shuts down. In all other cases, Slipway sends the signals.
+      // In seconds. This timeout applies only when the container engine shuts down. In all other cases, Slipway sends the
+      // signals itself.
       StopTimeout: Math.ceil(wish.graceMs / 1_000),
       StopSignal: String(spec.imageConfig?.stopSignal ?? SIGTERM),
       // Slipway runs the check itself, because podman needs systemd to run it.
@@ -225,8 +226,8 @@ export class Containers {
   }
 
   /**
-   * Removes the container of a permanently stopped instance before its directory is deleted. A plain process never waits for
-   * the engine.
+   * Removes the container of a permanently stopped instance before its directory is deleted. Instances that never had a
+   * container do not contact the engine.
    */
   async release(home: string): Promise<void> {
     if (existsSync(join(home, CONTAINER_MARK))) await this.sweep(home);
@@ -255,8 +256,8 @@ export class Containers {
   }
 
   /**
-   * Resolves the container's user. Only root can assign files to another user and still back them up, so without root,
-   * containers run as Slipway's own user.
+   * Resolves the container's user. If Slipway does not run as root, containers run as Slipway's own user, because only root
+   * can give files to another user and still back them up.
    */
   async #accountOf(
     { Id, Config: { User = "" } }: PulledImage,
@@ -303,7 +304,8 @@ export class Containers {
       .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
       .catch((error: unknown) => (isMissing(error) ? undefined : Promise.reject(error)));
     const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
-    // Docker reports no gateway until its first restart. It uses the first address of the subnet.
+    // Docker reports no gateway until the daemon's first restart. In that case, the gateway is the first address of the
+    // subnet.
     const gateway = Gateway || Subnet.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1));
     if (gateway !== "") return gateway;
     throw new Error(

@@ -1,13 +1,13 @@
 /**
- * Stops a container's processes from the host, so it needs no helper program in the image. Linux only.
+ * Stops a container's processes from the host, so that the image needs no helper program. Linux only.
  *
  * An engine signals only the main process. When that process exits, the container's init exits too, and the kernel kills all
- * remaining processes. A shell or npm exits without waiting for its child. This module therefore suspends init, signals the
- * main process, and then signals each process that loses its parent. A master process that waits for its children remains
- * their parent, so only the master signals them.
+ * remaining processes. If the main process is a shell or npm, it exits without waiting for its child. This module therefore
+ * suspends init, signals the main process, and then signals each process that becomes orphaned. The children of a master
+ * process that waits for them are never orphaned, so they receive signals only from the master.
  *
- * A suspended init does not reap its children, so their pids cannot be reused. SIGKILL still kills init, and the container
- * with it.
+ * A suspended init does not reap its children, so their PIDs cannot be reused. SIGKILL still kills init, which stops the
+ * container.
  */
 
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
@@ -20,8 +20,8 @@ const POLL_MS = 20;
 const SIGNALS_GROUP = /^[^\0]*(dumb-init[^\0/]*\0(?!-c\0|--single-child\0)|tini[^\0/]*\0(-\w+\0)*-\w*g)/;
 
 /**
- * Resolves with true when no process is left. Resolves with false, without sending a stop signal, if the processes are
- * inaccessible.
+ * Stops the container's processes and resolves with true when none is left. If the processes are inaccessible, resolves with
+ * false without sending a stop signal.
  */
 export async function stopGracefully(home: string, signal: number, graceMs: number): Promise<boolean> {
   const init = findAllWithin(home).find(isInit);
@@ -39,8 +39,8 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
         if (daemons.includes(pid) && live.includes(main)) continue;
         // In `app | tee`, stopping the reader first would kill the program with SIGPIPE on its next write.
         if (live.some((other) => other !== pid && isPiped(other, pid))) continue;
-        // Many programs abort on a second signal. A process that has not run since the first signal was sent cannot have
-        // received it.
+        // Many programs abort on a second signal, so delay signaling a process that may have received a forwarded one. A
+        // process that has not run since the first signal was sent cannot have received it.
         const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityOf(pid);
         if (mayHaveSignal && performance.now() < halfTime) continue;
         signalled.add(pid);
@@ -57,7 +57,8 @@ async function liveChildrenOf(init: number): Promise<number[]> {
   await delay(POLL_MS);
   const live = (): number[] => childrenOf(init).filter(isAlive);
   const found = live();
-  // If a process exits during the first listing, its children have been reparented by the second.
+  // List the children again before reporting that none is left. If a process exited during the first listing, its children
+  // have been reparented to init by now.
   return found.length > 0 ? found : live();
 }
 
@@ -91,7 +92,10 @@ function isInit(pid: number): boolean {
   return fieldOf(pid, "NSpid").endsWith("\t1");
 }
 
-/** A process whose main thread has exited is shown as a zombie while its other threads run. */
+/**
+ * Returns whether the process is running. Also checks the thread count, because a process is shown as a zombie once its main
+ * thread has exited, even if other threads still run.
+ */
 function isAlive(pid: number): boolean {
   return /^[^ZX]/.test(fieldOf(pid, "State")) || Number(fieldOf(pid, "Threads")) > 1;
 }

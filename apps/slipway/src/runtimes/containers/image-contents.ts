@@ -81,7 +81,7 @@ export class ImageContents implements AsyncDisposable {
           JSON.stringify([target, entry.mode & EXECUTABLE, entry.size]),
         );
         for await (const chunk of entry.content) hash.update(chunk);
-        // The digests in stored volume seeds include the padding.
+        // Hash the padding too, for compatibility with the digests in existing volume seeds.
         hash.update(padding(entry.size));
         const isPlaceholder = entry.size === 0 && target === "" && posix.basename(file).startsWith(".");
         if (entry.type !== "directory" && !isPlaceholder) digests.set(file, hash.digest("base64"));
@@ -98,8 +98,8 @@ export class ImageContents implements AsyncDisposable {
   }
 
   /**
-   * podman's archives lose file ownership. Root can instead read from the container's mounted file system, which is
-   * unmounted on removal.
+   * Returns the host path of an image directory in the mounted container file system. Used only with podman, whose archives
+   * lose file ownership, and only as root. The file system is unmounted when the container is removed.
    */
   async #mountedFolder(path: string): Promise<string | undefined> {
     if (process.getuid?.() !== 0 || !(await this.#engine.isPodman())) return undefined;

@@ -7,10 +7,12 @@ import type { ContainerEngine } from "./container-engine.ts";
 import { COMMAND_LABEL, findContainers } from "./strays.ts";
 
 /**
- * Each instance is stopped by its supervisor, which completes the graceful stop even if Slipway is killed. Its region then restarts it.
- * `graceMs` applies to a supervisor that does not report the grace period of its instance.
+ * Stops the containers that mount `folder`. Each instance is stopped by its supervisor, which completes the graceful stop
+ * even if Slipway is killed. The region then restarts the instance. `graceMs` is used if a supervisor does not report its
+ * instance's grace period.
  *
- * @throws TerminalError "volume_in_use", before anything is stopped, if a command uses the volume. A command cannot be restarted.
+ * @throws TerminalError "volume_in_use" if a command uses the volume, because a command cannot be restarted. Nothing is
+ * stopped in that case.
  */
 export async function vacateVolume(
   engine: ContainerEngine,

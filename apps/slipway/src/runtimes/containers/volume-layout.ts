@@ -85,7 +85,10 @@ export class VolumeLayout {
     return paths.toSorted(childrenFirst);
   }
 
-  /** Containers control a volume's contents, so a path that passes through a symlink is ignored. */
+  /**
+   * Returns the directory in the parent volume that holds the files for `path`, if there is one. Ignores a path that passes
+   * through a symlink, because containers control a volume's contents.
+   */
   async #filesAt(parent: string, path: string): Promise<string | undefined> {
     const root = await realpath(this.folderOf(parent)).catch(() => undefined);
     if (root === undefined) return undefined;
@@ -118,8 +121,8 @@ function parentAmong(paths: readonly string[], path: string): string | undefined
 }
 
 /**
- * `folder` holds the files that a container saw at `path`. Files under `mounts` are ignored, because they move into those
- * volumes.
+ * Returns whether `folder`, which a container saw at `path`, has any files outside `mounts`. Files under `mounts` are
+ * ignored, because they move into those volumes.
  */
 async function hasFileOutside(folder: string, path: string, mounts: readonly string[]): Promise<boolean> {
   if (mounts.includes(path)) return false;

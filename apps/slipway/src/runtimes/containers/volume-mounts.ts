@@ -63,8 +63,8 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
       if (inParent !== undefined) {
-        // Stop the live version, which would otherwise lose the files while running. Its restart waits for this call and
-        // then mounts the new volume too.
+        // Stop the live version first, so that the files are not moved out from under it. Its restart waits for this call to
+        // finish and then also mounts the new volume.
         await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
         await request.withoutBackup(() => takeFromParent(inParent, folder));
       } else if (isFirstStart && (await entriesOf(folder)).length === 0)
@@ -102,7 +102,8 @@ async function copyFromImage(
   }
   if (await hasFile(part)) await run("sync", ["-f", part]).catch(() => run("sync"));
   const user = `${account.uid}:${account.gid}`;
-  // Keep the image's file ownership, unless the program runs as a substitute for root, which could write everywhere.
+  // Keep the image's file ownership, unless the program runs as the substitute user for root. Such a program expects to be
+  // able to write everywhere.
   if (account.uid === SUBSTITUTE_ID) await rm(userFile, DELETE);
   else {
     await chown("-fh", user, folder);
@@ -139,8 +140,8 @@ async function moveIn(incoming: string, folder: string): Promise<void> {
 }
 
 /**
- * Uses chown(1) because, unlike a path-based walk, a running container cannot redirect it with symlinks. The "/." suffix
- * follows an administrator's symlink.
+ * Changes ownership with chown(1). Unlike a path-based walk in Node, chown(1) cannot be redirected by symlinks that a
+ * running container creates. The "/." suffix makes it follow `folder` itself if an administrator has made that a symlink.
  */
 async function chown(options: string, user: string, folder: string): Promise<void> {
   if (process.getuid?.() !== 0) return;

@@ -59,8 +59,8 @@ export async function hiddenImageFilesWarnings(
 }
 
 /**
- * Falls back to the parent volume's seed. A volume has no seed of its own if it took its files from a parent, or if an
- * earlier release created it empty.
+ * Returns a volume's seed, falling back to the parent volume's seed. A volume has no seed of its own if it took its files
+ * from a parent, or if an earlier Slipway release created it empty.
  */
 async function seedOf(layout: VolumeLayout, path: string | undefined): Promise<Digests> {
   if (path === undefined) return new Map();

@@ -22,7 +22,8 @@ const STOP_FIRST =
 export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): string | undefined {
   const { status, message = "" } = conditionOf(pod, "PodScheduled") ?? {};
   if (status !== "False" || !message.includes("anti-affinity")) return undefined;
-  // Workers and the commands of `slipway run` start after the switch, when the previous version is about to stop.
+  // Skip workers and `slipway run` commands. They start after the traffic switch, when the previous version is about to stop
+  // anyway.
   if (!["web", "release"].includes(labelOf(pod, "role"))) return undefined;
   const others = namespace
     .all("Pod")
@@ -50,7 +51,10 @@ export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): st
   return `The running version ${name} has a required podAntiAffinity that excludes this pod. A new version cannot change that rule. ${remedy}`;
 }
 
-/** The API server has merged `matchLabelKeys` into the selectors of a stored pod. */
+/**
+ * Returns whether the first pod's required anti-affinity selects the second pod. `matchLabelKeys` needs no handling, because
+ * the API server has already merged it into a stored pod's selectors.
+ */
 function repels({ spec = {} }: ClusterObject, { metadata: { labels = {} } }: ClusterObject): boolean {
   const rules = fieldsAt(fieldsAt(spec, "affinity"), "podAntiAffinity");
   return itemsOf(rules[REQUIRED]).some((term) => selects(term["labelSelector"], labels));
@@ -66,8 +70,8 @@ export function repelsOtherVersions({ metadata: { labels = {} }, spec = {} }: Cl
 }
 
 /**
- * Removes the required rules that select the pod's own labels. With a replica on every node, they would leave no node for a
- * command.
+ * Removes the required anti-affinity rules that select the pod's own labels. If every node ran a replica, those rules would
+ * leave no node for a one-off command.
  */
 export function withoutSelfRepulsion(pod: Fields, labels: Fields): Fields {
   const affinity = fieldsAt(pod, "affinity");

@@ -12,8 +12,8 @@ import type { RolloutTerms } from "./rollout-terms.ts";
 const RESERVED_AFTER_SWITCH_MS = 60_000;
 
 /**
- * The last observed size of a live version's process. It is kept after the process stops, which may happen before its
- * successor starts.
+ * The last observed size of one process of a live version. The size is kept after the process stops, because the process may
+ * stop before its successor starts.
  */
 export interface LiveSize {
   readonly environment: string;
@@ -22,11 +22,14 @@ export interface LiveSize {
   readonly count: number;
   readonly isAutoscaled: boolean;
   readonly replicas: number;
-  /** Fewer than `replicas` if the cluster has no room for all of them. */
+  /** The number of pods that have actually run. Fewer than `replicas` if the cluster has no room for all of them. */
   readonly running: number;
 }
 
-/** Pods reserved for a program until it receives traffic. A reservation exists only if it exceeds the program's minimum. */
+/**
+ * Pods reserved for a program until it receives traffic. A reservation exists only if the pod count exceeds the program's
+ * minimum.
+ */
 export interface Reservation {
   readonly replicas: number;
   /** The number of ready pods that the traffic switch waits for. */
@@ -139,7 +142,8 @@ export class Capacity {
     const replicas = replicasIn(object);
     if (replicas === undefined || object?.metadata.deletionTimestamp !== undefined) return;
     const { count, autoscaler } = this.#termsOf(program);
-    // A container in a restart loop has a node and counts. Readiness would understate the size of an overloaded version.
+    // Count pods that have run, including those in a restart loop. Counting only ready pods would understate the size of an
+    // overloaded version.
     const hasRun = (pod: ClusterObject): boolean =>
       (containerOf(pod)?.state?.running ?? containerOf(pod)?.lastState?.terminated) !== undefined;
     this.#sizes.set(keyOf(program), {
@@ -182,8 +186,9 @@ export function reservationFor(terms: RolloutTerms, live: LiveSize | undefined):
 }
 
 /**
- * Returns true if the new version inherits the live size. Changing `instances` or removing the autoscaler sets the size
- * explicitly, and only an autoscaler overrides that.
+ * Returns true if the new version inherits the live version's size. It does not if the user changed `instances` or removed
+ * the autoscaler, because either sets the size explicitly. With an autoscaler, the size is inherited unless the live version
+ * is autoscaled and has not scaled above its configured count.
  */
 function isInherited({ count, autoscaler }: RolloutTerms, live: LiveSize): boolean {
   if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;

@@ -14,8 +14,8 @@ const MESSAGE_LETTERS = 600;
 const DETAILS_LETTERS = 4_000;
 const PAGE_ITEMS = 500;
 /**
- * The longest `Retry-After` that a request waits for, in milliseconds. With a longer one, the request fails so that users
- * see the reason.
+ * The longest `Retry-After` delay that a request waits for, in milliseconds. If the server requests a longer delay, the
+ * request fails so that users see the reason.
  */
 const RETRY_WAIT_MS_MAX = 10_000;
 const RETRY_AFTER_MS_MAX = 600_000;
@@ -68,7 +68,7 @@ export interface ObjectList {
   readonly items: readonly ClusterObject[];
 }
 
-/** A client for a cluster's API server. Its error messages are user-facing sentences without a final period. */
+/** A client for a cluster's API server. Its error messages are user-facing and omit the final period. */
 export class ClusterApi {
   readonly #source: AccessSource;
   readonly #closing: AbortSignal;
@@ -176,7 +176,8 @@ export class ClusterApi {
     if (status < 300) return answer;
     const said = await text(answer.response).catch(() => "");
     const message = messageIn(said) ?? `the API server returned status ${status}`;
-    // Use a generic message, because the original names a different resource for each request.
+    // Replace the server's permission error with a generic message, because the original names a different resource for each
+    // request.
     const [, who, where] = /User (".*") cannot \w+ resource .* in the namespace (".*")/.exec(message) ?? [];
     if (status === 403 && who !== undefined)
       throw new ApiError(

@@ -71,7 +71,7 @@ function infoOf(cluster: KubeContext["cluster"], ca: string | undefined): object
   };
 }
 
-/** Errors omit the plugin's output, which may contain part of a credential. */
+/** Runs the plugin. Error messages omit the plugin's output, which may contain part of a credential. */
 function run({ command, args, installHint }: Plugin, folder: string, env: Environment): Promise<Credential> {
   const program = basename(command) === command ? command : resolve(folder, command);
   return new Promise((succeed, reject) => {

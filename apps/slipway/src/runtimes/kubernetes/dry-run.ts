@@ -20,7 +20,10 @@ import { overrideFindings } from "./overrides.ts";
 const RETRY_MS = 2_000;
 /** Matches a rejection by admission control. Other 403 responses concern Slipway's permissions or the namespace. */
 const REJECTED = /denied the request|denied request|is forbidden(?!.*being terminated)/;
-/** The cluster sets up the default service account and the quota's status shortly after it creates the namespace. */
+/**
+ * Matches errors from a newly created namespace. The cluster sets up the default service account and the quota status
+ * shortly after it creates the namespace.
+ */
 const NOT_SET_UP = /serviceaccount "default" not found|status unknown for quota/;
 const QUOTA = /exceeded quota/;
 const NO_DRY_RUN = /does not support dry run/;
@@ -34,8 +37,8 @@ export interface DryRunOptions {
   /** How long a deployment waits for this region if it can proceed without it. */
   readonly dispensableMs: number;
   /**
-   * Whether an unfinished request for the same environment is using part of the quota. That request releases it only after
-   * this dry run.
+   * Returns whether an unfinished request for the same environment is using part of the quota. That request releases its
+   * share only after this dry run has finished.
    */
   readonly hasRival: () => boolean;
   readonly signal: AbortSignal;
@@ -126,7 +129,8 @@ async function attempt(
       const report = reporter(findings, object, owner, role === "web" && !mayGetRoom);
       const verdict = await submit(object, options);
       report(object.kind, verdict);
-      // The pods of an invalid object would repeat its errors. The pods of an existing object have already been admitted.
+      // Do not submit a sample pod if the object is invalid or already exists. The pod of an invalid object would repeat its
+      // errors, and the pods of an existing object have already been admitted.
       if (object.spec?.["template"] === undefined || verdict.isSettled) continue;
       const sample = podOf(object, lacksAccount);
       if (role === "web" && !replacesLive && repelsOtherVersions(sample))
@@ -139,7 +143,10 @@ async function attempt(
   return findings;
 }
 
-/** Kubernetes cannot evict a pod that two PodDisruptionBudgets select, so its node cannot be drained. */
+/**
+ * Warns about existing PodDisruptionBudgets that also select this version's pods. Kubernetes cannot evict a pod that two
+ * budgets select, so its node cannot be drained.
+ */
 async function budgetWarnings(
   namespace: Namespace,
   objects: readonly WantedObject[],
@@ -157,8 +164,8 @@ async function budgetWarnings(
 }
 
 /**
- * `needsRoom` is true if the pods must fit into the quota now. Otherwise they may use the quota freed by the pods that they
- * replace.
+ * Returns a function that adds a dry-run result to `findings`. `needsRoom` is true if the pods must fit into the quota now.
+ * Otherwise they may use the quota freed by the pods that they replace.
  */
 function reporter(findings: Findings, { metadata }: WantedObject, owner: string, needsRoom: boolean) {
   return (kind: string, { errors, warnings }: Verdict): void => {
@@ -224,7 +231,8 @@ async function submit(
       () => namespace.api.call<ClusterObject>(namespace.pathOf(object.kind), call),
       (message) => onWarning(`${site.region}: ${message}`),
     );
-    // The API server silently drops fields whose feature gate is off. Admission may change pods in any way.
+    // Detect fields that the API server silently dropped because their feature gate is off. Skip pods, because admission
+    // controllers may change them in any way.
     const dropped =
       object.kind === "Pod" || fieldValidation !== "Strict"
         ? []

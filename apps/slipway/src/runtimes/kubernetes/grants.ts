@@ -1,4 +1,7 @@
-/** A patch may use an object in the namespace only if the cluster administrator has granted it to the project. */
+/**
+ * Checks grants. A patch may use an object in the namespace only if the cluster administrator has granted that object to the
+ * project.
+ */
 
 import { shellWord } from "@holdfast/ui/text";
 
@@ -9,11 +12,11 @@ import { hasStatus } from "./cluster-api.ts";
 import { annotationOf, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 
-/** Matches every possible object name. In particular, a matching name cannot be mistaken for a kubectl option. */
+/** Matches any valid object name. A matching name cannot be mistaken for a kubectl option. */
 const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 
 export interface MissingGrant extends Reference {
-  /** Usually ends with a command, so it has no final period. */
+  /** The user-facing message. It has no final period, because it usually ends with a command. */
   readonly reason: string;
 }
 
@@ -56,7 +59,8 @@ export async function checkGrants(
     }
     const grant = object && annotationOf(object, "grant");
     if (isGranted(grant, place)) continue;
-    // Existing grantees keep the grant, and the project's previews do not get it.
+    // Suggest a value that keeps the existing grantees and adds only this environment, so that the project's previews do not
+    // get access.
     const wider = `${ANNOTATIONS.grant}=${[...granteesOf(grant), place].join(",")}`;
     const words = [
       "kubectl",

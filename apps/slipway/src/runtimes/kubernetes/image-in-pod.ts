@@ -6,10 +6,10 @@ import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 
 /**
- * The kubelet signals only a container's first process, and kills all others when that one exits. A shell or npm exits
- * without waiting for its child. This hook runs before the kubelet's signal. It suspends such launchers, signals their child
- * programs, and waits for those programs to exit. It does nothing if the first process is not a launcher. $1 is the signal
- * number, and $2 is an optional delay in seconds.
+ * The preStop hook script. The kubelet signals only a container's first process, and kills all others when that one exits. A
+ * launcher such as a shell or npm exits without waiting for its child. This hook runs before the kubelet's signal. It
+ * suspends such launchers, signals their child programs, and waits for those programs to exit. It does nothing if the first
+ * process is not a launcher. $1 is the signal number, and $2 is an optional delay in seconds.
  */
 const PRE_STOP = `
 field() { value=; while read -r key rest; do [ "$key" = "$2:" ] && value=$rest; done <"/proc/$1/status"; }

@@ -23,8 +23,8 @@ export interface Interruption {
   /** A sentence without a final period. */
   readonly reason: string;
   /**
-   * The time of the earliest evidence, in epoch milliseconds on the cluster's clocks. Zero if the command was definitely
-   * still running.
+   * The time of the earliest evidence of the interruption, in epoch milliseconds according to the cluster's clocks. Zero if
+   * the command was definitely still running when it was interrupted.
    */
   readonly at: number;
 }
@@ -40,8 +40,8 @@ export function failureOfJob(job: ClusterObject | undefined): Condition | undefi
 }
 
 /**
- * `earlier` is the previous result for the same pod. It preserves the original time, which the pod's final deletion
- * overwrites.
+ * Returns how the cluster interrupted the pod, if it did. `earlier` is the previous result for the same pod. It preserves
+ * the original interruption time, which the pod's final deletion overwrites.
  */
 export function interruptionOf(
   pod: ClusterObject | undefined,
@@ -67,7 +67,8 @@ export function interruptionOf(
     const grace = deletionGracePeriodSeconds ?? Number(pod?.spec?.["terminationGracePeriodSeconds"] ?? 0);
     signs.push({ reason: "its pod was deleted", at: Date.parse(deletionTimestamp) - 1_000 * grace });
   }
-  // A cluster withdraws `DisruptionTarget` if no deletion follows, so `earlier` alone counts only for a pod that is gone.
+  // The cluster withdraws `DisruptionTarget` if no deletion follows. Keep the earlier result only if there is still evidence
+  // of an interruption or the pod is gone.
   if (earlier !== undefined && (signs.length > 0 || pod === undefined)) signs.push(earlier);
   if (failed !== undefined && containerOf(pod)?.state?.terminated?.exitCode === 0)
     signs.push({ reason: `its Job failed: ${trimmed(failed.message)}`, at: failedAt });
@@ -77,8 +78,8 @@ export function interruptionOf(
 }
 
 /**
- * Cluster timestamps have one-second resolution. A command that exits in the same second as the interruption counts as
- * interrupted.
+ * Returns whether the command exited before the interruption. Cluster timestamps have one-second resolution, so a command
+ * that exits in the same second counts as interrupted.
  */
 export function hasFinishedBefore(pod: ClusterObject, { at }: Interruption): boolean {
   return Date.parse(containerOf(pod)?.state?.terminated?.finishedAt ?? "") < at;

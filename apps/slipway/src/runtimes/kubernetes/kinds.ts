@@ -44,7 +44,7 @@ export const ANNOTATIONS = {
   version: "slipway/version",
   worker: "slipway/worker",
   environment: "slipway/environment",
-  /** The raised minimum of an autoscaler, set until its version receives traffic. */
+  /** An autoscaler's temporarily raised minimum replica count. Set until its version receives traffic. */
   reserved: "slipway/reserved",
   /** The projects whose patches may refer to the object. Set by the cluster administrator. */
   grant: "slipway/for",

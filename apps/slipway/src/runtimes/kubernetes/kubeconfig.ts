@@ -1,4 +1,4 @@
-/** Parses a kubeconfig and selects one context. No error or warning quotes a value from the file's clusters or users. */
+/** Parses a kubeconfig and selects one context. Errors and warnings never quote values from the file's clusters or users. */
 
 import { parseAllDocuments } from "yaml";
 import { z } from "zod";
@@ -88,7 +88,7 @@ export function selectContext(content: string, path: string, wanted: string | un
   if (itsCluster === undefined)
     throw new Error(`${path} does not define the cluster of the context "${found.name}". ${ONE_FILE}`);
   const itsUser = users?.find(({ name }) => name === names.user);
-  // kubectl would look in the other files of KUBECONFIG.
+  // Reject a missing user. kubectl would look for it in the other KUBECONFIG files, but Slipway reads only one file.
   if (names.user !== undefined && itsUser === undefined)
     throw new Error(`${path} does not define the user of the context "${found.name}". ${ONE_FILE}`);
   const selected = { cluster: read(cluster, "cluster", itsCluster), user: read(user, "user", itsUser) };
@@ -100,7 +100,10 @@ export function selectContext(content: string, path: string, wanted: string | un
   return { ...selected, warnings: warningsOf(selected).map((warning) => `In ${path}, ${warning}.`) };
 }
 
-/** As in kubectl, a plugin runs only if the user has no other credentials. */
+/**
+ * Returns whether the user has credentials other than an `exec` plugin. As in kubectl, the plugin runs only if there are
+ * none.
+ */
 export function hasStaticCredentials(given: KubeContext["user"]): boolean {
   const { token, tokenFile, username } = given;
   return Boolean(
@@ -125,7 +128,7 @@ function warningsOf(given: Pick<KubeContext, "cluster" | "user">): readonly stri
   const unknown = (fields: object, schema: z.ZodObject): readonly string[] =>
     Object.keys(fields)
       .filter((name) => !Object.hasOwn(schema.shape, name))
-      // With a missing colon, a credential can end up in a field's name.
+      // Quote only plausible field names. If a colon is missing, a credential can be parsed as a field name.
       .map(
         (name) =>
           `${/^[a-z-]{1,30}$/i.test(name) ? `the field "${name}"` : "a field"} is unknown and has no effect`,

@@ -52,7 +52,7 @@ const IDLE_MS = 1_000;
 const DISPENSABLE_MS = 10_000;
 /** How long to wait for a command's remaining log lines after it exits, in milliseconds. */
 const LAST_LINES_MS = 5_000;
-/** The maximum number of not yet created pods listed per program. An autoscaler's `minReplicas` can be arbitrarily large. */
+/** Caps the placeholders listed per program for pods that do not exist yet, because `minReplicas` is unbounded. */
 const MISSING_PODS_MAX = 100;
 
 export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
@@ -256,7 +256,7 @@ export class KubernetesRegion implements Region {
     return () => this.#listeners.delete(own);
   }
 
-  /** The Job's name is deterministic, so after a restart this waits for the existing command or reads its result. */
+  /** Runs the release command as a Job. Its name is deterministic, so a retry finds the existing Job. */
   async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     const { deployment } = spec;
     const program = programOf(this.#site, { ...spec, start: command }, "release", command);
@@ -367,7 +367,7 @@ export class KubernetesRegion implements Region {
     }
   }
 
-  /** True if the version has a volume claim. Most volumes attach to one node, and most programs need exclusive access. */
+  /** Returns true if the version uses a volume claim, which usually requires exclusive access from one node. */
   async keepsFiles(deployment: string): Promise<boolean> {
     // After a restart, a workflow can call this before the region has received its programs.
     await this.#firstApply.promise;
@@ -379,7 +379,7 @@ export class KubernetesRegion implements Region {
     return Promise.resolve([]);
   }
 
-  /** Pods outlive Slipway's process and keep running. The next Slipway process deletes the pods of `slipway run`. */
+  /** Closes the region and leaves its pods running. The next Slipway process deletes any remaining `slipway run` pods. */
   close(): Promise<void> {
     if (this.#closing.signal.aborted) return Promise.resolve();
     this.#remember();
@@ -418,7 +418,7 @@ export class KubernetesRegion implements Region {
     const refusal = this.#reconciler.refusals.get(name);
     if (role === "release" || role === "run")
       return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
-    // Skip `minReadySeconds` for a live version that restarts. Requests are waiting for it, and there is no switch to delay.
+    // Skip `minReadySeconds` when the live version restarts. It only delays a traffic switch, and requests are waiting.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
     return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {

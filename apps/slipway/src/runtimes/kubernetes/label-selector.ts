@@ -3,7 +3,7 @@
 import { fieldsAt, itemsOf } from "../../model/cluster-patch.ts";
 import type { Fields } from "./kinds.ts";
 
-/** A missing selector matches nothing, and an empty one matches everything. */
+/** Returns whether the selector matches the labels. A missing selector matches nothing, and an empty one matches everything. */
 export function selects(given: unknown, labels: Fields): boolean {
   if (given === undefined || given === null) return false;
   const selector = given as Fields;

@@ -1,6 +1,6 @@
 /**
- * Persists a region's last known cluster state. Slipway needs it when it starts while the API server is unreachable, or
- * after objects were deleted.
+ * Persists a region's last known cluster state. Slipway uses this state if it starts while the API server is unreachable, or
+ * if objects were deleted while it was down.
  */
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";

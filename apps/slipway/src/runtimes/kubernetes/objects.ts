@@ -33,7 +33,10 @@ const PORTS = { from: 20_000, count: 10_000 };
 /** Settings shared by all objects of a region. */
 export interface Site {
   readonly region: string;
-  /** A stable secret of this Slipway installation. It keys all digests, so that they reveal nothing about variables. */
+  /**
+   * A stable secret of this Slipway installation. It is the HMAC key for all digests, so that they reveal nothing about
+   * variables.
+   */
   readonly identity: string;
   readonly graceMs: number;
 }
@@ -67,8 +70,8 @@ export function programOf(site: Site, spec: InstanceSpec, role: Program["role"],
 }
 
 /**
- * The digest suffix keeps names unique after truncation and sanitizing, and between two Slipway installations in one
- * namespace.
+ * Returns an object name. The digest suffix keeps names unique after truncation and sanitizing, and across Slipway
+ * installations that share a namespace.
  */
 function nameOf(site: Site, deployment: string, what: string, ...more: readonly unknown[]): string {
   const words = `${deployment}-${what}`.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
@@ -81,8 +84,8 @@ export function versionOf(site: Site, { image, start, variables }: InstanceSpec)
 }
 
 /**
- * Returns the configured port, or derives one from the deployment's name. With different ports, a reused pod IP address does
- * not route requests to another application.
+ * Returns the configured port, or derives one from the deployment's name. Giving deployments different ports keeps requests
+ * from reaching the wrong application when a pod IP address is reused.
  */
 export function portOf({ port, cluster, deployment }: InstanceSpec): number {
   const number = createHmac("sha256", "port").update(deployment).digest().readUInt32BE();

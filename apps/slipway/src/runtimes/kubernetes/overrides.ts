@@ -16,7 +16,10 @@ const SOURCES = [
   ["secretRef", "Secret"],
 ] as const;
 
-/** The caller must have verified the grants. An optional object may be absent. The messages have no final period. */
+/**
+ * Returns problems and warnings about overridden settings, as messages without a final period. The caller must have verified
+ * the grants. Optional objects may be absent.
+ */
 export async function overrideFindings(
   namespace: Namespace,
   web: InstanceSpec,
@@ -54,7 +57,7 @@ export async function overrideFindings(
           );
       }
   if (sourcedPort !== undefined && isProbedInVain(sourcedPort.port, servers, web)) {
-    // An earlier release accepted partial patches, so these get only a warning.
+    // Report this only as a warning for a partial patch, because an earlier Slipway release accepted such patches.
     const isComplete = patch.some(({ sharedWith }) => sharedWith !== undefined);
     (isComplete ? problems : warnings).push(
       `A probe uses port ${sourcedPort.port}, the PORT in the ${sourcedPort.source}, but Slipway sets PORT to ${portOf(web)}. Set "port": ${sourcedPort.port} in slipway.json, or set PORT under "env" in the patch`,

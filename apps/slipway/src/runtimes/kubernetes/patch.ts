@@ -67,8 +67,8 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
 }
 
 /**
- * The kubelet expands `$(NAME)` only from earlier entries. An entry that refers to a later one therefore cannot keep the
- * position of the entry that it replaces.
+ * Returns whether an `env` entry refers to a later entry. The kubelet expands `$(NAME)` only from earlier entries, so such
+ * an entry must move to the end instead of keeping the position of the entry that it replaces.
  */
 function refersToLater(env: readonly unknown[], entry: unknown): boolean {
   const { name, value } = fieldsAt(entry);
@@ -79,7 +79,10 @@ function refersToLater(env: readonly unknown[], entry: unknown): boolean {
   );
 }
 
-/** A toleration replaces an earlier one for the same taint. Without `tolerationSeconds`, it then applies indefinitely. */
+/**
+ * Merges tolerations. A toleration replaces an earlier one for the same taint. If the new one has no `tolerationSeconds`, it
+ * applies indefinitely.
+ */
 function mergeTolerations(base: readonly unknown[], patch: readonly unknown[]): unknown[] {
   const overrides = (item: unknown, earlier: unknown): item is Fields =>
     isFields(item) &&

@@ -14,8 +14,8 @@ import type { Namespace } from "./namespace.ts";
 import { exitReason } from "./reasons.ts";
 
 /**
- * The first byte of each message selects a channel. A message on the `CLOSE` channel closes the channel given in its second
- * byte.
+ * The WebSocket subprotocol for attaching to a pod. The first byte of each message selects a channel. A message on the
+ * `CLOSE` channel closes the channel given in its second byte.
  */
 const PROTOCOL = "v5.channel.k8s.io";
 const STDIN = 0;
@@ -94,7 +94,7 @@ async function run(
       `Warning: the command cannot receive input or the end of input: ${socket.message}. ` +
         "A proxy in front of the API server must forward WebSocket connections",
     );
-    // A command that needs no input can still succeed.
+    // Stop the command only if input actually arrives. A command that needs no input can still succeed.
     input.once("data", () => {
       isInputLost = true;
       say("The command was stopped because its input could not be delivered");
@@ -128,7 +128,10 @@ async function run(
   return end?.reason === "StartError" ? NOT_STARTED : (end?.exitCode ?? TERMINATED);
 }
 
-/** Resolves with undefined if the command exits first, and with the last error if it is still running after all attempts. */
+/**
+ * Attaches to the command's standard input, with retries. Resolves with undefined if the command exits first. Resolves with
+ * the last error if all attempts fail while the command is still running.
+ */
 async function attach(
   namespace: Namespace,
   path: string,

@@ -60,8 +60,8 @@ export function probeFailuresIn(events: readonly PodEvent[], hasExited: boolean)
 }
 
 /**
- * Returns the reason the kubelet stopped the application's container, if it did. If a pod is evicted for exceeding a storage
- * limit and then exits with 0, its status shows no trace of the eviction.
+ * Returns the reason the kubelet stopped the application's container, if it did. Events are needed for this, because a pod
+ * that is evicted for exceeding a storage limit and then exits with 0 shows no trace of the eviction in its status.
  */
 export function stopIn(events: readonly PodEvent[]): string | undefined {
   if (!events.some(isStopOfApp)) return undefined;

@@ -23,8 +23,8 @@ const CHECK_MS = 2_000;
 const MISSES_MAX = 2;
 const CONNECT_MS_MAX = 2_000;
 /**
- * How long a pod may accept connections without responding before its requests fail, in milliseconds. It may just be busy
- * with a long request.
+ * How long a pod may accept connections without responding before its requests fail, in milliseconds. The limit is generous
+ * because the pod may just be busy with a long request.
  */
 const UNRESPONSIVE_MS = 30_000;
 /** After this many milliseconds without a response, a pod's retryable requests move to another pod. */
@@ -77,9 +77,9 @@ interface Check {
 }
 
 /**
- * Decides which pods receive traffic: those that pass Slipway's health check and whose kubelet reports all containers as
- * ready. The last report stays valid while the API server or the node's connection to it is down, so neither outage affects
- * traffic.
+ * Decides which pods receive traffic. A pod must pass Slipway's health check, and its kubelet must report all containers as
+ * ready. The kubelet's last report stays valid while the API server is down or the node cannot reach it, so neither outage
+ * affects traffic.
  */
 export class PodInstances {
   readonly #namespace: Namespace;
@@ -150,8 +150,8 @@ export class PodInstances {
   }
 
   /**
-   * Fetches the events once for each exit that a probe may have caused. The exit code is not enough: a Go program running as
-   * PID 1 exits with 2.
+   * Fetches the pod's events once for each exit that a failed probe may have caused. The exit code alone does not reveal
+   * this. For example, a Go program that runs as PID 1 exits with 2 when the kubelet stops it.
    */
   examineExits(signal: AbortSignal): void {
     if (!this.#namespace.isCurrent) return;
@@ -175,7 +175,8 @@ export class PodInstances {
   #assignTraffic(instances: readonly PodInstance[]): void {
     const isReady = ({ isAnswering, hasServed, pod }: PodInstance): boolean =>
       isAnswering && areContainersReady(pod) && (hasServed || conditionOf(pod, "Ready")?.status === "True");
-    // Without the API server, Slipway would never learn that a pod has become ready again.
+    // If the API server is unreachable and no pod is ready, fall back to Slipway's own health checks. Slipway would
+    // otherwise never learn that a pod has become ready again.
     const isLastResort = this.#namespace.failure !== undefined && !instances.some(isReady);
     for (const instance of instances) {
       instance.isServing = isLastResort ? instance.isAnswering && instance.hasServed : isReady(instance);
@@ -203,7 +204,8 @@ export class PodInstances {
       instance.misses = 0;
       instance.answeredAt = now;
     }
-    // An error status or a closed port shows that the pod is alive. It may still finish its requests.
+    // An error status or a closed port does not count as silence. Both show that the pod is alive, so it may still finish
+    // its requests.
     instance.silentSince = result.kind === "silent" ? (instance.silentSince ?? begunAt) : undefined;
     const isShared = this.of(instance.program).some((other) => other !== instance && other.isServing);
     const silentMs = now - (instance.silentSince ?? now);

@@ -20,7 +20,10 @@ import { withStopHook } from "./image-in-pod.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 import { legacyMerge, merge, type Merge } from "./patch.ts";
 
-/** Nothing sets this condition. The pod is never ready, so no Service that selects its labels sends it traffic. */
+/**
+ * A readiness gate whose condition is never set. A pod with this gate never becomes ready, so Services that select its
+ * labels do not send it traffic.
+ */
 const NEVER_READY = { conditionType: "slipway/serves-traffic" };
 
 interface Program {
@@ -34,8 +37,8 @@ export interface PodTemplate {
 }
 
 /**
- * Commands need the same resources as the application, such as its service account, so they get the documents that apply to
- * all processes.
+ * Returns the patch documents that apply to a program's pod. Commands get the documents that apply to all processes, because
+ * they need the same resources as the application, such as its service account.
  */
 export function patchesOfPod({ role, spec }: Program): readonly PatchDocument[] {
   const patch = spec.cluster?.patch ?? [];
@@ -48,7 +51,7 @@ export function mergeFor({ role, spec }: Program): Merge {
   return spec.cluster?.hasLegacyPatch === true && (role === "web" || role === "worker") ? legacyMerge : merge;
 }
 
-/** `port` is the port that receives traffic. */
+/** Applies the patch to a program's pod template. `port` is the port that receives traffic. */
 export function patchedTemplate(program: Program, base: PodTemplate, port: number): PodTemplate {
   const documents = patchesOfPod(program);
   const finish = (pod: Fields): Fields =>
@@ -120,7 +123,10 @@ function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocume
   return { ...document, spec: { template: { ...template, spec: { ...template.spec, containers } } } };
 }
 
-/** The application's sidecars become native sidecars: the kubelet starts them before the command, and stops them after it. */
+/**
+ * Adapts a pod for a one-off or release command. The application's sidecars become native sidecars, which the kubelet starts
+ * before the command and stops after it.
+ */
 function forCommand(pod: Fields, documents: readonly PatchDocument[]): Fields {
   const lasting = new Set<unknown>(
     documents
@@ -152,8 +158,9 @@ function withPortResolved(app: Fields, port: number): Fields {
 }
 
 /**
- * Moves the deployed image's user and group from the pod to the containers for which a complete manifest specifies no user.
- * At pod level, they would override a sidecar's own USER, and the group that belongs to a `runAsUser`.
+ * Moves the deployed image's user and group from the pod to the individual containers for which a complete manifest
+ * specifies no user. At pod level, they would override a sidecar image's own USER and the default group of an explicit
+ * `runAsUser`.
  */
 function withContainerUsers(pod: Fields, base: Fields, documents: readonly PatchDocument[]): Fields {
   const { runAsUser, runAsGroup } = fieldsAt(base, "securityContext");
@@ -183,8 +190,8 @@ function hasAppImage({ name, image }: Fields): boolean {
 }
 
 /**
- * Gives every container either a user ID or `runAsNonRoot`, which makes the kubelet check the image's user. The only
- * exception is a deployed image that has a user name, which the kubelet cannot check.
+ * Ensures that no container runs as root. Each container gets either a user ID or `runAsNonRoot`, which makes the kubelet
+ * check the image's user. The only exception is a deployed image whose USER is a name, which the kubelet cannot check.
  */
 function withoutRoot(pod: Fields, base: Fields): Fields {
   const shared = fieldsAt(pod, "securityContext");

@@ -26,7 +26,10 @@ interface Container extends Partial<Record<ProbeName, Probe>> {
   readonly status: ContainerStatus | undefined;
 }
 
-/** Returns an empty list for a pod restored from `Memory`, which has no spec. */
+/**
+ * Returns the pod's containers with their statuses. Returns an empty list for a pod restored from `Memory`, which has no
+ * spec.
+ */
 function containersOf({ spec, status }: ClusterObject): readonly Container[] {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return ["initContainers", "containers"]
@@ -56,8 +59,8 @@ export function startupAllowanceMs(pod: ClusterObject): number {
 }
 
 /**
- * Returns how long a healthy pod's probes may delay its readiness, in milliseconds. An initial liveness delay also indicates
- * a slow start.
+ * Returns how long a healthy pod's probes may delay its readiness, in milliseconds. A liveness probe's initial delay counts
+ * too, because it indicates a slow start.
  */
 export function readinessDelayMs(pod: ClusterObject): number {
   const seconds = containersOf(pod).map(({ readinessProbe: probe, livenessProbe }) => {

@@ -97,7 +97,7 @@ export function waitOfStability(minReadyMs: number): Wait {
   return { stage: "stable", code: "region_unhealthy", reason, extraMs: minReadyMs };
 }
 
-/** Returns undefined once the application's container has started. */
+/** Returns what a pod is waiting for before it can start, or undefined once the application's container has started. */
 function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined {
   const obstacle = obstacleOf(pod);
   if (obstacle === undefined) return undefined;
@@ -112,8 +112,8 @@ function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined
 }
 
 /**
- * When the control plane loses contact with a node, it clears `Ready` but not `ContainersReady`. A readiness gate has the
- * same effect.
+ * Returns whether the pod's node has stopped responding. In that case, the control plane clears `Ready` but not
+ * `ContainersReady`. An unmet readiness gate looks the same, so it is excluded.
  */
 function isOnSilentNode(pod: ClusterObject): boolean {
   const { status, reason } = conditionOf(pod, "Ready") ?? {};
@@ -244,8 +244,9 @@ export class Patience {
   }
 
   /**
-   * A kubelet waits one second for a pull secret, and then pulls without it. The first denial therefore proves nothing. A pod's status
-   * does not count attempts, but an error that follows a backoff comes from a retry.
+   * Returns true if the registry has denied a retried image pull. The first denial is inconclusive, because the kubelet
+   * waits only one second for a pull secret and then pulls without it. A pod's status does not count attempts, but an error
+   * that follows a backoff must come from a retry.
    */
   #isDeniedAgain({ pull }: Wait): boolean {
     if (pull === undefined) return false;

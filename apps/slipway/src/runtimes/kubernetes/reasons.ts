@@ -46,7 +46,7 @@ interface FailedPull {
   readonly isBackingOff: boolean;
 }
 
-/** Returns undefined once the application's container has started. */
+/** Returns the reason the application's container has not started, or undefined once it has. */
 export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
   const scheduled = conditionOf(pod, "PodScheduled");
   if (scheduled?.status === "False")

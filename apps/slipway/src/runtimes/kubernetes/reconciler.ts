@@ -16,13 +16,13 @@ import { resizing, sized } from "./scaling.ts";
 const AGAIN_MS = 3_000;
 /** How long the result of `pullOf` is cached, in milliseconds. A registry password may be valid for only a few minutes. */
 const PULL_MS = 60_000;
-/** A pod that still exists this many milliseconds after its grace period is on an unresponsive node. */
+/** If a pod still exists this many milliseconds after its grace period, its node is assumed to be unresponsive. */
 const OVERDUE_MS = 60_000;
 /** Matches rejections that concern the object itself, as opposed to Slipway's permissions or the namespace. */
 const OF_THE_OBJECT = /denied the request|denied request|is forbidden(?!.*being terminated)/;
 /**
- * Matches the permanent rejections among those. The others, such as a quota or a missing class, are retried until the
- * rollout timeout.
+ * Matches the `OF_THE_OBJECT` rejections that are permanent. Other rejections, such as an exceeded quota or a missing class,
+ * are retried until the rollout timeout.
  */
 const FOR_GOOD = /denied the request|denied request|violates PodSecurity|must specify/;
 
@@ -36,7 +36,7 @@ export interface Wishes {
 
 /** The reason a program's objects are not in the cluster. */
 export interface Refusal extends Obstacle {
-  /** True if the problem lies with the cluster and not the deployment, which then waits indefinitely. */
+  /** True if the problem is with the cluster rather than the deployment. The deployment then waits indefinitely. */
   readonly isOfCluster?: boolean;
   readonly at: number;
 }
@@ -240,7 +240,7 @@ export class Reconciler {
   /** Throws if a grant is missing. Returns the optional objects that do not exist. */
   async #requireGrants({ spec }: Program): Promise<readonly Reference[]> {
     const { missing, absent } = await checkGrants(this.#options.namespace, spec);
-    // Callers append a period, which must not become part of the last command.
+    // End with a separate sentence, so that the period that callers append does not become part of the last command.
     if (missing.length > 0)
       throw new NotGranted([...missing.map(({ reason }) => reason), "Then try again"].join("\n"));
     return absent;
@@ -279,7 +279,7 @@ export class Reconciler {
     const isOverdue = kind === "Pod" && Date.now() - Date.parse(deletionTimestamp ?? "") > OVERDUE_MS;
     if (deletionTimestamp !== undefined && !isOverdue) return;
     if (Date.now() - (this.#deleted.get(object) ?? 0) < AGAIN_MS) return;
-    // The pod is deleted with its owner, which would otherwise create a replacement.
+    // Skip pods that have an owner. They are deleted along with the owner, which would otherwise replace them.
     if (kind === "Pod" && !isOverdue && object.metadata.ownerReferences !== undefined) return;
     if (kind === "Deployment") for (const pod of namespace.podsOf(name)) namespace.doomed.add(pod);
     const body = {

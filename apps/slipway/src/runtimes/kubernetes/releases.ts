@@ -9,7 +9,7 @@ import type { Namespace } from "./namespace.ts";
 import { eventsOf, stopIn } from "./pod-events.ts";
 import { trimmed } from "./reasons.ts";
 
-/** A pod that is still running this many milliseconds after its grace period is on an unresponsive node. */
+/** If a pod is still running this many milliseconds after its grace period, its node is assumed to be unresponsive. */
 const OVERDUE_MS = 10_000;
 const INCOMPLETE = "so it may have done only part of its work";
 
@@ -45,7 +45,10 @@ export class Releases {
     for (const pod of this.#namespace.all("Pod")) if (labelOf(pod, "role") === "release") this.#record(pod);
   }
 
-  /** Returns undefined while the command may still be running. `isJobLost` is true if its Job has been deleted. */
+  /**
+   * Returns a release command's outcome, or undefined while the command may still be running. `isJobLost` is true if its Job
+   * has been deleted.
+   */
   outcomeOf(name: string, isJobLost: boolean, now: number): ReleaseOutcome | undefined {
     const namespace = this.#namespace;
     const { exitCode, interruption: earlier } = this.#records.get(name) ?? {};
@@ -87,7 +90,8 @@ export class Releases {
     const exitCode = containerOf(pod)?.state?.terminated?.exitCode;
     if (interruption !== undefined && !hasFinishedBefore(pod, interruption))
       this.#records.set(name, { uid, interruption });
-    // After a restart, the pods may be listed before the Jobs.
+    // Record the exit code only when the whole namespace view is current. After a Slipway restart, the pods may be listed
+    // before the Jobs.
     else if (exitCode !== undefined && this.#namespace.isCurrent) this.#records.set(name, { uid, exitCode });
     else this.#records.set(name, { uid });
   }

@@ -30,7 +30,10 @@ function read(site: Site, program: Program): RolloutTerms {
   };
 }
 
-/** Other types can be ignored here, because the API server rejects them with a message that the user sees. */
+/**
+ * Returns the value if it is a number, and `fallback` otherwise. Invalid types need no error here, because the API server
+ * rejects them with a message that the user sees.
+ */
 function numberOr(value: unknown, fallback: number): number {
   return typeof value === "number" ? value : fallback;
 }

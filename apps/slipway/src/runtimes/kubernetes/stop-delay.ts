@@ -1,7 +1,7 @@
 import { withHookDelay } from "./image-in-pod.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 
-/** The Job controller takes one second to react to a pod change. */
+/** The SIGTERM delay, in seconds. It must exceed the one second that the Job controller takes to react to a pod change. */
 const DELAY_S = 3;
 
 /**

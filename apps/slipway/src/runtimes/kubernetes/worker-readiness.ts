@@ -9,8 +9,8 @@ import type { Program } from "./objects.ts";
 import { waitOfStability, type Patience, type Wait } from "./progress.ts";
 
 /**
- * How long to wait for an unreachable cluster, in milliseconds. Other such waits have no timeout, but the user who deploys
- * is waiting for this one.
+ * How long to wait for an unreachable cluster, in milliseconds. Other waits for the cluster have no timeout. This one does,
+ * because a user is waiting for the result.
  */
 const AWAY_MS_MAX = 30_000;
 const PENDING: WorkerReadiness = { status: "pending" };
@@ -18,7 +18,7 @@ const PENDING: WorkerReadiness = { status: "pending" };
 export interface WorkerFacts {
   /** Returns undefined while the worker has enough ready pods. */
   readonly waitOf: (program: Program) => Wait | undefined;
-  /** Whether the previous version's workers are still stopping. Their grace period limits that wait. */
+  /** Returns whether the previous version's workers are still stopping. That wait is bounded by their grace period. */
   readonly isEarly: (program: Program) => boolean;
   readonly minReadyMsOf: (program: Program) => number;
   readonly patience: () => Patience;
@@ -31,7 +31,7 @@ interface Entry {
   state: WorkerReadiness;
 }
 
-/** The state is in memory only, so the timeouts start over when Slipway restarts. */
+/** Tracks the readiness of each worker. The state is in memory only, so the timeouts start over when Slipway restarts. */
 export class WorkerReadinessTracker {
   readonly #facts: WorkerFacts;
   /** Entries by program name. */

@@ -11,7 +11,10 @@ import { filesWithin, hasFile } from "./files-within.ts";
 import { VersionFolder } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
-/** On some systems, a program that was just killed may still hold its files open. */
+/**
+ * Options for deleting a directory. Deletion is retried, because on some systems a program that was just killed may still
+ * hold its files open.
+ */
 const DELETE = { recursive: true, force: true, maxRetries: 5 };
 
 export interface AppFoldersOptions {
@@ -45,10 +48,13 @@ export class AppFolders {
   readonly #regions: readonly string[];
   /** The most recent operation for each environment, or for each deployment without files. Operations run sequentially. */
   readonly #work = new Map<string, Promise<unknown>>();
-  /** Regions that have not yet decided which instances of the previous Slipway process to keep. */
+  /** Regions that have not yet decided which of the previous Slipway process's instances to keep. */
   readonly #unsorted: Set<string>;
   readonly #sorted = Promise.withResolvers<void>();
-  /** Resolves when all regions have decided. Until then, an obsolete instance may be using files that a new one needs. */
+  /**
+   * Resolves when every region has decided which instances to keep. Until then, an obsolete instance may be using files that
+   * a new one needs.
+   */
   readonly whenSorted: Promise<void> = this.#sorted.promise;
 
   constructor({ store, directory, regions }: AppFoldersOptions) {
@@ -90,7 +96,8 @@ export class AppFolders {
     const version = this.#versionOf(deployment);
     const environment = files === undefined ? undefined : new EnvironmentFiles(this.#files, files);
     const folder = { root: version.app, data: environment?.data };
-    // No files move in this case, so a crash-looping worker neither waits for a backup nor interrupts it.
+    // Fast path for a restart while other instances of the version are running. No files need to move, so a crash-looping
+    // worker neither waits for a backup nor interrupts one.
     if (existsSync(this.homeOf(deployment, instance)) && (await this.#hasCompany(version, instance)))
       return folder;
     return this.#alone(files ?? deployment, async () => {
@@ -105,8 +112,8 @@ export class AppFolders {
       if (await this.#hasCompany(version, instance)) return folder;
       const isAlone = users.flat().length === 0;
       if (isAlone) for (const other of others) await this.#putAway(other, true);
-      // While another version is running, this version gets only the files that it owns. Without them, it would overwrite
-      // them when it stops.
+      // While another version is running, move the files in only if this version already owns them. If it started without
+      // its own files, it would overwrite them when it stops.
       if (isAlone || environment.owner === deployment) await environment.moveInto(version);
       return folder;
     });
@@ -176,8 +183,8 @@ export class AppFolders {
   }
 
   /**
-   * Returns true if there are files waiting for a version, or in the directory of the owner or of a version that has been
-   * live.
+   * Returns true if created files exist in any of these places: the waiting area, the owner version's directory, or the
+   * directory of a version that has been live.
    */
   async #hasCreatedFiles(files: string): Promise<boolean> {
     const { owner } = new EnvironmentFiles(this.#files, files);
@@ -214,8 +221,8 @@ export class AppFolders {
   }
 
   /**
-   * Runs `work` while none of the environment's files can move, which also keeps its versions from starting. `isAwaited`
-   * returns true if another operation is waiting for `work` to finish.
+   * Runs `work` while none of the environment's files can move, which also keeps the environment's versions from starting.
+   * `isAwaited` returns true if another operation is waiting for `work` to finish.
    */
   whileInPlace<Result>(files: string, work: (isAwaited: () => boolean) => Promise<Result>): Promise<Result> {
     const done = this.#alone(files, () => work(() => this.#work.get(files) !== mine));
@@ -272,7 +279,10 @@ export class AppFolders {
     }
   }
 
-  /** `isIdle` is true if no version of the environment is running. */
+  /**
+   * Saves the files that a version has created, then deletes its directory. `isIdle` is true if no version of the
+   * environment is running.
+   */
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {

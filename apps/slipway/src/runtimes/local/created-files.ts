@@ -1,10 +1,10 @@
 /**
  * Determines which files an application has created in its working directory, and moves them to its next version.
  *
- * A new entry in one of the artifact's directories is data, unless its name shows that it can be regenerated. A new
- * directory is data as a whole, because names mean something else inside it: LevelDB's `000005.log` is not a log. The same
- * applies to an artifact directory that exists only to be filled, meaning that it was shipped empty or is named for uploads.
- * A modified artifact file is not data, unless it is an SQLite database.
+ * A new entry in one of the artifact's directories is data, unless its name shows that it can be regenerated. Everything in
+ * a new directory is data, because file names are unreliable there. For example, LevelDB's `000005.log` is not a log. The
+ * same applies to an artifact directory that exists only to be filled, meaning that it was shipped empty or is named like an
+ * upload directory. A modified artifact file is not data, unless it is a SQLite database.
  */
 
 import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
@@ -12,8 +12,8 @@ import { lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 /**
- * Directories that a tool owns and empties on each build. They never contain data, whatever the file names. For example,
- * Next.js writes rendered pages into the built `.next`, and those pages are wrong for the next version.
+ * Matches directories that a build tool owns and empties on each build. They never contain data, regardless of file names.
+ * For example, Next.js writes rendered pages into `.next` at run time, and those pages would be stale in the next version.
  */
 const TOOLS_OWN =
   /^\.(cache|next|nuxt|output|svelte-kit|turbo|vite|parcel-cache|angular|astro|npm|yarn|pnpm-store)$/;
@@ -148,7 +148,10 @@ function canBeMadeAgain(name: string): boolean {
   return MADE_AGAIN.some((pattern) => pattern.test(name));
 }
 
-/** `brought` lists the entries that came with the artifact. A directory that is named for uploads may contain code instead. */
+/**
+ * Returns whether an artifact directory exists only to be filled at run time. `brought` lists the entries that came with the
+ * artifact. A directory that is named like an upload directory does not qualify if it contains code.
+ */
 function isToBeFilled(folder: string, brought: readonly Dirent[]): boolean {
   if (folder === "" || folder.split("/").some((name) => canBeMadeAgain(name) || FOR_PROCESSES.test(name)))
     return false;

@@ -34,9 +34,9 @@ export class EnvironmentFiles {
     this.#app = join(this.path, "app");
   }
 
-  /** Returns true if there are files in DATA_DIR or in a volume, or files waiting for a version that starts alone. */
+  /** Returns true if there are files in DATA_DIR, in a volume, or waiting in `app/` for the next version. */
   async hasAny(): Promise<boolean> {
-    // A file can move from a volume to `incoming` and into another volume during the search.
+    // Check "volumes" twice, because a file can move from one volume to another through `incoming` during the search.
     for (const name of ["data", "volumes", "incoming", "volumes", "app"])
       if (await hasFile(join(this.path, name))) return true;
     return false;
@@ -101,7 +101,7 @@ export class EnvironmentFiles {
     if (owner === version.deployment) return this.#app;
     if (owner !== undefined && (await keepsOwnership(owner))) return this.#aside(version.deployment);
     if (await hasFile(this.#app)) {
-      // Two versions ran concurrently. The one that wrote last is the one that served users last.
+      // Two versions ran concurrently. Keep the files of the one that wrote last, because it served users last.
       const own = created.map((path) => join(version.app, path));
       if ((await lastChange([this.#app])) > (await lastChange(own))) return this.#aside(version.deployment);
       await rename(this.#app, await this.#aside(owner ?? "unknown"));

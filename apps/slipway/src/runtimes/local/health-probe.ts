@@ -89,8 +89,8 @@ function hintFor(code: string, protocol: Address["protocol"]): string {
 }
 
 /**
- * Go, nginx, Apache and Tomcat respond with 400 and state the cause. Any other 400 may come from a server that accepts both
- * protocols.
+ * Returns whether the server requires TLS. Go, nginx, Apache and Tomcat respond to a plaintext request with a 400 that
+ * mentions TLS. Other 400 responses are ignored, because they may come from a server that accepts both protocols.
  */
 async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
   const isSuspect =

@@ -7,8 +7,8 @@ import { portsOfContainer, portsOfGroup } from "./listening-ports.ts";
 
 const PROBE_INTERVAL_MS = 25;
 /**
- * The delay between checks adds at most this fraction to an instance's startup time, because requests may be held until it
- * is healthy.
+ * The delay between startup checks, as a fraction of the elapsed startup time. It is small because requests may be held
+ * until the instance is healthy.
  */
 const PROBE_INTERVAL_SHARE = 0.05;
 /** The interval between scans for other ports that the program listens on, in milliseconds. */
@@ -147,7 +147,7 @@ async function untilPassed(
   }
 }
 
-/** As in Docker, a container that becomes unhealthy is reported but keeps running. */
+/** Repeats the image's HEALTHCHECK. As in Docker, a container that becomes unhealthy is reported but keeps running. */
 async function repeatHealthcheck(
   healthcheck: ContainerHealthcheck,
   listener: HealthListener,

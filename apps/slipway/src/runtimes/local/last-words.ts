@@ -10,7 +10,7 @@ const LOOKED_AT = 3 * LINES_MAX;
 export function lastWords(log: string): readonly string[] {
   const lines = readLog(log, LOOKED_AT).lines.filter((line) => !ADDRESS.test(line));
   const last = lines.findLastIndex((line) => !line.startsWith(OWN_LINE));
-  // Slipway writes a line each time a program exits.
+  // Slipway writes its own line each time a program exits, so the previous such line marks the start of this run.
   const before = lines.findLastIndex((line, index) => index < last && line.startsWith(OWN_LINE));
   return lines.slice(before + 1, last + 1).slice(-LINES_MAX);
 }

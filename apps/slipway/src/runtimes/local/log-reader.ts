@@ -107,7 +107,7 @@ function linesBefore(
   let start = bytes.length;
   for (let count = 0; count < linesMax && start > 0; count++) {
     const before = bytes.lastIndexOf(LINE_END, start - 2);
-    // A line that starts before this page belongs to the previous page, unless it fills this one.
+    // A line that starts before this page belongs to the previous page, unless that line fills the whole of this page.
     if (start > 1 && before === -1 && from > 0 && count > 0) break;
     start = start > 1 ? before + 1 : 0;
   }

@@ -112,7 +112,8 @@ export class ProcessRegion implements Region {
         throw this.#unhealthy(deployment, "it is no longer scheduled to run");
       for (const { failures, isHopeless, reason } of instances) {
         if (isHopeless) throw this.#unhealthy(deployment, reason);
-        // The engine may come back in time, and its outage is not the program's fault.
+        // Ignore failures caused by a container engine outage. They are not the program's fault, and the engine may recover
+        // before the timeout.
         if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }
@@ -274,10 +275,14 @@ export class ProcessRegion implements Region {
     );
   }
 
-  /** Versions of one environment share files. A program may start only after the stopping versions have released them. */
+  /**
+   * Resolves when the program may start. Versions of one environment share files, so a program must wait until the stopping
+   * versions have released them.
+   */
   async #whenAlone({ deployment, files }: InstanceSpec, name: string): Promise<void> {
     const { folders, departures } = this.#options;
-    // Only after this have all regions received the same change, so that departures in other regions are known too.
+    // Wait until all regions have received the same change, so that programs that are stopping in other regions are known
+    // too.
     await folders.whenSorted;
     const isInTheWay = (each: Departure): boolean =>
       each.deployment === deployment

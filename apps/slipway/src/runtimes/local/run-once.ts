@@ -13,8 +13,9 @@ export interface OnceOptions extends StartOptions {
 }
 
 /**
- * Runs a command in a deployment's directory. The command stops when this process exits, because the caller then reruns it.
- * First waits for any run from an earlier process to exit, because two concurrent migrations would be worse than none.
+ * Runs a command in a deployment's directory. The command is stopped if this process exits, because the caller reruns it
+ * after a restart. Before starting, this function waits for any run from an earlier process to exit, so that two migrations
+ * never run concurrently.
  */
 export async function runOnce(
   spec: InstanceSpec,

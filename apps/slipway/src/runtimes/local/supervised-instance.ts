@@ -157,8 +157,8 @@ export class SupervisedInstance {
     const { signal } = this.#stopping;
     await Promise.race([this.#place.isFree, whenAborted(signal)]);
     let endTurn = (): void => undefined;
-    // Always run once. A program left by the previous Slipway process must be stopped even if the instance is no longer
-    // wanted.
+    // Always run the loop body once. A program left by the previous Slipway process must be stopped even if the instance is
+    // no longer wanted.
     do {
       const healthyMs = await this.#live(endTurn).catch((error: unknown) => {
         this.#noteExit(clock.now(), `it could not be started: ${reasonOf(error).replace(/\.$/, "")}`);
@@ -275,7 +275,7 @@ export class SupervisedInstance {
     return undefined;
   }
 
-  /** Returns undefined if the instance is no longer wanted. */
+  /** Starts the program. Returns undefined if the instance is no longer wanted. */
   async #start(): Promise<SupervisedProcess | undefined> {
     const { signal } = this.#stopping;
     // Only the first start waits.
@@ -332,7 +332,7 @@ export function nameOf(region: string, { worker }: InstanceSpec, index: number):
   return worker === undefined ? `${region}.${index}` : `${region}.${worker}.${index}`;
 }
 
-/** Returns a digest of the settings whose change the program would notice. */
+/** Returns a digest of the settings that affect the running program. */
 export function versionOf({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
   const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
   const parts = [artifact, start, folder ?? "", files ?? "", sorted, ...(image === undefined ? [] : [image])];

@@ -8,8 +8,8 @@ const PRIVATE_MODE = 0o600;
 const CONTENTS = "contents.json";
 const APP = "app";
 /**
- * A marker that exists from unpacking until the version goes live. Directories from earlier releases of Slipway lack it, and
- * count as having been live.
+ * A marker file that exists from unpacking until the version goes live. Directories from earlier Slipway releases have no
+ * marker, so they are treated as having been live.
  */
 const NEW_MARK = "not-yet-live";
 
@@ -34,7 +34,7 @@ export class VersionFolder {
     this.app = join(this.path, APP);
   }
 
-  /** Returns undefined until the artifact is fully unpacked. */
+  /** Reads the artifact's metadata. Returns undefined until the artifact is fully unpacked. */
   read(): Unpacked | undefined {
     const text = readIfThere(join(this.path, CONTENTS));
     if (text === undefined) return undefined;
@@ -54,12 +54,12 @@ export class VersionFolder {
     return writeFile(join(this.path, NEW_MARK), "", { mode: PRIVATE_MODE });
   }
 
-  /** Synchronous, so that the marker is gone before the version can be stopped. */
+  /** Removes the not-yet-live marker. This is synchronous, so that the marker is gone before the version can be stopped. */
   markLive(): void {
     try {
       rmSync(join(this.path, NEW_MARK), { force: true });
     } catch {
-      // The call is repeated with the next desired state.
+      // Ignore the error. This method is called again with the next desired state.
     }
   }
 

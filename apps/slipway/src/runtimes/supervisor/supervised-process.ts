@@ -27,16 +27,16 @@ export interface SupervisedProgram extends Omit<ProgramRun, "exitFile"> {
    */
   readonly lingerMs: number;
   /**
-   * The supervisor's environment. The program's own environment may contain Node settings that would affect the supervisor
-   * too.
+   * The supervisor's environment. It is separate from the program's, which may contain Node settings that must not affect
+   * the supervisor.
    */
   readonly supervisorEnvironment: Readonly<Record<string, string>>;
 }
 
 /**
- * A program that outlives this process. The next Slipway process uses the program's directory to find it or to learn how it
- * exited. The directory's path is also in the program's environment, so the program can be found even if its supervisor was
- * killed.
+ * A program that outlives this process. The next Slipway process uses the program's directory to find the program or to
+ * learn how it exited. The directory's path is also in the program's environment, so the program can be found even if its
+ * supervisor was killed.
  */
 export class SupervisedProcess {
   /** Resolves when the program exits, or with undefined when this process detaches from it. */

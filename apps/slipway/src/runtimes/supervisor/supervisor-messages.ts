@@ -23,7 +23,10 @@ export interface ProgramExit extends ProgramEnd {
   readonly note: unknown;
 }
 
-/** How often a supervisor restarted its program while Slipway was down, with the time and reason of the last exit. */
+/**
+ * The number of times that a supervisor restarted its program while Slipway was down, with the time and reason of the last
+ * exit.
+ */
 export interface Revivals {
   readonly count: number;
   readonly at: number;

@@ -23,8 +23,9 @@ import type {
 } from "./supervisor-messages.ts";
 
 /**
- * Slipway imports this constant, which puts the module in Node's compile cache before the first supervisor starts. A
- * supervisor that has to strip the types itself uses more than twice the memory for its whole lifetime.
+ * The path of this module. Slipway imports the constant, which puts the module in Node's compile cache before the first
+ * supervisor starts. Without the cache, a supervisor strips the TypeScript types itself and uses more than twice the memory
+ * for its whole lifetime.
  */
 export const SUPERVISOR = import.meta.filename;
 
@@ -117,7 +118,7 @@ async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<Pr
   const exit: ProgramExit = { ...end, at: Date.now(), wasAsked: isEnding, note };
   if (!isEnding) log.note(`${new Date(exit.at).toISOString()} ${end.reason}`);
   log.close();
-  // Write the file before sending the message, so that a Slipway that dies now finds the exit at its next start.
+  // Write the exit file before sending the message. If Slipway dies in between, it finds the file at its next start.
   quietly(() => writeFileSync(exitFile, JSON.stringify(exit), { mode: PRIVATE_MODE }));
   tell({ kind: "exited", exit });
   return exit;

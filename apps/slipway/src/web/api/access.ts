@@ -20,7 +20,7 @@ export interface AccessOptions {
   readonly needsToken: boolean;
   /** The token for local CLI commands, which read it from a file that only its owner can read. */
   readonly localToken?: string;
-  /** If true, tokens that are limited to projects may deploy only images. */
+  /** If true, project-scoped tokens can deploy only images. */
   readonly limitsToImages: boolean;
 }
 
@@ -61,7 +61,10 @@ export class Access {
     });
   }
 
-  /** Pages need no token, because they contain no secrets and load their data from the API. */
+  /**
+   * Checks a request for a dashboard page. Pages need no token, because they contain no secrets and load their data from the
+   * API.
+   */
   admitToPages(headers: Headers, port: number): void {
     refuseForeignNames(headers, this.#options.needsToken ? undefined : port);
   }

@@ -49,7 +49,7 @@ export interface ApiOptions {
   readonly host?: string;
   /** See `AccessOptions`. */
   readonly localToken?: string;
-  /** What tokens that are limited to projects may deploy. Defaults to "all". */
+  /** Controls what a project-scoped token can deploy. Defaults to "all". */
   readonly limitedTokens?: "all" | "images";
 }
 
@@ -117,8 +117,8 @@ export class ApiServer {
   }
 
   /**
-   * Fails fast if the database is unavailable. A request that has already started cannot be undone, and its error response
-   * says so.
+   * Runs `answer`, failing fast if the database is unavailable. If an outage starts in the middle of a write request, the
+   * request cannot be undone. The error response then says that the request will still complete.
    */
   async #withDatabase({ method }: Request, answer: () => Promise<Response>): Promise<Response> {
     const { presence } = this.#options.product;
@@ -138,7 +138,7 @@ export class ApiServer {
     const visitor = await this.#access.require(req.raw, this.#port, role);
     const { tokenId } = visitor;
     const params: Readonly<Record<string, string>> = req.param();
-    // A token that removes itself still gets the response.
+    // Do not track a request that removes its own token. Its connection must stay open for the response.
     if (tokenId !== undefined && tokenId !== params["token"] && !this.#open.add(tokenId, env.outgoing))
       throw unknownToken();
     await requireRouteScope(this.#options.product, visitor, scope, params);
@@ -164,7 +164,7 @@ export class ApiServer {
     return json(result, route.status ?? 200);
   }
 
-  /** Regions bypass this check, so their pulls do not need the database. */
+  /** Authenticates and authorizes a registry request. Regions bypass this method, so their pulls do not need the database. */
   async #admitToRegistry(context: Exchange, role: Role): Promise<Visitor> {
     await this.#options.product.presence.require().catch((error: DatabaseError) => {
       throw new ApiError(503, error.code, error.reason);
@@ -172,7 +172,10 @@ export class ApiServer {
     return this.#admit(context, { role, scope: "body" });
   }
 
-  /** After a 401 challenge, Git prompts for a user name and password, and sends the token as the password. */
+  /**
+   * Handles a Git request. After a 401 challenge, Git prompts for a user name and password. The token is sent as the
+   * password.
+   */
   async #answerGit(context: Exchange): Promise<Response> {
     try {
       await this.#options.product.presence.require();

@@ -68,7 +68,7 @@ export interface DeploymentQuery {
   readonly limit?: number;
 }
 
-/** A packed source that is uploaded from another machine. */
+/** A source archive that is uploaded from another machine. */
 export interface UploadedSource {
   readonly upload: string;
   /** The name that the application declares. */
@@ -79,7 +79,7 @@ export interface UploadedSource {
   readonly folder?: string;
 }
 
-/** `directory` is a directory on the machine that runs Slipway. */
+/** A request to create a deployment. `directory` is a path on the machine that runs Slipway. */
 export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSource | WantedImage) & {
   readonly project?: string;
   readonly environment?: string;
@@ -149,12 +149,12 @@ export class SlipwayClient {
     return this.#ask("POST", "/v1/deployments", { body, key });
   }
 
-  /** Registers a packed source, which you then send with `upload`. */
+  /** Creates an upload for a source archive. Send the archive with `upload`. */
   createUpload(body: { readonly bytes: number; readonly sha256: string }): Promise<NewUpload> {
     return this.#ask("POST", "/v1/uploads", { body });
   }
 
-  /** Sends a packed source. If the URL points to a bucket, every failure has the code "store_unavailable". */
+  /** Uploads a source archive. If the URL points to a bucket, every failure has the code "store_unavailable". */
   async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch } = this.#options;
     if (isOfBucket(url)) return putIntoBucket(fetch, url, content);
@@ -415,7 +415,10 @@ export function isOfBucket(url: string): boolean {
   return /[?&]X-Amz-Signature=/.test(url);
 }
 
-/** Error messages include only the URL's origin, because the rest of a presigned URL is a credential. */
+/**
+ * Uploads to a presigned bucket URL. Error messages include only the URL's origin, because the rest of the URL is a
+ * credential.
+ */
 async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promise<void> {
   const refused = (status: number, what: string): SlipwayError =>
     new SlipwayError({

@@ -6,7 +6,7 @@ import type { Product } from "./product.ts";
 import { requireHostAccess } from "./route-scope.ts";
 import { route, type Route } from "./route.ts";
 
-/** Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
+/** The maximum command size. Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;
 
 /** The events of a command, in this order. `data` is Base64. */

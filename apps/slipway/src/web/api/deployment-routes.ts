@@ -69,7 +69,10 @@ async function answerBegun(
   return detailOf(product, deployment.id, scope);
 }
 
-/** `ownHost` is the host at which the caller reaches Slipway, and therefore Slipway's registry. */
+/**
+ * Builds the deployment source for an image name. `ownHost` is the host at which the caller reaches Slipway, which is also
+ * the host of Slipway's own registry.
+ */
 function imageSource(
   text: string,
   given: Readonly<Record<string, unknown>> = {},
@@ -112,7 +115,7 @@ async function deploy(
     const source = { kind: "upload", upload, ...(folder === undefined ? {} : { folder }) } as const;
     return answerBegun(product, scope, await deployments.create({ ...wanted, ...by, source }));
   }
-  // This could publish any file that Slipway can read, so it requires the admin role.
+  // Deploying a local directory could publish any file that Slipway can read, so it requires the admin role.
   if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", NOT_YOUR_FOLDERS);
   requireUnlimited(request, "Deploying a directory on the Slipway server can expose any project");
   return answerBegun(product, scope, await product.deploy({ ...body, ...by }));

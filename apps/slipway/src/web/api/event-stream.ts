@@ -1,6 +1,6 @@
 /** The heartbeat interval, in milliseconds. Proxies close connections that are idle for a minute. */
 const HEARTBEAT_MS = 15_000;
-/** A client that reads nothing for this many heartbeats is gone or too slow. It can reconnect with `Last-Event-ID`. */
+/** A client that reads nothing for this many heartbeats is disconnected. It can reconnect with `Last-Event-ID`. */
 const MISSED_MAX = 2;
 
 export interface StreamedEvent {
@@ -66,7 +66,7 @@ export function eventStream(
   return new Response(body, { headers });
 }
 
-/** JSON contains no line breaks, so the data is always one line. */
+/** Formats a server-sent event. Serialized JSON contains no line breaks, so the data always fits on one line. */
 function textOf({ id, kind, data }: StreamedEvent): string {
   const head = `${id === undefined ? "" : `id: ${id}\n`}${kind === undefined ? "" : `event: ${kind}\n`}`;
   return `${head}data: ${JSON.stringify(data)}\n\n`;

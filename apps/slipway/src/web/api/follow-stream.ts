@@ -1,4 +1,4 @@
-/** Reads server-sent events with plain `fetch`, which can send a token, unlike the browser's `EventSource`. */
+/** Reads server-sent events with plain `fetch`. The browser's `EventSource` is not used, because it cannot send a token. */
 
 import { pause } from "../../operations/follow.ts";
 
@@ -14,7 +14,7 @@ export interface FollowOptions {
   readonly signal?: AbortSignal;
   /** How long to keep reconnecting before throwing the error, in milliseconds. Unlimited by default. */
   readonly patienceMs?: number;
-  /** Called with true when the server responds. Called with false when the connection is lost, or fails with `error`. */
+  /** Called with true when the server responds, and with false when the connection is lost. `error` is the cause, if known. */
   readonly onConnection?: (isThere: boolean, error?: unknown) => void;
 }
 

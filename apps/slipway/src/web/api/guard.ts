@@ -21,7 +21,7 @@ export function refuseForeignPages(headers: Headers, port: number | undefined): 
   if (!isFromHere) throw new ApiError(403, "foreign_page", "Cross-origin requests are not allowed.");
 }
 
-/** Checks only the host name. Used for pages, because other sites may link to them. */
+/** Rejects requests with an unexpected host name. Dashboard pages get only this check, because other sites may link to them. */
 export function refuseForeignNames(headers: Headers, port: number | undefined): void {
   if (port === undefined) return;
   const names = [`127.0.0.1:${port}`, `localhost:${port}`, `[::1]:${port}`];

@@ -30,7 +30,7 @@ export function check<Value>(schema: z.ZodType<Value>, value: unknown): Value {
   });
 }
 
-/** An empty body counts as an empty object. */
+/** Reads and parses a JSON body. An empty body is treated as an empty object. */
 export async function readJson(request: Request): Promise<unknown> {
   const text = await readText(request);
   if (text.trim() === "") return {};

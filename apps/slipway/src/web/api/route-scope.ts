@@ -1,4 +1,4 @@
-/** Decides whether a token that is limited to projects may call a route. */
+/** Decides whether a project-scoped token can call a route. */
 
 import { hostLabel } from "../../model/host-label.ts";
 import { RefusedError, requireInScope } from "../../operations/core.ts";
@@ -6,13 +6,13 @@ import type { Visitor } from "./access.ts";
 import { ApiError } from "./problem.ts";
 import type { Product } from "./product.ts";
 
-/** The ways to determine a request's project, each with its description for the documentation. Every route declares one. */
+/** The kinds of scope check. Every route declares one. The values are descriptions for the API documentation. */
 export const ROUTE_SCOPES = {
-  /** Checked here, using `{project}`. */
+  /** `requireRouteScope` checks the `{project}` parameter. */
   project: "its projects",
-  /** Checked here, using `{deployment}`. */
+  /** `requireRouteScope` checks the `{deployment}` parameter. */
   deployment: "deployments of its projects",
-  /** Checked here, using `{upload}`. */
+  /** `requireRouteScope` checks the `{upload}` parameter. */
   upload: "its own uploads",
   /** `Commands` checks the actor. */
   command: "its own commands",
@@ -22,13 +22,16 @@ export const ROUTE_SCOPES = {
   list: "shows only its projects",
   /** The route neither reads nor changes project data. */
   none: "allowed",
-  /** Rejected here. */
+  /** `requireRouteScope` rejects all project-scoped tokens. */
   server: "rejected",
 } as const;
 
 export type RouteScope = keyof typeof ROUTE_SCOPES;
 
-/** Runs before the body is read. Another project's deployment or upload gets the same response as one that does not exist. */
+/**
+ * Enforces a token's scope on a route, before the body is read. A deployment or upload that belongs to another project gets
+ * the same response as one that does not exist.
+ */
 export async function requireRouteScope(
   { views, uploads }: Product,
   visitor: Visitor,
@@ -54,7 +57,7 @@ export async function requireRouteScope(
   }
 }
 
-/** `reason` is a sentence without a final period. */
+/** Rejects a project-scoped token. `reason` is the start of the error message, without a final period. */
 export function requireUnlimited({ scope }: Visitor, reason: string): void {
   if (scope === undefined) return;
   throw new RefusedError(
@@ -63,7 +66,7 @@ export function requireUnlimited({ scope }: Visitor, reason: string): void {
   );
 }
 
-/** Call before anything that runs the caller's code outside a container. */
+/** Rejects a caller that may run only images. Call this before running any of the caller's code outside a container. */
 export function requireHostAccess({ isImagesOnly }: Visitor): void {
   if (!isImagesOnly) return;
   throw new ApiError(403, "images_only", "On this server, a limited token can deploy and run only images.", {

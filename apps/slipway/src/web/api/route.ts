@@ -33,7 +33,7 @@ export interface Route {
   readonly summary: string;
   /** The role that the caller's token needs. "none" means that no token is needed. */
   readonly role: Role | "none";
-  /** What a token that is limited to projects may do here. */
+  /** Controls how the route treats project-scoped tokens. */
   readonly scope: RouteScope;
   readonly query?: z.ZodObject;
   /** The body's schema, or "bytes" if the route reads the raw body itself. */

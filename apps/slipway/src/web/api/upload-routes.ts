@@ -13,7 +13,10 @@ const newUpload = z.strictObject({
     .describe("The SHA-256 digest of the archive, in hexadecimal."),
 });
 
-/** Stores send additional fields, and first send a test event that has none of these. */
+/**
+ * An object store's event notification. The schema is lenient, because stores add fields of their own and start with a test
+ * event that has no records.
+ */
 const storeEvent = z.object({
   Records: z
     .array(z.object({ eventName: z.string(), s3: z.object({ object: z.object({ key: z.string() }) }) }))

@@ -80,7 +80,7 @@ export class GitServer {
   /** Returns the ref advertisement. */
   async #greet(project: string, service: string): Promise<Uint8Array> {
     const start = [packet(`# service=${service}\n`), FLUSH];
-    // Git shows an ERR packet to the user, unlike other responses.
+    // Report errors in an ERR packet, which Git shows to the user. It does not show other responses.
     const refuse = (reason: string): Buffer => Buffer.concat([...start, packet(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
       return refuse("Slipway supports only git push. Clone or fetch from your original repository.");
@@ -115,7 +115,7 @@ export class GitServer {
     return readable;
   }
 
-  /** Never rejects. */
+  /** Processes a push and returns the status report. Never rejects. */
   async #report(pushed: Pushed): Promise<Buffer> {
     const { project, updates } = pushed;
     const refuseAll = (unpack: string, reason: string): Buffer =>

@@ -186,13 +186,13 @@ export class PushDeployments implements PushTarget {
   }
 
   /**
-   * The engine completes the removal, even after a crash. Its first transaction deletes the branch and stops routing
-   * traffic.
+   * Removes a branch's preview. The engine completes the removal even after a crash. The first transaction of the removal
+   * deletes the branch and stops routing traffic.
    */
   async #remove({ project, actor, say }: Pushed, { environmentId, environment }: Branch) {
     const { deployments, environments, views, signal } = this.#parts;
     const { host } = await views.place(project, environment);
-    // The removal would wait for a deployment that is starting.
+    // Cancel in-flight deployments first. The removal would otherwise wait for them.
     for (const { id } of await views.deployments({ environmentId, status: UNDER_WAY })) {
       await deployments.cancel(id, actor).catch((error: unknown) => {
         if (!(error instanceof RefusedError)) throw error;
@@ -249,9 +249,10 @@ export class PushDeployments implements PushTarget {
 }
 
 /**
- * Returns the commit to advertise for a push, or zeros if its history is incomplete. Clients omit an advertised commit's
- * whole history. Without `--force` they push only its descendants, which a later shallow clone cannot verify. A ref
- * advertised as zeros accepts any commit and can still be deleted.
+ * Returns the commit ID to advertise for a branch, or the null object ID if the repository lacks the commit's full history.
+ * Advertising such a commit would cause two problems. Clients would omit its whole history from their pushes. Without
+ * `--force`, they could also push only its descendants, which a later shallow clone cannot verify. A ref with the null
+ * object ID accepts any commit and can still be deleted.
  */
 function shownCommit(push: Push | undefined, whole: ReadonlySet<string>): string {
   const { commit = NO_OBJECT, isShallow = false } = push?.source ?? {};

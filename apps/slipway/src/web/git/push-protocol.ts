@@ -46,7 +46,10 @@ export async function readRequest(body: AsyncIterable<Uint8Array>): Promise<Push
   return { updates, isShallow: commands.length < lines.length, capabilities, pack };
 }
 
-/** `unpack` is "ok", or the reason the objects were rejected. `refusals` contains the reason for each rejected ref. */
+/**
+ * Encodes the status report. `unpack` is "ok", or the reason the objects were rejected. `refusals` contains the reason for
+ * each rejected ref.
+ */
 export function writeReport(
   unpack: string,
   updates: readonly RefUpdate[],

@@ -191,7 +191,7 @@ export class RegistryServer {
     const { images, deployments, previewTags = ALL_TAGS } = this.#options;
     if (tag !== LATEST && !matchesTag(previewTags, tag))
       return deployments.storeTag(project, tag, manifest.digest, scope);
-    // The client never learns about later failures, so reject an image here if it certainly cannot run.
+    // The client is not told about later failures, so reject an image now if it is known that it cannot run.
     await inspectImage(images.imageStore, manifest, { image: `${project}:${tag}` });
     await deployments.create({
       name: project,
@@ -267,9 +267,9 @@ export class RegistryServer {
 }
 
 /**
- * Detects containerd's tag check before a push. containerd, which pushes for Docker and BuildKit, sends nothing if the tag
- * is unchanged, but a repeated push may need to deploy again. This check accepts only the media type that is about to be
- * sent, whereas a pull accepts several.
+ * Returns whether the request is the tag check that containerd makes before a push. Docker and BuildKit push through
+ * containerd, which skips the push if the tag is unchanged. A repeated push may need to deploy again, so the caller hides
+ * the tag from this check. The check is recognizable because it accepts only one media type, whereas a pull accepts several.
  */
 function isBeforePush({ method, headers }: Request): boolean {
   return method === "HEAD" && /^application\/vnd\.[^,]+, \*\/\*$/.test(headers.get("accept") ?? "");

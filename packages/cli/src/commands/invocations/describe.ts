@@ -35,7 +35,7 @@ const ENTRIES_AT_END = 30;
 const TIMED_BYTES_MAX = 16 * 1024 * 1024;
 const DEEDS_SHOWN = 10;
 const EVENTS_SHOWN = 20;
-/** The maximum number of waits that the text of a reason names. */
+/** The maximum number of waits that the `reason` text mentions. */
 const NAMED_IN_REASON = 2;
 
 export const describe: Command = defineCommand({
@@ -196,7 +196,7 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
   }
 }
 
-/** Returns all waits, unless the reason already names them all. Older servers send no reason. */
+/** Returns all waits, or none if the `reason` text already mentions them all. Older servers send no `reason`. */
 function waitsOf({ reason, waitingFor = [] }: InvocationDetail): readonly WaitInfo[] {
   return reason === undefined || waitingFor.length > NAMED_IN_REASON ? waitingFor : [];
 }

@@ -123,7 +123,7 @@ async function unknownTag(client: Client, selection: Selection): Promise<string>
   return ` Tag "${unknown}" is not defined (see holdfast tags list).${meant === undefined ? "" : ` Did you mean "${meant}"?`}`;
 }
 
-/** Yields one more than the limit if possible, so that the caller knows whether the list is complete. */
+/** Yields up to one invocation more than the limit, so that the caller can detect a truncated list. */
 async function* selected(
   client: Client,
   selection: Selection,

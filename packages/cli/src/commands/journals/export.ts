@@ -95,8 +95,8 @@ function withoutValues(baseline: Baseline): Baseline {
 }
 
 /**
- * Throws unless the file is new or an earlier export. `holdfast journals export services.ts` is an easy mistake for
- * `holdfast check services.ts`.
+ * Throws unless the file is new or an earlier export. This protects source files, because it is easy to type `holdfast
+ * journals export services.ts` instead of `holdfast check services.ts`.
  */
 async function requireReplaceable(file: string): Promise<void> {
   if (!existsSync(dirname(file))) {

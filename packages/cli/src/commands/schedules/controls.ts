@@ -1,4 +1,4 @@
-/** The commands that take a schedule's name and little else. */
+/** Simple schedule commands whose main argument is the schedule name. */
 import { scheduleOutcomeText, shownLine } from "@holdfast/protocol";
 
 import { CliError } from "../../cli-error.ts";

@@ -132,8 +132,8 @@ function awaitingOf({ completions, signals, namedSignals }: SuspensionMessage): 
 }
 
 /**
- * Decodes a message. The proposer has already decoded it once. If the proposer accepted an invalid message, every replay
- * rejects it in the same way.
+ * Decodes a message. The proposer has already decoded it once, so this should not fail. If it does, every replay rejects the
+ * message in the same way.
  */
 function decode({ type, body }: SessionMessage): Message | Refusal {
   try {
@@ -145,8 +145,8 @@ function decode({ type, body }: SessionMessage): Message | Refusal {
 }
 
 /**
- * The message contains only the stable reason, because error text can change and stored data must be the same in every
- * replay.
+ * Builds the rejection for a message that cannot be decoded. It uses the stable `reason` instead of the error text, which
+ * can change between versions, because stored data must be the same in every replay.
  */
 function unreadable(type: number, reason: ProtocolErrorReason): Refusal {
   return { code: "protocol-violation", message: `${messageTypeName(type)} cannot be read: ${reason}` };
@@ -155,7 +155,8 @@ function unreadable(type: number, reason: ProtocolErrorReason): Refusal {
 function suspendOn(fold: Fold, row: Invocation, awaiting: AwaitingSet): Refusal | undefined {
   const { completions, signals, namedSignals } = awaiting;
   if (completions.length + signals.length + namedSignals.length === 0) {
-    // The invocation would never wake. The codec rejects this too, but a replay must produce the recorded result.
+    // With nothing to wait for, the invocation would never wake. The codec also rejects this message, so return the same
+    // rejection that a replay would produce.
     return unreadable(MessageType.Suspension, "field-missing");
   }
   if (hasArrived(row, awaiting) && !hasNewEntries(fold.tables, row)) {

@@ -32,7 +32,10 @@ export function takeId(context: CommandContext): string {
   return id;
 }
 
-/** `inherited`: the invocation that this one was restarted from made the same call, and `row` is that call's callee. */
+/**
+ * The result of submitting a call. The kind `inherited` means that this invocation is a restart and the original made the
+ * same call. `row` is then the original callee.
+ */
 type Called = Submitted | { readonly kind: "inherited"; readonly row: Readonly<Invocation> };
 
 /** Creates the called invocation, or finds the existing one. A rejection leaves no trace in the caller's row. */
@@ -114,7 +117,10 @@ export function callHandler(
   return undefined;
 }
 
-/** Fails a call that cannot succeed on retry. The SDK also waits for an invocation id, so it gets an unused one. */
+/**
+ * Fails a call that cannot succeed on retry. The SDK also waits for the callee's invocation id, so an unused id is returned
+ * to it.
+ */
 function failCall(
   { fold, row, ids, nextId }: CommandContext,
   command: CallCommand,
@@ -184,8 +190,8 @@ function repeatsCall({ fold: { tables }, row }: CommandContext, run: Readonly<In
 }
 
 /**
- * Fails a new invocation that would wait forever because the holder of the lock it needs is waiting for the caller. The
- * failure names the chain of invocations, and becomes the outcome of the call.
+ * Fails a new invocation that would wait forever, because it needs a lock whose holder is waiting for the caller. The
+ * failure names the chain of invocations and becomes the outcome of the call.
  */
 function breakDeadlock(context: CommandContext, child: Invocation): void {
   if (child.status !== "queued") return;

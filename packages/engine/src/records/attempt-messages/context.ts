@@ -1,4 +1,4 @@
-/** The context of every command. */
+/** The context in which a command is applied. */
 import type { Invocation } from "../../rows.ts";
 import type { Fold } from "../../rules/fold.ts";
 

@@ -22,7 +22,7 @@ export function rescheduleCommand(
     : {
         kind: "failure",
         failure: {
-          // 404 matches attaching to an unknown invocation. Any other error means that the request came too late.
+          // Return 404 for an unknown invocation, as attach does. Any other error means that the request came too late.
           code: outcome.code === "invocation-not-found" ? 404 : 409,
           message: outcome.message,
           metadata: [["holdfast.code", outcome.code]],

@@ -16,8 +16,8 @@ export function openOperation(
 }
 
 /**
- * Rejects a completion id that is in use. Only the ids of open operations can be detected here, but the SDK never reuses an
- * id.
+ * Rejects a completion id that is in use. This detects only the ids of open operations, which is sufficient because the SDK
+ * never reuses an id.
  */
 export function refuseReusedId(row: Invocation, completionId: number): Refusal | undefined {
   if (completionId > 0 && !row.open.has(completionId)) return undefined;

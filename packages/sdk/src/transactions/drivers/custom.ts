@@ -27,12 +27,15 @@ const AWAITS = /^(?:then|catch|finally)$/;
 const RELEASES = /^(?:return|close|destroy|rollback)$/;
 
 /**
- * Statements that the database rejects inside a transaction, and that need no privilege. Outside a transaction, the MySQL
- * statement has no effect. The SQLite statement begins a transaction, which keeps later statements from being committed
- * until the adapter rolls back.
+ * Probe statements that fail inside a transaction and need no privilege. Outside a transaction, the MySQL statement has no
+ * effect. The SQLite statement begins a transaction, which prevents later statements from being autocommitted before the
+ * adapter rolls back.
  */
 const FAILS_IN_TRANSACTION = { mysql: "SET TRANSACTION READ WRITE", sqlite: "BEGIN" };
-/** A method that returns its builder has mutated it, so the queued statement would no longer be the intended one. */
+/**
+ * The error message for a builder that is mutated while its statement is queued. A method that returns its own builder is
+ * assumed to have mutated it.
+ */
 const CHANGED_WHILE_QUEUED =
   "a query builder was changed while its statement was still queued. Await the statement first, or create a builder for each statement.";
 
@@ -201,7 +204,10 @@ class Handles {
     });
   }
 
-  /** Prevents the commit even if the function catches the error. */
+  /**
+   * Creates a usage error and reports it to the gate, so that the transaction cannot commit even if the function catches the
+   * error.
+   */
   #misuse(message: string): UsageError {
     const error = new UsageError(message);
     this.#gate.fail(error);
@@ -209,8 +215,8 @@ class Handles {
   }
 
   /**
-   * The caller may need the method's result, so the call cannot be queued. The callback runs after the gate has seen the
-   * outcome.
+   * Calls a callback-style method without queuing it, because the caller may need its return value. The callback runs after
+   * the gate has seen the outcome.
    */
   #callWithCallback(method: Method, self: unknown, args: readonly unknown[]): unknown {
     const report = args.at(-1) as Method;
@@ -226,7 +232,8 @@ class Handles {
       return this.#unwrap(arg);
     return (handle: unknown, ...rest: unknown[]) => {
       const result = (arg as Method)(this.wrap(handle), ...rest);
-      // The library ends its savepoint next, and that must not overtake the savepoint's own statements.
+      // Wait for the queue to drain. The library releases its savepoint next, which must not overtake the statements inside
+      // the savepoint.
       return isThenable(result) ? this.#afterQueue(result) : result;
     };
   }
@@ -261,7 +268,10 @@ function isThenable(value: unknown): boolean {
   return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
-/** A subclass of Promise may be lazy. Awaiting it here would execute a query that is only a fragment of another query. */
+/**
+ * Returns true only for a native promise. A Promise subclass may be lazy, and awaiting it here could execute a fragment of
+ * another query.
+ */
 function isEagerPromise(value: unknown): value is Promise<unknown> {
   return value instanceof Promise && Object.getPrototypeOf(value) === Promise.prototype;
 }

@@ -1,4 +1,7 @@
-/** The driver interface, which extends an adapter with what `transaction` also needs, and helpers shared by the drivers. */
+/**
+ * Defines the driver interface, which extends an adapter with the extra methods that `transaction` needs. Also contains
+ * helpers shared by the drivers.
+ */
 import type { DatabaseAdapter } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 
@@ -59,7 +62,10 @@ export function reportTo(report: Method, outcome: Promise<unknown>): void {
   void outcome.then((results) => report(null, ...(results as unknown[])), report);
 }
 
-/** Copies arrays, plain objects, dates and bytes. Drivers read their arguments during the call, so a caller may reuse them while its statement is queued. */
+/**
+ * Copies arrays, plain objects, dates and bytes. Drivers normally read their arguments during the call, so callers may
+ * mutate them afterwards. A queued statement therefore needs its own copy.
+ */
 export function copyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(copyOf);
   if (value instanceof Date) return new Date(value);

@@ -3,7 +3,10 @@
  * transaction may have sent USE, a comment is therefore prepended to make the text unique per database.
  */
 
-/** Matches USE or EXECUTE at the start of a statement. A match triggers a query before the next prepared statement. */
+/**
+ * Matches USE or EXECUTE at the start of a statement. After a match, the current database is looked up before the next
+ * prepared statement.
+ */
 const MAY_SWITCH =
   /(?:^|;|\*\/|\/\*M?!\d*)[ \t\f\v]*(?:use\b(?!\s+(?:index|key)\s*(?:\(|for\b))|execute\b)/im;
 
@@ -15,12 +18,15 @@ const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
 let unnamedCount = 0;
 
-/** Tagged templates also have a `text`, which is for PostgreSQL. */
+/** Returns the SQL of a query. Uses `sql` rather than `text`, which in a tagged template holds the PostgreSQL form. */
 function textOf(query: unknown): string {
   return String((Object(query) as { readonly sql?: unknown }).sql ?? query);
 }
 
-/** If the SQL contains a backslash, the end of a string depends on NO_BACKSLASH_ESCAPES, so the SQL is left unchanged. */
+/**
+ * Removes string literals. SQL that contains a backslash is returned unchanged, because the end of a string then depends on
+ * NO_BACKSLASH_ESCAPES.
+ */
 function withoutStrings(text: string): string {
   return text.includes("\\") ? text : text.replaceAll(QUOTED, "$1");
 }
@@ -28,7 +34,10 @@ function withoutStrings(text: string): string {
 /** Tracks the current database of one transaction. */
 export class StatementCacheKeys {
   readonly #readDatabase: () => Promise<string>;
-  /** Empty while the transaction is in its initial database. Undefined while its database is unknown. */
+  /**
+   * The comment to prepend to prepared statements. It is empty while the transaction is in its initial database, and
+   * undefined while the database is unknown.
+   */
   #comment: string | undefined = "";
 
   /** `readDatabase` resolves with the name of the current database in hexadecimal. */
@@ -47,8 +56,8 @@ export class StatementCacheKeys {
   async send(name: string, query: unknown, send: (query: unknown) => unknown): Promise<unknown> {
     if (name !== "query") this.#comment ??= await this.#readComment();
     const result = await send(this.argumentFor(name, query));
-    // A stream may follow, and it cannot wait. After any other statement the lookup is deferred, because it resets
-    // ROW_COUNT().
+    // Look up the database right after a plain USE, because a stream may follow and cannot wait for the lookup. After any
+    // other statement, defer the lookup, because it resets ROW_COUNT().
     if (ONLY_USE.test(textOf(query))) this.#comment = await this.#readComment();
     return result;
   }

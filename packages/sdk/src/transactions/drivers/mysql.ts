@@ -133,8 +133,8 @@ function controlMethods(gate: StatementGate): object {
 }
 
 /**
- * An error packet has no status, and which errors cause a rollback depends on the server and its settings, so this queries
- * the server.
+ * Returns true if the transaction is still open. After an error this queries the server, because an error packet has no
+ * status flags, and the server's settings determine which errors cause a rollback.
  */
 function isOpenAfter(outcome: StatementOutcome, connection: MysqlConnection): boolean | Promise<boolean> {
   if ("value" in outcome) {

@@ -4,7 +4,10 @@ import type { Driver } from "./driver.ts";
 
 export type Pool<Connection> = {
   take(): Promise<Connection>;
-  /** A broken connection is closed, and the database rolls its transaction back. */
+  /**
+   * Returns a connection to the pool. A broken connection is closed instead, which makes the database roll back its
+   * transaction.
+   */
   giveBack(connection: Connection, isBroken: boolean): void;
   query(text: string, connection?: Connection): Promise<readonly unknown[]>;
   begin(mode: TransactionMode): readonly string[];

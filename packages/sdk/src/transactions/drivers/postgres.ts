@@ -36,14 +36,20 @@ type Submittable = {
   handleError(error: unknown, connection: unknown): void;
 };
 
-/** Command tags of statements that can end a transaction. ROLLBACK TO SAVEPOINT and PREPARE have them too. */
+/**
+ * Command tags of statements that can end a transaction. ROLLBACK TO SAVEPOINT and PREPARE use the same tags without ending
+ * it.
+ */
 const ENDING_TAGS: readonly unknown[] = ["COMMIT", "ROLLBACK", "PREPARE"];
-/** The two timestamps are equal in the first statement of a transaction, and therefore always outside a transaction block. */
+/**
+ * Returns a row only inside a transaction block. The two timestamps are equal in the first statement of a transaction, so
+ * they are always equal in autocommit mode.
+ */
 const SELECT_IF_OPEN = "SELECT 1 WHERE transaction_timestamp() <> statement_timestamp()";
 
 /** Ignores a connection error. Without a listener, such an error would crash the process. */
 function leaveToNextStatement(): void {
-  // The next statement rejects.
+  // The error surfaces when the next statement is sent.
 }
 
 export function postgres(pool: PgPool<PgClient>): Driver<PgClient> {
@@ -89,7 +95,10 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
   return guarded(client, gate, { query, release: keepConnection });
 }
 
-/** An open cursor or COPY blocks the connection, and a pending cursor read is part of the function's work. */
+/**
+ * Tracks a cursor or COPY. Its pending reads count as part of the function's work. It is closed when the function ends,
+ * because it would otherwise block the connection.
+ */
 function watch(query: Submittable, client: PgClient, gate: StatementGate): void {
   const cursor = query.cursor ?? query;
   /** Functions that stop tracking each pending read. A cursor that was never submitted does not call back. */

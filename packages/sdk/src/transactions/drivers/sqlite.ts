@@ -41,7 +41,10 @@ export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
   };
 }
 
-/** Statements are synchronous, so they need no queue. A conflict clause, a trigger or a full disk can end the transaction. */
+/**
+ * Returns the guarded handle. Statements are synchronous, so they need no queue. Each one is checked, because a conflict
+ * clause, a trigger or a full disk can end the transaction.
+ */
 function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
   const checked = (execute: () => unknown, sql?: unknown): unknown => {
     // The function may also have used the connection directly.

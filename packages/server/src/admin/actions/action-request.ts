@@ -103,8 +103,8 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
   const request: Record<string, unknown> = { action };
   for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
     const given = (body as Record<string, unknown> | undefined)?.[name];
-    // Unlike in other fields, null is a valid value. A null patch is a mistake, and must not cause a restart without an
-    // edit.
+    // A "value" field accepts null, which other fields treat as absent. Reject a null patch, so that this mistake does not
+    // restart the invocation with unchanged input.
     if (kind === "patch" && given === null) throw notPatch(name);
     const value = kind === "value" ? given : read[name];
     if (isRequired) required(value, name);

@@ -48,7 +48,7 @@ const SHOWN_MAX = 100;
 const ENDINGS: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 export type BulkDeps = {
-  /** If this is absent, a move has no verdicts and applies only to invocations that may be moved unchecked. */
+  /** Runs the replay checks for a move. If absent, a move applies only to invocations that may be moved without a check. */
   readonly judgeMoves?: (
     engine: EngineAccess,
     request: ActionRequest,
@@ -210,7 +210,8 @@ export class BulkActions {
     const refused = failedCount === 0 ? "" : `, ${failedCount} rejected`;
     const outcome = `${done} done${refused}${stopped === undefined ? "" : `; ${stopped}`}`;
     const documents = [jobDocument(job), auditDocument({ ...job.audit, outcome })];
-    // If there is no space for this write, the next process finds the job at its last position and resumes it.
+    // If this write fails, for example because the disk is full, the next server process resumes the job from its last
+    // stored position.
     await this.#keep([...documents, ...planRemovals(progress.id, steps)]).catch(() => undefined);
   }
 
@@ -295,13 +296,14 @@ export class BulkActions {
     return row === undefined || row.status === "completed";
   }
 
-  /** Returns true if the action would be rejected. Otherwise counts the reason that the preview gives. */
+  /** Returns true if the action would be rejected. Otherwise adds the preview's explanation to the counts in `reasons`. */
   #isRefused(job: Job, id: string, reasons: Map<string, number>, tally: StepTally | undefined): boolean {
     try {
       const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
       const row = this.#rowOf(id);
       const { reason, plan } = previewAction(this.#engine, row, request);
-      // A real move keeps such an invocation in its plan, because it may have to resume it.
+      // Only a dry run skips an invocation that is already on the target. A real move keeps it in the plan, because the move
+      // may have to resume it.
       if (job.order.dryRun && this.#skipsMove(job, row)) return true;
       if (plan !== undefined) tally?.add(plan);
       if (reason !== undefined) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
@@ -332,7 +334,7 @@ export class BulkActions {
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
     await this.#performEach(job, alone, { from: next, offset: 0, below });
-    // Their callers completed on their own in the meantime, so act on these invocations directly.
+    // These invocations were to be reached through callers that have since completed, so act on them directly.
     const left = through.filter(({ top }) => refusedTops.includes(top)).map(({ id }) => id);
     const from = Math.max(0, next - alone.length);
     await this.#performEach(job, left, { from, offset: alone.length, below: new Map() });
@@ -381,7 +383,7 @@ export class BulkActions {
       const { done, failedCount, leftOutCount } = progress;
       const place = placeDocument(progress.id, { next, done, failedCount, leftOutCount });
       const documents = [place, auditLink(job.audit, id)];
-      // Store the rejections so far together with the position that follows them.
+      // Store new rejections in the same record as the plan position, so that a crash cannot lose them.
       if (job.hasNewLines) documents.push(jobDocument(job));
       const { newInvocationId } = await performAction(this.#engine, row, request, documents);
       if (newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);

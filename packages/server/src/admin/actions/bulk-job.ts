@@ -1,11 +1,12 @@
 /**
  * The stored form of a bulk action, which lets it resume after a server restart without repeating any work.
  *
- * - The job: the request, its author, and its progress entries. It is written with the request, and again when it has new
- *   entries.
- * - The plan: the ordered list of invocations to act on. It is written before the first change, because the changes would
- *   affect a second search.
- * - The place: the position in the plan. Each change includes it in its own record, so a crash cannot separate the two.
+ * - The job: the request, the operator who made it, and its progress entries. It is written when the request is
+ *   accepted, and again whenever it has new entries.
+ * - The plan: the ordered list of invocations to act on. It is written before the first change, because repeating the
+ *   search after changes have been made would give different results.
+ * - The place: the current position in the plan. It is written in the same record as each change, so the two stay
+ *   consistent after a crash.
  */
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
@@ -57,15 +58,18 @@ export type Job = {
   readonly progress: Progress;
   isPlanned: boolean;
   /**
-   * Invocations that were rejected although others are reached through them. Those others must be handled directly. This
-   * lists only invocations that completed on their own after planning.
+   * Callers for which the action was rejected because they completed after planning. The invocations that were to be reached
+   * through them must be handled directly.
    */
   readonly refusedTops: string[];
   /** True if the progress has entries that have not been stored yet. */
   hasNewLines: boolean;
 };
 
-/** The state that changes with each invocation. `next` is the plan position after the last processed invocation. */
+/**
+ * The job's position and counters, updated for each invocation. `next` is the plan position after the last processed
+ * invocation.
+ */
 export type Place = Pick<BulkProgress, "done" | "failedCount"> & {
   readonly next: number;
   /** Absent in positions stored by older servers, which counted these only during planning. */

@@ -51,7 +51,8 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
     else if (action === "restart" && isJoined(tables, ids, id)) joined.push(id);
     else plan.alone.push(id);
   }
-  // Handle the waiting invocations first. Otherwise each one would start as soon as its predecessor was stopped.
+  // Handle the newest invocations first. Otherwise each queued invocation would start as soon as its predecessor was
+  // stopped.
   if (action === "cancel" || action === "kill" || action === "pause") plan.alone.reverse();
   // Restart the newest workflow first, because the others may call it.
   return { ...plan, alone: [...joined.toReversed(), ...plan.alone] };
@@ -124,12 +125,12 @@ function callerOf(tables: Tables, row: Readonly<Invocation>): readonly string[] 
 
 // -- cancelling and killing ------------------------------------------------------------------------------------------
 
-/** Returns the callers whose cancellation or kill also reaches an invocation. */
+/** Returns the callers from which a cancellation or kill propagates to an invocation. */
 type Above = (row: Readonly<Invocation>) => readonly string[];
 
 /**
- * Finds the invocations that are reached through others in the set, each with its topmost caller. In a cycle of calls, one counts
- * as not reached.
+ * Finds the invocations to which the action propagates from others in the set, and maps each one to its topmost caller. In a
+ * cycle of calls, one invocation is treated as the topmost.
  */
 async function reachedThrough(
   ids: ReadonlySet<string>,

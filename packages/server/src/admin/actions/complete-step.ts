@@ -1,6 +1,6 @@
 /**
- * Finds the step for which an operator supplies a result, and validates that result, because it is permanent once it is in
- * the journal.
+ * Finds the step for which an operator supplies a result, and validates that result. The result cannot be changed once it is
+ * in the journal.
  */
 
 import {
@@ -48,7 +48,8 @@ export function prepareCompleteStep(
   if (request.unencrypted !== true && storesEncrypted(steps) && !isEncrypted(value))
     throw notEncrypted(row, step);
 
-  // Resuming would execute the other steps, which the operator may also have done by hand.
+  // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
+  // manually.
   const others = open.filter((each) => each !== step);
   const next =
     others.length === 0
@@ -119,8 +120,8 @@ function namesOf(steps: readonly Step[]): string {
 }
 
 /**
- * Infers this from the newest step result, or otherwise from the input, because the server does not know the handler's
- * codec.
+ * Returns true if the handler appears to encrypt its values. The server does not know the handler's codec, so this checks
+ * the newest step result, or the input if there is none.
  */
 function storesEncrypted(steps: readonly Step[]): boolean {
   const [{ command: input } = { command: undefined }] = steps;

@@ -85,7 +85,8 @@ export async function performAction(
   if (done !== undefined) return done;
   const { record, reason, callees = [] } = PREPARE[request.action](engine, row, request);
   if (callees.length > 0) preview(engine, row, request, { record, callees });
-  // Propose all records now, in this order, so that the kept calls find the restarts of their callees.
+  // Propose the callees' restarts first and in the same tick, so that the calls carried over into the caller's restart can
+  // attach to them.
   const before = callees.map((callee) => engine.propose(callee));
   const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
   const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);

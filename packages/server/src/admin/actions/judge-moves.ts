@@ -14,7 +14,7 @@ import { noteMoveVerdict } from "./rejected-moves.ts";
 /** The maximum number of ids in one check, because the filter scans the ids for each row. */
 const IDS_MAX = 1_000;
 
-/** Adds the verdicts that a move needs and does not have yet. */
+/** Computes the verdicts that a move still needs, and adds them to `verdicts`. */
 export async function judgeMoves(
   engine: EngineAccess,
   request: ActionRequest,

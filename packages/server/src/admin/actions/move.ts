@@ -10,7 +10,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { deploymentFor, requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
 
-/** Returns the target of a move if the invocation is already on it or would start there. */
+/** Returns the move's target deployment if the invocation is already pinned to it or would start on it. */
 export function alreadyOn(
   engine: EngineAccess,
   row: Readonly<Invocation>,

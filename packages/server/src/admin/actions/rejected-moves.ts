@@ -7,8 +7,8 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import type { Verdict } from "@holdfast/protocol";
 
 /**
- * The limit per service. Further rejections are not tracked, because both moves and incidents start with the oldest
- * invocations.
+ * The maximum number of tracked rejections per service. Tracking only the first ones is enough, because both moves and
+ * incidents process the oldest invocations first.
  */
 const REJECTED_MAX = 10_000;
 
@@ -25,8 +25,8 @@ function currentCodeOf(tables: Tables, service: string): string {
 }
 
 /**
- * Records a verdict, replacing any earlier one. An unknown verdict can become compatible, for example when the invocation's
- * own code responds again.
+ * Records a verdict, replacing any earlier one. An unknown verdict can later become compatible, for example when the
+ * invocation's current deployment is reachable again.
  */
 export function noteMoveVerdict(tables: Tables, id: string, deployment: string, verdict: Verdict): void {
   if (verdict.kind !== "goes-on" && verdict.cause === "unreachable") return;
@@ -43,7 +43,10 @@ export function noteMoveVerdict(tables: Tables, id: string, deployment: string, 
   if (isRejected && counts !== undefined && counts.size < REJECTED_MAX) counts.set(id, row.commandCount);
 }
 
-/** Returns false again once the invocation has recorded another command, or the current code has changed. */
+/**
+ * Returns true if moving the invocation to the current deployment was rejected. The rejection expires when the invocation
+ * records another command or the current code changes.
+ */
 export function wasMoveRejected(tables: Tables, { id, target, commandCount }: Readonly<Invocation>): boolean {
   const known = rejected.get(tables)?.get(target.service);
   return (

@@ -22,7 +22,10 @@ const ID_PREFIX = /^inv_1[0-9A-Za-z]+$/;
 /** The maximum number of links read for one invocation, and of callers followed from it. */
 const FOLLOWED_MAX = 1_000;
 const ROWS_PER_TURN = 200;
-/** A link outlives its invocation until this many milliseconds after the action. There may be a million links. */
+/**
+ * The minimum time for which a link is kept after its action, in milliseconds. Older links are removed once their invocation
+ * is deleted, because a bulk action can create a million of them.
+ */
 const KEPT_MS = 7 * 86_400_000;
 
 export function auditLink(entry: AuditEntry, invocationId: string): DocumentChange {

@@ -152,7 +152,7 @@ function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
   };
 }
 
-/** The record contains the whole state, including unchanged entries. */
+/** Describes a state edit. The record contains the whole state, so it is compared with the current state to find the changes. */
 function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
   const after = new Map(body.entries);

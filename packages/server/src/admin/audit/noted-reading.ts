@@ -3,8 +3,8 @@ import type { AdminExchange } from "../exchange.ts";
 import { changeAction } from "../operator-actions.ts";
 
 /**
- * Records in the audit log that an operator has exported payloads in bulk, although this changes nothing. A failure to
- * record is ignored, because a full disk must not prevent a backup.
+ * Writes an audit log entry for a bulk export of payloads, even though the export is read-only. A failed write is ignored,
+ * because a full disk must not prevent a backup.
  */
 export function noteReading(
   { engine, audit, operator, settings }: AdminExchange,

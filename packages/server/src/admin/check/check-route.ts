@@ -32,7 +32,7 @@ export async function checkCode(exchange: AdminExchange): Promise<AdminAnswer> {
     filter: withWholeIds(engine, given.filter ?? {}),
     isStopped: () => res.destroyed,
     withSchedules: true,
-    // An address is checked before it is registered again, at which point it already serves the new code.
+    // A check by URL typically precedes a re-registration, so the address may already serve the new code.
     mayBeReplaced: given.url !== undefined,
   };
   return { body: await checkInvocations(engine, code, options) };

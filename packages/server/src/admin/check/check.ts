@@ -54,8 +54,8 @@ export type CheckOptions = {
 };
 
 /**
- * Returns true if a replay-only check replayed the whole journal. The code may then throw an error that earlier code would
- * also have thrown.
+ * Returns true if a replay-only check replayed the whole journal. An error thrown after that point is ignored, because the
+ * earlier code might also have thrown it.
  */
 export function matchesJournal(verdict: Verdict): boolean {
   if (verdict.kind !== "cannot-tell") return verdict.kind === "goes-on";
@@ -63,12 +63,12 @@ export function matchesJournal(verdict: Verdict): boolean {
 }
 
 /**
- * Checks `code` against the in-flight invocations of its services, and against those that are bound to its id. The check
- * changes nothing, and runs when the engine is idle. The verdict is unknown if the code does not support replay checks or
- * does not respond.
+ * Checks `code` against the in-flight invocations of its services, and against any invocations pinned to its deployment id.
+ * The check changes nothing, and runs when the engine is idle. The verdict is unknown if the code does not support replay
+ * checks or does not respond.
  *
- * @param code A deployment, or an endpoint with the manifest that `engine.discover` found and any id from
- * `engine.deploymentId`.
+ * @param code A registered deployment, or an unregistered endpoint. For an endpoint, use the manifest from `engine.discover`
+ * and a new id from `engine.deploymentId`.
  */
 export async function checkInvocations(
   engine: EngineAccess,

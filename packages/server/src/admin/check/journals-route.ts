@@ -46,7 +46,7 @@ async function* piecesOf(
   options: JournalsOptions,
 ): AsyncGenerator<string, void, void> {
   const baselines = options.baselines === true ? new Baselines(engine) : undefined;
-  /** Lines whose baselines are in flight, oldest first. */
+  /** The lines that are still waiting for their baseline, oldest first. */
   const pending: Array<Promise<JournalLine>> = [];
   let piece = "";
   try {

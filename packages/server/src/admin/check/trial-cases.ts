@@ -132,7 +132,8 @@ export async function* scheduleCases(
     await engine.pause();
     const row = names?.has(name) === false ? undefined : schedules.get(name);
     if (row === undefined || row.ended !== undefined) continue;
-    // New code replaces the schedules that it declares. Only an input set by an operator survives that.
+    // Skip a schedule that is declared in code, because the new code replaces it. The exception is an input set by an
+    // operator, which is kept and must be checked.
     if (row.declared !== undefined && row.set.input === undefined) continue;
     const found = scheduleCase(engine, row);
     const { subject } = found;

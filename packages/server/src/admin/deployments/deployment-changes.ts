@@ -35,7 +35,7 @@ export class DeploymentChanges {
     throw new HoldfastError("deployment-contended", { url });
   }
 
-  /** Runs one change at a time, because a proposed record may be applied later. */
+  /** Runs one change at a time, because a proposed record may not be applied immediately. */
   #alone<T>(run: () => Promise<T>): Promise<T> {
     const done = this.#last.then(run);
     this.#last = done.catch(() => undefined);
@@ -43,7 +43,7 @@ export class DeploymentChanges {
   }
 }
 
-/** Compares the fields that a partial change may carry over. */
+/** Returns true if the rows agree on the fields that a partial change may copy from the old row. */
 function isSame(before: Row | undefined, now: Row | undefined): boolean {
   return before === now || textOf(before) === textOf(now);
 }

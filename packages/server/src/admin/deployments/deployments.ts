@@ -161,7 +161,7 @@ export async function removeDeployment(exchange: AdminExchange): Promise<AdminAn
   return { body: { id: row.id, removed: true, invocationsLeft: row.live } };
 }
 
-/** All services of a deployment get their releases together, with the same names. */
+/** Returns the deployment's release. All services of a deployment share the same release names, so the first service is used. */
 function releaseOf(tables: Tables, { id, manifest }: Readonly<DeploymentRow>): StoredRelease | undefined {
   return releaseOn(releaseHistory(tables, manifest.services[0]?.name ?? ""), id);
 }
@@ -222,7 +222,7 @@ function noChanges(
   });
 }
 
-/** An activation is not suggested for a release that is known to be broken. */
+/** Warns if new calls go to another deployment. The warning does not suggest activating a release that is known to be broken. */
 function standbyWarnings(engine: EngineAccess, service: string, id: string): string[] {
   const current = engine.tables.service(service)?.deployment ?? id;
   if (current === id) return [];
@@ -234,7 +234,10 @@ function standbyWarnings(engine: EngineAccess, service: string, id: string): str
   return [`new calls still go to deployment ${current}. ${advice}`];
 }
 
-/** Warnings about other services' schedules go to the first added service, which is the likely result of a rename. */
+/**
+ * Describes the change to each service. Warnings about schedules of other services are attached to the first added service,
+ * because it is probably a renamed service.
+ */
 function changesOf(
   engine: EngineAccess,
   manifest: EndpointManifest,

@@ -30,8 +30,8 @@ export function requireReleases(engine: ReleaseSource, name: string): ServiceRel
 }
 
 /**
- * Returns the error for a rejected rollback or activation. The usual hint suggests a forced registration, which would mark
- * the release as overwritten.
+ * Returns the error for a rejected rollback or activation. It replaces the usual hint, which suggests a forced registration,
+ * because that would mark the release as overwritten.
  */
 export function switchRefusal(
   outcome: Outcome & { readonly ok: false },

@@ -130,7 +130,10 @@ function sentenceOf({ chain, circleFrom }: Omit<BlockedBy, "text">): string {
   return links.join(", ") + end;
 }
 
-/** Names what the last invocation waits for: either the key that the first invocation of the cycle holds, or its result. */
+/**
+ * Returns the name of the resource that closes the cycle: the key that the cycle's first invocation holds, or that
+ * invocation's target if its result is awaited.
+ */
 function nameOfFirst(chain: readonly Blocker[], place: number): string | undefined {
   const first = chain[place]?.invocation;
   const isForKey = chain.at(-1)?.invocation.status === "queued";

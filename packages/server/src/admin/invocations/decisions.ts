@@ -36,7 +36,8 @@ export async function listDecisions(exchange: AdminExchange): Promise<AdminAnswe
   };
   const body: Page<OpenDecision> = await findPage(engine, request, (context, row) => {
     const decisions = decisionsOf(context, row);
-    // Limit the waits, because each decision includes the invocation, which would otherwise list all decisions again.
+    // Limit the number of waits in the summary. Every decision embeds the summary, so the response would otherwise grow
+    // quadratically.
     const invocation = summaryOf(context, row, { lengthMax: LISTED_LENGTH_MAX, waitsMax: WAITS_MAX });
     return decisions.map((decision) => ({ ...decision, invocation }));
   });

@@ -45,7 +45,8 @@ export async function getFailures(exchange: AdminExchange): Promise<AdminAnswer>
   const body: FailureReport = {
     after: iso(after),
     until: iso(until),
-    // Failures filtered by tag, such as one customer's, do not show which deployment introduced a failure.
+    // Do not attribute a failure to a release when filtering by tag. A subset, such as one customer's failures, does not
+    // show when the failure began.
     items: found.groups.map((group) =>
       groupInfo(group, query.tags === undefined ? beginning.of(group) : undefined),
     ),
@@ -92,7 +93,7 @@ class Beginning {
   /** For each handler, the deployments on which it has completed invocations that are still retained. */
   readonly #ran = new Map<string, Set<string>>();
   /**
-   * The groups with the same handler and message, regardless of command. A failure loses its command when its journal is
+   * Failure groups by handler and message. The command is ignored, because it is no longer known once the journal has been
    * removed.
    */
   readonly #alike: ReadonlyMap<string, readonly FailureGroup[]>;

@@ -133,12 +133,12 @@ function countReported(engine: EngineAccess, filter: Wanted, add: Add): void {
 }
 
 /**
- * Resolves with true once the store is up to date, so that its counts are exact. Resolves with false if the store cannot be
- * written. On a full disk that lasts until an operator frees space, and that operator needs to see the counts.
+ * Resolves with true once the store is up to date, so that its counts are exact. Resolves with false instead of waiting if
+ * the store cannot be written, because operators still need the counts while the disk is full.
  */
 export async function bringUpToDate(engine: EngineAccess): Promise<boolean> {
   const isDone = engine.checkpoint().then(() => true);
-  // The server may close after this function has stopped waiting.
+  // Ignore a late rejection, which occurs if the server closes after this function has returned.
   isDone.catch(() => {});
   while (engine.health().status === "ok")
     if (await Promise.race([isDone, wait(LOOK_MS, false, { ref: false })])) return true;

@@ -409,7 +409,7 @@ function storeQuery(
     ...query,
     ...(after === undefined ? {} : { after }),
     ...(texts.length === 0 ? {} : { containing: texts }),
-    // An invocation that succeeded retains no failure.
+    // Exclude successful invocations, because they retain no failure.
     ...(failureContains === undefined ? {} : { exceptResult: "success" }),
     order,
     limit,
@@ -423,8 +423,8 @@ type Condition<Name extends FilterName> = (
 ) => boolean;
 
 /**
- * Conditions that need the whole row. A matching row contains their strings, which lets the store prefilter. The store
- * evaluates all other conditions, except `ids`.
+ * Conditions that need the whole row. The store can prefilter for them, because a matching row must contain the filter's
+ * strings. The store fully evaluates all other conditions, except `ids`.
  */
 const ON_ROW: {
   readonly [Name in Exclude<FilterName, keyof InvocationConditions | "ids">]: Condition<Name>;

@@ -11,7 +11,7 @@ const CALLEES_MAX = 10_000;
 type Callee = InvocationDetail["callees"][number];
 
 export class JournalFacts {
-  /** Maps the index of each command that a failure refers to, to its position in the journal. */
+  /** Journal positions by command index, for the commands that a failure refers to. */
   readonly #related = new Map<number, number | undefined>();
   /** Calls, keyed by the id of the completion that carries the callee's id. */
   readonly #calls = new Map<number, Omit<Callee, "id">>();

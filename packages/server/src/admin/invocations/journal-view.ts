@@ -61,7 +61,7 @@ export class JournalView {
   readonly #orphans = new Map<number, Entry>();
   readonly #steps = new Map<Entry, Step>();
   readonly #keys: StepKeys | undefined;
-  /** The latest step result among these entries, and among the entries before them. */
+  /** `#lastResult` is the latest step result in this view. `#resultBefore` is the latest step result that precedes the view. */
   #lastResult: Placed | undefined;
   #resultBefore: Placed | undefined;
   #commandsBefore = 0;
@@ -109,7 +109,8 @@ export class JournalView {
     if (entry.type === MessageType.RunCompletion) this.#resultBefore ??= { entry, index };
     if (!isCommandType(entry.type)) return;
     this.#commandsBefore += 1;
-    // A key that a restart has kept belongs to the n-th step with a given name.
+    // Count earlier steps by name, because an idempotency key kept by a restart is assigned to the n-th step with a given
+    // name.
     const countsNames = entry.type === MessageType.Run && this.#row.inherited !== undefined;
     if (this.#orphans.size === 0 && !countsNames) return;
     const command = decodeEntry(entry) as Command | undefined;

@@ -1,6 +1,6 @@
 /**
- * The inputs to an invocation's reason other than its row: the reachable deployments, and the waits that running handlers
- * report.
+ * The data, besides the row, that is needed to compute why an invocation is waiting: the reachable deployments, and the
+ * waits that running handlers report.
  */
 
 import {

@@ -1,6 +1,6 @@
 /**
- * Finds the invocations that hold the slots of a limit. The tables only count them, so this searches the invocations that
- * are running or backing off.
+ * Finds the invocations that hold a limit's concurrency slots. The tables store only a count, so this searches the
+ * invocations that are running or backing off.
  */
 
 import { limitWaitOf, slotsOf, type Invocation } from "@holdfast/engine";

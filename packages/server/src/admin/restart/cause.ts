@@ -20,16 +20,16 @@ export type Cause = {
   /** The failures that ended the invocation, in command order. */
   readonly failed: readonly Step[];
   /**
-   * The journal position from which the handler knew that it would not succeed, or Infinity if the journal does not show
-   * this.
+   * The journal position at which the handler learned that it would not succeed, or Infinity if the journal does not show
+   * one.
    */
   readonly since: number;
   readonly reason: string;
 };
 
 /**
- * A step or handler whose name starts or ends with one of these words is assumed only to report what happened.
- * docs/concepts/idempotency.md lists them.
+ * A step or handler whose name starts or ends with one of these words is treated as a report, which neither compensates for
+ * a failure nor reverses a step. docs/concepts/idempotency.md lists the words.
  */
 export const REPORT_WORDS = [
   "alert",
@@ -48,8 +48,9 @@ export const REPORT_WORDS = [
 const CANCELLED = 409;
 
 /**
- * `work` is the commands without the trailing undo steps. `takesAll` means that an operator has confirmed that no later work
- * compensated for a failure or reversed a step. Throws UnsafeRestart.
+ * Returns the cause of the invocation's failure. `work` is the list of commands without the trailing undo steps. `takesAll`
+ * means that an operator has confirmed that no later work compensated for a failure or reversed a step. Throws
+ * UnsafeRestart.
  */
 export function causeOf(history: History, work: readonly Step[], takesAll: boolean): Cause {
   const { row, steps, isEndedByHandler, cancels, cancelled } = history;
@@ -77,7 +78,7 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
     failures.some(({ issuedAt, doneAt }) => issuedAt > cancelledAt && doneAt > lastDeedAt);
   if (cancels.length > 0 && !failedLater) {
     requireLast(cancelledAt, "the cancellation");
-    // The calls that were in flight were cancelled with it.
+    // Calls that were in flight were cancelled along with the invocation.
     const failed = failures.filter(({ issuedAt, doneAt }) => issuedAt < cancelledAt && doneAt > cancelledAt);
     return {
       kind: "cancelled",
@@ -106,7 +107,10 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
   return { kind: "failed", failed, since, reason: `${nameOf(first)}${others} failed` };
 }
 
-/** Returns the failures after which the handler did no more work. If consecutive alternatives failed, returns all of them. */
+/**
+ * Returns the failures after which the handler did no more work. If the handler tried several fallbacks in sequence and each
+ * one failed, returns all of them.
+ */
 function lastFailures(
   effects: readonly Step[],
   failures: readonly Step[],
@@ -123,7 +127,7 @@ function lastFailures(
   return failures.filter((step) => fatal.has(step));
 }
 
-/** Returns true for reports, and for the cancellations with which a handler stops work that it started. */
+/** Returns true if a command is only a report (see `REPORT_WORDS`), or cancels work that the handler started. */
 function onlyTells({ command }: Step): boolean {
   if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
   if (command.type !== MessageType.Run && !("handler" in command)) return false;

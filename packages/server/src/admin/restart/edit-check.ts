@@ -1,6 +1,6 @@
 /**
- * Rejects an edited input if the old idempotency keys would not prevent duplicate work. A step or callee whose name changes
- * does not get its old key, and the keys do not cover state, transactions, or undone work. All functions throw
+ * Rejects an edited input if the old idempotency keys would not prevent duplicate work. A step or callee loses its old key
+ * if the edit changes its name. Keys also do not protect state, transactions, or undone work. All functions throw
  * UnsafeRestart.
  */
 import type { Invocation, Tables } from "@holdfast/engine";
@@ -22,8 +22,8 @@ import { withoutUndo } from "./taken-back.ts";
 import { refuseSecondCommit } from "./transactions.ts";
 
 /**
- * `repeated` is the steps and calls that are reissued and keep their keys. `isMadeGood` returns true for a step that failed
- * and that the restart replaces.
+ * Rejects the edit if it would rename a step or callee that must keep its key. `repeated` lists the steps and calls that are
+ * reissued with their old keys. `isMadeGood` returns true for a failed step that the restart replaces.
  */
 export function refuseRenamed(
   tables: Tables,
@@ -56,9 +56,9 @@ function hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood
 }
 
 /**
- * Checks a callee whose work is still in effect, and which runs a second time if `call` now has a different input. Only the
- * handler knows whether the input differs. Cases that could duplicate effects are therefore always rejected. Cases that
- * might block a harmless restart are rejected only if the call contains an edited value.
+ * Checks a callee whose work is still in effect. The callee runs a second time if the edit changes the input of `call`,
+ * which only the handler can determine. Cases that could duplicate effects are therefore always rejected. Less certain cases
+ * are rejected only if the call contains an edited value, so that harmless restarts are not blocked.
  */
 export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, history: History): void {
   const { row, steps } = history;

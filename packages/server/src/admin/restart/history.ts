@@ -18,7 +18,7 @@ export type Step = {
   readonly command: Command;
   readonly body: Uint8Array;
   readonly at: number;
-  /** A point between two positions. The handler issued the command without having seen the entries after that point. */
+  /** The point, between two journal positions, at which the handler issued the command. It had not seen any later entry. */
   readonly issuedAt: number;
   /** The position of the result, or Infinity if there is none. */
   doneAt: number;
@@ -26,7 +26,7 @@ export type Step = {
   /** The value that a state read returned. */
   value: Uint8Array | undefined;
   callee: string | undefined;
-  /** The attempt that recorded the command, and whether the result arrived in a later attempt. */
+  /** The attempt that recorded the command. `isLate` is true if the result arrived in a later attempt. */
   readonly attempt: number;
   isLate: boolean;
   /** For `ctx.run`, its idempotency key, and the number of earlier steps with the same name. */
@@ -139,9 +139,9 @@ export function hasSucceeded({ doneAt, failure }: Step): boolean {
 }
 
 /**
- * Returns true if the step's only execution threw a TerminalError, by which the function declared that it had no effect.
- * After any other failure the work may have been done, possibly by an earlier execution. Restate's SDKs do not distinguish
- * these cases.
+ * Returns true if the step's only execution threw a TerminalError, which declares that the step had no effect. After any
+ * other failure the work may have been done, possibly by an earlier execution. Restate's SDKs do not distinguish these
+ * cases.
  */
 export function wasRefused({ command, failure, isLate }: Step): boolean {
   const metadata = new Map(failure?.metadata);

@@ -1,6 +1,6 @@
 /**
- * Determines which idempotency keys and callees a restart inherits. Kept commands are identified by position. Reissued
- * commands are matched: a step by its name, and a call by its handler and by its input or its order.
+ * Determines which idempotency keys and callees a restart inherits. Kept commands are identified by position. A reissued
+ * step is matched by its name. A reissued call is matched by its handler, and then by its input or its order.
  */
 import {
   fingerprintOf,
@@ -101,8 +101,9 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
 }
 
 /**
- * Computes the inheritance for a callee that repeats one whose work is still in effect. The same steps in the same order get
- * the same keys. With an edited input the callee may take a different path, so its steps are matched by name.
+ * Computes the inheritance for a new callee that repeats an earlier callee whose work is still in effect. The same steps in
+ * the same order get the same keys. With an edited input the callee may take a different path, so its steps are matched by
+ * name.
  */
 function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: Cut): Inheritance {
   const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
@@ -171,7 +172,7 @@ export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): I
   return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
 }
 
-/** `repeated` is the steps after the cut that keep their keys. */
+/** Returns the keys that the restart keeps. `repeated` lists the steps after the cut that run again with their old keys. */
 function keysOf(
   history: History,
   cut: Cut,
@@ -203,8 +204,8 @@ function basesUpTo(bases: KeptKeys["bases"], lastId: number): KeptKeys["bases"] 
 }
 
 /**
- * Workflows and calls with an idempotency key are omitted, because their keys already resolve to the same invocation. A
- * callee that has been deleted is repeated with its original keys.
+ * Returns the calls that the restart inherits. Workflows and calls with an idempotency key are omitted, because their keys
+ * already resolve to the same invocation. A callee that has been deleted is repeated with its original step keys.
  */
 function callsOf(
   tables: Tables,

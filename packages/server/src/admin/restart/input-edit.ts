@@ -1,4 +1,7 @@
-/** The edited input of a restart: its new value, how it differs from the old input, and which recorded commands that affects. */
+/**
+ * Represents the edited input of a restart: its new value, its differences from the old input, and the recorded commands
+ * that those differences affect.
+ */
 import { isDeepStrictEqual } from "node:util";
 
 import type { Invocation, Tables } from "@holdfast/engine";
@@ -24,7 +27,10 @@ const VALUE_LENGTH_MAX = 100;
 type Json = Readonly<Record<string, unknown>>;
 /** `field` is the value's property name in the object that contains it. */
 type Value = { readonly field: string | undefined; readonly value: unknown };
-/** The innermost list that contains a value. `moved` is the list's strings and numbers that may only have changed position. */
+/**
+ * The innermost list that contains a value. `moved` holds the list's strings and numbers that may have been reordered rather
+ * than changed.
+ */
 type List = { readonly path: readonly string[]; readonly moved: ReadonlySet<string> };
 
 export class InputEdit {
@@ -34,12 +40,12 @@ export class InputEdit {
   readonly changes: InputChange[] = [];
   /** The old values that have changed, and the objects and lists that contained them. */
   readonly #outdated: Value[] = [];
-  /** The old strings and numbers that have changed, keyed by their words. */
+  /** The old strings and numbers that have changed, keyed by their lowercase words joined with spaces. */
   readonly #gone = new Map<string, string>();
   #wordsMax = 0;
   /**
-   * The path of a list or object whose items have changed position, or of a list in which an item may be enabled or
-   * disabled.
+   * The path of a list or object whose items may now be processed in a different order, because they were reordered or
+   * because the edit may enable or disable an item.
    */
   #shifted: string | undefined;
 
@@ -143,7 +149,7 @@ export class InputEdit {
     const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
     const values =
       bytes instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(bytes) })] : [];
-    // A number or a boolean is too common to be matched under a different field name.
+    // Match a number or a boolean only under the same field name, because such values often coincide by chance.
     const isSame = (old: Value, { field, value }: Value): boolean =>
       isDeepStrictEqual(old.value, value) &&
       (field === undefined ||
@@ -155,8 +161,8 @@ export class InputEdit {
   }
 
   /**
-   * Returns the reason why steps could be confused, if any. Steps with the same name are distinguished by order, so if list
-   * items have changed position, one step would get another's result or key. `steps` is all steps of the invocation.
+   * Returns a reason if the restart could confuse two steps. Steps with the same name are distinguished by order, so if list
+   * items were reordered, one step would get another's result or key. `steps` lists all steps of the invocation.
    * `isTakenOver` returns true if the restart keeps a step's result or key.
    */
   whyMixedUp(steps: readonly Step[], isTakenOver: (step: Step) => boolean): string | undefined {
@@ -169,7 +175,10 @@ export class InputEdit {
   }
 }
 
-/** Numbers in the request were parsed as doubles, so a 64-bit id may have been rounded to the id of another account. */
+/**
+ * Rejects unsafe integers. Numbers in the request are parsed as doubles, so a 64-bit id may have been rounded to a different
+ * id.
+ */
 function refuseRounded(edit: unknown): void {
   for (const { field, value } of valuesIn({ field: undefined, value: edit })) {
     if (Number.isInteger(value) && !Number.isSafeInteger(value))

@@ -88,7 +88,8 @@ export class StepTally {
     for (const { type, name: own, detail, fate, sameKey } of all.toSorted(
       (a, b) => a.commandIndex - b.commandIndex,
     )) {
-      // Use the detail only for calls, because the detail of a wait contains its time.
+      // Use the detail as the name only for calls. The detail of a wait contains its time, which differs between
+      // invocations.
       const name = own ?? (type === "Call" || type === "OneWayCall" ? detail : undefined) ?? type;
       const counted = this.#steps.get(name) ?? { name, kept: 0, again: 0, sameKey: 0 };
       if (this.#steps.size < SHOWN_MAX) this.#steps.set(name, counted);

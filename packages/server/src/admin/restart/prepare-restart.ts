@@ -62,8 +62,8 @@ function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name:
 }
 
 /**
- * Returns the response if an earlier restart is doing the work or has done it. Throws if that restart lacks the requested
- * edit, which would otherwise be lost.
+ * Returns an "unchanged" response if an earlier restart is in flight or has succeeded. Throws if that restart lacks the
+ * requested edit, which would otherwise be lost.
  */
 export function restartedBefore(
   engine: EngineAccess,
@@ -89,8 +89,8 @@ export function restartedBefore(
 }
 
 /**
- * Returns the invocation that a restart from the failed step applies to. A repeated request must not run the remaining work
- * twice.
+ * Returns the invocation that a restart from the failed step applies to. This is normally the newest restart, so that a
+ * repeated request does not run the remaining work twice.
  */
 function toContinue(
   { tables }: EngineAccess,

@@ -1,7 +1,7 @@
 /**
- * Determines how much of a failed invocation's journal its restart can keep. It keeps every command that the handler issued
- * before it received a result that is no longer valid. Kept commands that failed or were undone lose their results, so they
- * run again while the commands that ran concurrently with them do not.
+ * Determines how much of a failed invocation's journal its restart can keep. The restart keeps every command that the
+ * handler issued before it received a result that is no longer valid. Kept commands that failed or were undone lose their
+ * results and run again. Commands that ran concurrently with them keep their results.
  */
 import { canWaitAgain, objectKeyOf, type Invocation, type Tables } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType } from "@holdfast/protocol";
@@ -56,7 +56,10 @@ export function diagnose(history: History, takesAll: boolean): Diagnosis {
   return { history, cause, work, takenBack, takesAll };
 }
 
-/** With an edited input, a failed call is reissued, so that its callee receives the input that the handler now passes. */
+/**
+ * Computes the restart point. With an edited input, a failed call is reissued, so that its callee receives the input that
+ * the handler now passes.
+ */
 export function restartPointOf(
   tables: Tables,
   diagnosis: Diagnosis,
@@ -97,7 +100,8 @@ export function restartPointOf(
     before = step.index;
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
-  // Commands that the handler issued after giving up are not repeated, unless it had continued with its work.
+  // Commands that the handler issued after the failure are error handling and are not repeated, unless the operator
+  // requested a restart from all failed steps.
   state.requireRepeatable(
     ({ index, issuedAt }) => index >= before && (diagnosis.takesAll || issuedAt < cause.since),
   );
@@ -112,9 +116,9 @@ export function restartPointOf(
 }
 
 /**
- * Returns the signals that the restart does not receive: those after its last kept command, and those that may be responses
- * to an undone step. Throws if one of them may have been requested by a step that does not run again with a new key, because
- * nothing would request it again.
+ * Returns the signals that the restart drops: signals after its last kept command, and signals that may be responses to an
+ * undone step. Throws if a dropped signal may have been requested by a step that keeps its result or its key. The signal
+ * would then never be requested again.
  */
 function staleSignals({ history, work, takenBack }: Diagnosis, before: number): readonly number[] {
   const from = [...takenBack].reduce(
@@ -132,8 +136,9 @@ function staleSignals({ history, work, takenBack }: Diagnosis, before: number): 
 }
 
 /**
- * Returns the step whose result probably made the handler throw, so that the restart runs it again. A handler that throws on
- * its own has usually acted on the last result that it received. This applies only if that result came from a single step.
+ * Returns the step whose result probably made the handler throw, so that the restart runs it again. An error thrown outside
+ * a step is usually caused by the last result that the handler received. This applies only if no other operation was in
+ * flight alongside that step.
  */
 function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | undefined {
   const last = work.findLast(hasEffect);
@@ -146,7 +151,7 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
   return isAlone && signals.every((at) => at < last.doneAt) ? last : undefined;
 }
 
-/** Returns true for a call that failed because its callee did, or that had no result yet when its callee failed. */
+/** Returns true for a call that failed because its callee failed, or that was still waiting when its callee failed. */
 function hasFailedCallee(tables: Tables, { cancelled }: History, step: Step, isAgain: boolean): boolean {
   const { command, callee = "", doneAt, failure } = step;
   const row = tables.invocations.get(callee);

@@ -153,12 +153,12 @@ function continuationOf(
 }
 
 /**
- * Returns true if everything that the invocation did, from its first command on, failed without effect or was undone. The
- * restart then starts from scratch with new random numbers, so a key that the handler derives from them is also new.
+ * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
+ * scratch with new random numbers, so any key that the handler derives from them is also new.
  */
 function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean {
   const [, first] = work;
-  // Its input was rejected, or it threw before doing anything.
+  // The input was rejected, or the handler threw before issuing any command.
   if (first === undefined && cause.kind === "threw") return history.row.inherited === undefined;
   if (first?.command.type !== MessageType.Run || !hasEffect(first)) return false;
   if (

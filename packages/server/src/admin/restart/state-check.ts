@@ -41,7 +41,7 @@ export class StateCheck {
     return found.filter((step) => step !== undefined).toSorted((a, b) => a.index - b.index)[0];
   }
 
-  /** Throws if the reissued commands would count something twice, or overwrite later writes by other invocations. */
+  /** Throws if the reissued commands would apply an update twice, or overwrite later writes by other invocations. */
   requireRepeatable(isRepeated: (step: Step) => boolean): void {
     for (const [name, uses] of this.#uses) {
       const repeated = uses.filter(isRepeated);

@@ -28,8 +28,8 @@ export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> 
 }
 
 /**
- * `repeated` is the steps that the restart runs again although they were not undone. `before` is the first command that it
- * does not keep.
+ * Throws if the restart could commit a transaction twice. `repeated` lists the steps that run again although they were not
+ * undone. `before` is the index of the first command that the restart does not keep.
  */
 export function refuseSecondCommit(work: readonly Step[], repeated: readonly Step[], before: number): void {
   const transactions = transactionsIn(work);

@@ -27,7 +27,7 @@ type Failed = {
 
 export async function removeDeployments(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine } = exchange;
-  // Unlike on other routes, an invalid body gives 400 here.
+  // This route returns 400 for an invalid body, whereas the other Restate routes return 422.
   const { deployment_ids: given, force = false } = readRemoval(jsonOf(exchange), "");
   const ids = required(given, "deployment_ids");
   if (ids.length > REMOVED_MAX)

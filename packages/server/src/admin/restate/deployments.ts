@@ -75,7 +75,7 @@ export async function registerDeployment(exchange: RestateExchange): Promise<Res
     ...protocolVersions(manifest),
     sdk_version: manifest.sdk,
   };
-  // This also applies to a dry run. Restate's CLI starts with one, and treats 200 as "nothing to register".
+  // A dry run uses the same status. Restate's CLI starts with a dry run, and treats 200 as "nothing to register".
   const status = outcome.detail?.existed === true ? 200 : 201;
   return { status, body, headers: ["location", `deployments/${id}`] };
 }

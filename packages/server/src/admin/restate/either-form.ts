@@ -1,4 +1,7 @@
-/** `POST /deployments` and `PATCH /deployments/{id}` without a version in the path. The body shows which API the client uses. */
+/**
+ * Handles `POST /deployments` and `PATCH /deployments/{id}` without a version in the path. The request body determines
+ * whether Holdfast's or Restate's API applies.
+ */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -21,7 +24,10 @@ export const registerInEitherForm: AdminRoute = (exchange) => {
   return isRestates ? registerAsRestates(exchange) : registerDeployment(exchange);
 };
 
-/** Holdfast requests have "url". They change the address, for invocations that cannot continue at the old one. */
+/**
+ * A Holdfast request has "url". It changes the deployment's address, so that invocations that cannot continue at the old
+ * address can resume.
+ */
 export const updateInEitherForm: AdminRoute = async (exchange) => {
   const body = jsonOf(exchange);
   if (typeof body !== "object" || body === null || !("url" in body)) return updateAsRestates(exchange);

@@ -39,7 +39,7 @@ function isFailed(result: Changed): result is Failed {
   return typeof result === "object" && "error" in result;
 }
 
-/** `DELETE /invocations/{id}?mode=`, the older form. */
+/** `DELETE /invocations/{id}?mode=`, the legacy way to cancel, kill or purge an invocation. */
 export async function deleteInvocation(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine } = exchange;
   const mode = (queryText(exchange, "mode") ?? "Cancel").toLowerCase();
@@ -85,7 +85,7 @@ export async function changeMany(exchange: RestateExchange): Promise<RestateAnsw
   if (ids.length > BATCH_MAX)
     throw invalid(`"invocation_ids" has ${ids.length} IDs; the maximum is ${BATCH_MAX}`);
   const results = await changeAll(engine, ids, change, options);
-  // Invocations without their own result were reached through their caller.
+  // An invocation has no result of its own if the change propagated to it from its caller.
   const told = ids.map((id) => results.get(id) ?? id);
   return { body: { succeeded: told.filter((each) => !isFailed(each)), failed: told.filter(isFailed) } };
 }
@@ -103,7 +103,7 @@ async function changeAll(
     tables: engine.tables,
     action: actionOf(change),
     repeat: false,
-    // The request names each invocation.
+    // Include cancelled invocations, because the request lists each id explicitly.
     includeCancelled: true,
     keepsSends: false,
     // Rejections are handled per invocation, when it is changed.
@@ -124,7 +124,7 @@ async function changeAll(
     }
   };
   await changeEach(plan.alone);
-  // Their caller completed on its own in the meantime, so change these invocations directly.
+  // These invocations were to be reached through callers that have since completed, so change them directly.
   await changeEach(plan.through.filter(({ top }) => isFailed(results.get(top) ?? top)).map(({ id }) => id));
   return results;
 }
@@ -144,7 +144,10 @@ async function changeOne(
   }
 }
 
-/** A server error fails the whole batch. Completed changes are kept, and can safely be requested again. */
+/**
+ * Returns the message for a rejected change. Rethrows a server error, which fails the whole batch. Completed changes are
+ * kept, and can safely be requested again.
+ */
 function reasonOf(error: unknown): string {
   if (error instanceof HoldfastError && error.status < 500 && error.code !== "overloaded")
     return messageOf(error);

@@ -1,4 +1,4 @@
-/** The `/limits/rules` routes of Restate's admin API. They change several rules atomically. */
+/** The `/limits/rules` routes of Restate's admin API. Each request can change several rules atomically. */
 
 import type { LimitRule, LimitRuleChange } from "@holdfast/engine";
 import { CONCURRENCY_MAX } from "@holdfast/protocol";

@@ -1,4 +1,4 @@
-/** Errors in the format that Restate's clients expect: a message, and a code for some kinds. */
+/** Formats errors as Restate's clients expect them: a message and, for some errors, a Restate error code. */
 
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
@@ -20,7 +20,7 @@ export class RestateRefusal extends Error {
 
 type Shown = { readonly status?: number; readonly restateCode?: string };
 
-/** Errors that have a different status, or a code, in Restate. Restate returns 500 for all discovery errors. */
+/** Errors for which Restate uses a different status or has its own error code. Restate returns 500 for all discovery errors. */
 const SHOWN: Readonly<Partial<Record<ErrorCode, Shown>>> = {
   "deployment-unreachable": { status: 500, restateCode: "META0003" },
   "deployment-incompatible": { status: 500, restateCode: "META0013" },

@@ -9,7 +9,10 @@ import { messageOf, RestateRefusal } from "./refusal.ts";
 
 const UNPROCESSABLE = 422;
 
-/** Reads the fields in `shape` from the body and calls `then`. A validation error in either results in 422. */
+/**
+ * Reads the fields in `shape` from the body, and passes them to `then`. A validation error in either step results in status
+ * 422.
+ */
 export function readRequest<Shape extends Readonly<Record<string, Field<unknown>>>, T>(
   exchange: RestateExchange,
   shape: Shape,

@@ -1,4 +1,7 @@
-/** The table of all routes of Restate's admin API, with parameters and responses. Restate's clients and tools work unchanged. */
+/**
+ * The route table of Restate's admin API, with parameters and responses. These routes let Restate's clients and tools work
+ * with Holdfast unchanged.
+ */
 
 import { Router } from "../../http/router.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";

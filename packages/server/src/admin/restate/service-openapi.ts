@@ -154,7 +154,10 @@ function outputOf({ usesRestateSdk }: ServiceRevision, { outputRule, outputSchem
   return { description, content };
 }
 
-/** Schemas keep their dialect inside the document. A value that is not a schema is omitted. */
+/**
+ * Returns the schema unchanged, without converting its JSON Schema dialect. A value that is not a schema becomes the empty
+ * schema.
+ */
 function schemaOf(schema: Schema): Schema {
   return typeof schema === "object" && schema !== null ? schema : {};
 }

@@ -10,7 +10,7 @@ import { param } from "../exchange.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";
 import { readRequest } from "./request.ts";
 
-/** The expected version with which a record applies to any version of the state. */
+/** The `expectedVersion` value that matches any version of the state. */
 const ANY_VERSION = -1;
 const BYTE_MAX = 255;
 
@@ -44,7 +44,10 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateAns
   return { status: 202 };
 }
 
-/** Restate's clients compute a version from the contents. Such a version must not match by accident. */
+/**
+ * Parses a Holdfast state version. Restate's clients compute their versions from the state's contents. Those are rejected,
+ * so that they cannot match by accident.
+ */
 function versionOf(given: string): number {
   const version = /^\d{1,15}$/.test(given) ? Number(given) : Number.NaN;
   if (Number.isNaN(version)) {

@@ -101,7 +101,10 @@ function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): n
   return next?.due ?? (earlier?.[0]?.after ?? since) + 1;
 }
 
-/** Throws if an occurrence falls in a period that had runs, and the history cannot show that the occurrence did not run. */
+/**
+ * Throws if an occurrence may already have run: it falls in a period in which the schedule had runs, and the history cannot
+ * rule that out.
+ */
 function requireKnown(
   row: Readonly<ScheduleRow>,
   history: ReadonlyArray<Readonly<ScheduleEntryRow>>,
@@ -110,11 +113,11 @@ function requireKnown(
   now: number,
 ): void {
   const isComplete = row.entries <= SCHEDULE_ENTRIES_MAX;
-  // Every dropped entry is for an earlier time than the oldest remaining regular entry.
+  // All entries that were trimmed from the history are older than the oldest remaining regular entry.
   const listedFrom = isComplete
     ? 0
     : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
-  // A complete history lists all runs under earlier settings, but not the timing of those settings.
+  // A complete history lists every run from earlier settings, although the timing in those settings is no longer known.
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
     ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),

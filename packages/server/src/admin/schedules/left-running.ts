@@ -6,10 +6,12 @@ import type { EndpointManifest } from "@holdfast/protocol";
 import { calendarId } from "../../schedules/schedule-plan.ts";
 
 /**
- * A service stays on its deployment when a release omits it, and so do its schedules. If the release renamed the service,
- * both the old and the new schedule fire. Returns a warning for each active schedule of an omitted service if that service
- * shares a deployment with a service in the release, or if the schedule resembles a new schedule in the release. `replaced`
- * is the deployment that the release overwrites.
+ * Warns about schedules that a release leaves running. A service that the release omits stays on its old deployment, along
+ * with its schedules. If the release renamed the service, both the old and the new schedule fire.
+ *
+ * Returns a warning for each active schedule of an omitted service, in two cases: the service shares a deployment with a
+ * service in the release, or the schedule resembles a new schedule in the release. `replaced` is the deployment that the
+ * release overwrites.
  */
 export function schedulesLeftRunning(
   tables: Tables,

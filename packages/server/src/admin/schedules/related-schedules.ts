@@ -1,7 +1,7 @@
 /**
- * Finds other schedules that may do the same work as a given schedule. The engine is not told when a schedule is renamed, so
- * it compares schedule profiles. Existing and deleted schedules are compared in the same way, and the order of two backfills
- * does not matter.
+ * Finds other schedules that may do the same work as a given schedule. The engine cannot observe a rename directly, so it
+ * compares schedule profiles. Existing and deleted schedules are compared in the same way. The result does not depend on
+ * which of two schedules is backfilled first.
  */
 
 import { profileOf, type CoveredPeriod, type ScheduleProfile, type ScheduleRow } from "@holdfast/engine";
@@ -42,7 +42,10 @@ export async function relatedPeriods(
   return periods;
 }
 
-/** Only a declared schedule is compared with the existing runtime schedules, which can be numerous. */
+/**
+ * Yields the schedules to compare with. Existing runtime schedules can be numerous, so they are included only if `own` is
+ * declared in code.
+ */
 function* othersOf(engine: EngineAccess, own: Candidate): Iterable<readonly [Candidate, string]> {
   const { schedules } = engine.tables;
   for (const row of own.isDeclared ? schedules.all() : schedules.declared())
@@ -55,7 +58,7 @@ function* othersOf(engine: EngineAccess, own: Candidate): Iterable<readonly [Can
 function sharedPeriods(own: Candidate, other: Candidate): readonly Period[] {
   if (areTwins(own, other)) return other.runs;
   if (!mayBeRenamed(own, other)) return [];
-  // While both were active, each was responsible for its own occurrences.
+  // Consider only periods in which one of the schedules was inactive. While both were active, each ran its own occurrences.
   const inactive = [own, other].flatMap(({ createdAt, absences, pause }) => [
     { from: Number.NEGATIVE_INFINITY, until: createdAt + 1 },
     ...absences,
@@ -71,7 +74,10 @@ function sharedPeriods(own: Candidate, other: Candidate): readonly Period[] {
     .filter(({ from, until }) => from < until);
 }
 
-/** Twins make the same calls at the same times. A workflow's key defaults to the schedule's name, so those calls differ. */
+/**
+ * Returns true if two schedules make the same calls at the same times. Workflow schedules without an explicit key never
+ * match, because the key defaults to the schedule's name.
+ */
 function areTwins(a: Candidate, b: Candidate): boolean {
   const hasOwnKey = a.isWorkflow && a.settings.key === undefined;
   return isSameCall(a, b) && a.calendar === b.calendar && !hasOwnKey;
@@ -112,7 +118,8 @@ function wasReplacedBy(old: Candidate, next: Candidate): boolean {
 function candidateOfRow(engine: EngineAccess, row: Readonly<ScheduleRow>): Candidate {
   const candidate = candidateOf(engine, profileOf(row, engine.now()));
   if (row.paused === undefined) return candidate;
-  // The start of a pause is not stored. It is no later than the last modification, and no regular occurrence has run since.
+  // The start of a pause is not stored, so estimate it. The pause began no later than the last modification, and no regular
+  // occurrence has run since it began.
   const from = Math.min(row.modifiedAt, Math.max(row.createdAt, row.covered?.at(-1)?.until ?? row.createdAt));
   return { ...candidate, pause: { from, until: Number.POSITIVE_INFINITY } };
 }

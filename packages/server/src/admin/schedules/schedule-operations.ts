@@ -79,7 +79,7 @@ export class ScheduleOperations {
       const last = items.at(-1);
       if (isWanted && last !== undefined && items.length >= limit)
         return this.#durable({ items, nextCursor: last.name });
-      // The row may have changed during a pause.
+      // Read the row again, because it may have changed while the scan yielded to other work.
       const present = isWanted ? schedules.get(row.name) : undefined;
       if (present !== undefined) items.push(scheduleInfo(present, schedules.history(present, 1), 1));
       const pause = this.#engine.pause();
@@ -200,7 +200,7 @@ export class ScheduleOperations {
     return this.#durable({ times: dues.map(iso), leftOut: total - dues.length });
   }
 
-  /** Rejects settings with which every run would be rejected. */
+  /** Rejects settings that would cause every run to be rejected. */
   #check(settings: ScheduleSettings): void {
     const { service, input } = settings;
     const handler = findHandler(findService(this.#engine.tables, service), settings.handler);
@@ -235,7 +235,10 @@ export class ScheduleOperations {
   }
 }
 
-/** Only the request shows that a bound was a date, because the schedule stores it as a time. */
+/**
+ * Adds warnings about date-only bounds. They are derived from the request, because the schedule stores its bounds as
+ * timestamps.
+ */
 function withDateWarnings(info: ScheduleInfo, request: unknown): ScheduleInfo {
   return withWarnings(info, dateWarnings(info, request ?? {}));
 }

@@ -77,7 +77,7 @@ function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
     for (let time = plan.first(); time !== undefined && times.length < count; time = plan.after(time.due))
       times.push(iso(time.due));
   } catch {
-    // This machine does not know the time zone. The schedule ends with that reason when its timer fires.
+    // The time zone is not supported on this machine. When its timer fires, the schedule ends and reports that reason.
   }
   return times;
 }

@@ -31,7 +31,10 @@ export type Moves = {
   /** The verdicts of the first pass. Incompatible invocations are left unchanged. */
   readonly report: CheckReport;
   readonly moved: number;
-  /** Compatible invocations that were executing a step at every opportunity to move. A later move may succeed. */
+  /**
+   * Compatible invocations that could not be moved, because they were executing a step each time a move was attempted. A
+   * later move may succeed.
+   */
   readonly busy: readonly string[];
 };
 

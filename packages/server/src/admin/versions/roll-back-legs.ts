@@ -19,8 +19,9 @@ export type Leg = {
 };
 
 /**
- * Returns the legs, starting with the named service. Another service of the target deployment is included if it is on a
- * deployment that the named service is leaving. A service that has moved to an unrelated deployment stays there.
+ * Returns one leg per affected service, starting with the named service. Another service of the target deployment is
+ * included if it is on a deployment that the named service is leaving. A service that has moved to an unrelated deployment
+ * stays there.
  */
 export function legsOf(
   engine: ReleaseSource,
@@ -45,7 +46,10 @@ export function legsOf(
   return [named, ...others];
 }
 
-/** Invocations are pinned to a deployment, not to a release, so the code that a deployment serves now decides whether they move. */
+/**
+ * Returns the leg for one service. Invocations are pinned to a deployment, not to a release, so each deployment's newest
+ * release determines whether its invocations move.
+ */
 export function legOf(history: ServiceReleases, target: JudgedRelease): Leg {
   const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
   newest.delete(target.info.deployment);

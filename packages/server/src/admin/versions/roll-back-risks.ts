@@ -83,7 +83,10 @@ function changedContracts(tables: Tables, leg: Leg): readonly string[] {
   });
 }
 
-/** Schedules that the target lacks are reported separately by the plan. */
+/**
+ * Reports schedules whose settings differ on the target. Schedules that the target lacks entirely are reported as warnings
+ * instead.
+ */
 function changedSchedules(tables: Tables, { history: { service, current }, target }: Leg): readonly string[] {
   return (serviceOn(tables, current, service)?.handlers ?? []).flatMap(({ name: handler, schedules = [] }) =>
     schedules.flatMap((now) => {
@@ -135,7 +138,10 @@ function changesSince(engine: ReleaseSource, service: string, since: number): re
   });
 }
 
-/** Later releases may have changed the shape of the state. State written by a failed or stalled call also persists. */
+/**
+ * Reports a risk if later releases may have written state, because they may have changed its format. Failed and stalled
+ * calls count too, because their writes persist.
+ */
 function writtenState(tables: Tables, { history: { service, releases }, target }: Leg): readonly string[] {
   const handlers = tables.service(service)?.handlers;
   // A workflow run's own state is covered by its replay check. Only a shared handler reads that state independently.

@@ -48,8 +48,9 @@ export function chooseTarget(tables: Tables, history: ServiceReleases, wanted: s
 }
 
 /**
- * Returns the last healthy release before `broken`. If there is none, or its deployment is gone, falls back to a later
- * unproven release. Never falls back to an older release, because only the operator may decide to go that far back.
+ * Returns the last healthy release before `broken`. If there is none, or its deployment is gone, falls back to a more recent
+ * unproven release. It never falls back to a release older than the last healthy one. The operator must request such a
+ * release explicitly.
  */
 export function lastHealthyBefore(history: ServiceReleases, broken: JudgedRelease): Choice {
   const { service, releases, current } = history;
@@ -139,7 +140,8 @@ export function findRelease(tables: Tables, history: ServiceReleases, wanted: st
   const release = found.findLast(({ info }) => info.status === "standby") ?? found.at(-1);
   if (release === undefined || isAmbiguous)
     throw new HoldfastError("release-not-found", { service, release: wanted.slice(0, 100) });
-  // A name such as "latest" must not select the broken release, and a repeated command must not select another one.
+  // After a rollback, prefer the current release. A reused name such as "latest" must not select the broken release, and
+  // repeating the command must select the same release.
   return history.isRolledBack && found.includes(history.current) ? history.current : release;
 }
 

@@ -89,7 +89,7 @@ function healthWarnings(
   if (info.health !== "healthy") return [`${subject} is ${info.health}: ${info.healthReason}.`];
   return handlers.flatMap(({ outcomes, verdict, failingStreak }) => {
     const calls = `of ${service}/${outcomes.handler}`;
-    // Unlike terminal errors, even one stall is abnormal.
+    // A single stall is enough for a warning. Terminal errors can be normal outcomes, but stalls are not.
     const streak = failingStreak || Math.min(outcomes.streak, outcomes.stalled);
     if (verdict === "healthy" && streak > 0)
       return [

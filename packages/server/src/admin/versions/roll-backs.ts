@@ -47,8 +47,8 @@ export type RollBackDeps = Pick<BulkDeps, "engine" | "audit" | "onDefect" | "onA
 const ORDERS = "roll-back/";
 const ORDERS_MAX = 1_000;
 /**
- * The delay before retrying invocations that were executing a step or whose check got no response, in ms. Doubles after each
- * round.
+ * The delay, in milliseconds, before retrying invocations that were executing a step or whose replay check got no response.
+ * It doubles after each round.
  */
 const AGAIN_MS_MIN = 500;
 const AGAIN_MS_MAX = 10_000;
@@ -59,7 +59,10 @@ export class Tally {
   readonly #to: string;
   readonly #isUnchecked: boolean;
   readonly #seen = new Set<string>();
-  /** Invocations that were not waiting when the rollback found them. The rollback itself suspends a running one to move it. */
+  /**
+   * Invocations that were active, rather than suspended, when the rollback first saw them. They are remembered because the
+   * rollback itself suspends a running invocation to move it.
+   */
   readonly #active: Set<string>;
   readonly #staying = new CheckTally();
   readonly #tags = new TagTally();
@@ -103,7 +106,8 @@ export class Tally {
     const refusal = refuseDeployment(this.#engine.tables, this.#to, row);
     if (refusal?.ok === false) return { kind: "stops", cause: "handler-gone", reason: refusal.message };
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
-    // With the SDK of version 0.1.0, a rollback would otherwise leave every failing invocation on the broken code.
+    // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
+    // invocation would stay on the broken code.
     const isActive = verdict.replays === true && this.#active.has(row.id);
     return this.#isUnchecked || isActive || verdict.valuesNotCompared === true ? undefined : objection;
   }
@@ -177,7 +181,7 @@ export class RollBacks implements RollBackRunner {
     const newestReleases = Object.fromEntries(
       services.map((service) => {
         const history = releaseHistory(tables, service);
-        // A target that is older than the history gets the next number.
+        // A target that is no longer in the history is added to it again, with the next release number.
         const added = releaseOn(history, to) === undefined ? 1 : 0;
         return [service, (history?.releases.at(-1)?.number ?? 0) + added];
       }),
@@ -226,7 +230,7 @@ export class RollBacks implements RollBackRunner {
       } catch (error) {
         if (this.#isClosing()) return;
         if (!(error instanceof HoldfastError)) return this.#deps.onDefect(error);
-        // The engine is not accepting records at the moment.
+        // The engine is temporarily not accepting records, so check all invocations again in the next round.
         left = undefined;
       }
     }

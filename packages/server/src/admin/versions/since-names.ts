@@ -15,8 +15,8 @@ const EXAMPLES_MAX = 10;
 type Use = { readonly handlers: Set<string>; neededBy: number; readonly examples: string[] };
 
 /**
- * An invocation whose replay was inconclusive or failed. It may need any of its handler's names that the replay did not
- * reach.
+ * An invocation whose replay was inconclusive or failed. It may still depend on any `ctx.since` name in its handler that the
+ * replay did not reach.
  */
 type Unsure = { readonly handler: string; readonly asked: readonly string[] };
 

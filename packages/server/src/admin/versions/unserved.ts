@@ -110,7 +110,10 @@ function unreachableEdit(tables: Tables, place: Place, away: ReadonlySet<string>
   return `Restart its handlers. If their address has changed, run: holdfast deployments move ${deployment} URL`;
 }
 
-/** Unlike `resume --on`, a move replays each journal first, and leaves incompatible invocations where they are. */
+/**
+ * Returns the command that moves the invocations to the latest deployment. Unlike `resume --on`, a move replays each journal
+ * first, and skips incompatible invocations.
+ */
 function toLatest(deployment: string): string {
   return `holdfast invocations move --deployment ${deployment}`;
 }

@@ -50,8 +50,8 @@ function askAgainMs(quietMs: number): number {
 }
 
 /**
- * The first command is the input. Waiting for a signal or an awakeable records no command, so a suspension also counts as
- * progress.
+ * Returns true if the invocation has recorded a command besides its input, or has suspended. A suspension counts because
+ * waiting for a signal or an awakeable records no command.
  */
 function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean {
   return commandCount > 1 || breaks.some(({ why }) => why === "suspended");
@@ -90,9 +90,15 @@ export class VersionWatch {
   readonly #unfit = new Map<string, Unfit>();
   /** Invocations that cannot move to the latest code. */
   #staying = new Map<string, Staying>();
-  /** Old deployments that have responded since the last moves. The provisional verdicts of their invocations are out of date. */
+  /**
+   * Old deployments that have responded to a probe since the last moves. Their invocations' provisional verdicts must be
+   * checked again.
+   */
   #responding: ReadonlySet<string> = new Set();
-  /** Deployments that did not respond to a probe. No attempt may have tried to reach them yet. */
+  /**
+   * Deployments that did not respond to a probe. The engine may not know yet that they are unreachable, because no attempt
+   * has tried them.
+   */
   #silent: ReadonlySet<string> = new Set();
   #found: CheckReport | undefined = undefined;
 
@@ -227,8 +233,8 @@ export class VersionWatch {
   async #askOldDeployments(): Promise<void> {
     const { tables } = this.#engine;
     const newest = new Set(Array.from(tables.services.values(), ({ deployment }) => deployment));
-    // Attempts already exercise the latest deployments. The exception is an in-process deployment, which this process may
-    // not be running.
+    // Skip the latest deployments, because real attempts already reveal whether they are reachable. In-process deployments
+    // are always probed, because this process may not be running their code.
     const needed = allDeployments(tables).filter(
       ({ id, url, live }) => live > 0 && (!newest.has(id) || url.startsWith(IN_PROCESS_SCHEME)),
     );
@@ -293,8 +299,9 @@ export class VersionWatch {
   }
 
   /**
-   * A call is pinned by its first attempt, even to a deployment that lacks its handler. If it has made no progress,
-   * it moves to a release that has the handler. As for a queued call, the verdict does not matter.
+   * Moves calls that have made no progress to a release that has their handler. This is needed because the first attempt
+   * pins a call even to a deployment that lacks the handler. The verdict is ignored, because such a call is equivalent to a
+   * queued one.
    */
   async #moveUnstarted(): Promise<void> {
     const { tables } = this.#engine;
@@ -304,7 +311,7 @@ export class VersionWatch {
       await moveInvocations(this.#engine, to, {
         filter: place,
         isReplayOnly: true,
-        // A rejected move would be proposed again in every round.
+        // Skip moves that the state machine would reject. They would otherwise be proposed again in every round.
         isLeftOut: (row) => hasProgressed(row) || refuseDeployment(tables, to, row) !== undefined,
         isStopped: () => this.#isClosed || moveTargetOf(tables, place) !== to,
         takes: () => true,
@@ -313,10 +320,7 @@ export class VersionWatch {
     }
   }
 
-  /**
-   * Moves invocations from older deployments to the latest one, for the handlers that it declares with `versioning:
-   * "newest"`.
-   */
+  /** Moves invocations from older deployments to the latest one, for handlers that set `versioning` to "newest". */
   async #takeOver(): Promise<void> {
     const { tables } = this.#engine;
     const [before, responding] = [this.#staying, this.#responding];

@@ -1,4 +1,4 @@
-/** A loopback receiver that enforces the documented rules of one product. */
+/** A mock alert receiver on a loopback address. It enforces the documented request rules of one product, such as Slack. */
 import assert from "node:assert/strict";
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import type { TestContext } from "node:test";

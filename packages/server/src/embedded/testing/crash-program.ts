@@ -47,7 +47,7 @@ const flow = workflow("flow", {}, async (ctx, key: string) => {
       await new Promise<void>((resolve) => void setImmediate(resolve));
       return step;
     });
-    // The await has returned, so this result must never be computed again.
+    // The await has returned, so the step's result is durable and the step must never run again.
     note("passed", name);
   }
   const due = await ctx.run("when", () => Date.now() + SLEEP_MS);
@@ -69,7 +69,8 @@ note("opening", process.pid);
 const engine = await Holdfast.open({
   dir,
   services: [counter, later, flow, napper],
-  // The test kills the process many times in a row. No invocation should be suspected of causing those crashes.
+  // Disable crash-loop detection. The test kills the process many times in a row, and no invocation should be blamed for
+  // that.
   limits: { crashesMax: 1_000_000 },
 });
 note("opened", process.pid);

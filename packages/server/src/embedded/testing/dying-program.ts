@@ -1,9 +1,9 @@
 /**
  * Runs an engine with a transaction, its undo and an outbox, and kills its own process at a given kill point. There is a
- * kill point before and after each statement that the driver sends. The program first finishes the work left by its
- * predecessor. If it gets past the last kill point, it prints the number of points.
+ * kill point before and after each statement that the driver sends. The program first finishes any work left by the previous
+ * run. If it gets past the last kill point, it prints the number of points.
  *
- * Arguments: database URL, data directory, "step" or "outbox", and the number of the kill point.
+ * Arguments: database URL, data directory, "step" or "outbox", and the kill point number.
  */
 import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";

@@ -11,14 +11,17 @@ export type Body =
   /** Faults that occur only in some executions. They change no data. */
   | { kind: "fail"; isIgnored: boolean }
   | { kind: "throw" | "wait" | "reject" }
-  /** Both kinds of unawaited chains continue in the background. "unawaited" ignores its failure, and "forgotten" does not handle it. */
+  /**
+   * Groups of statements. "unawaited" and "forgotten" groups both run in the background. An "unawaited" group catches and
+   * ignores its failure, whereas a "forgotten" group leaves it unhandled.
+   */
   | { kind: "sequence" | "parallel" | "unawaited" | "forgotten"; parts: Body[] };
 
 export function bodyOf(seed: number, order: number): Body {
   const random = seededRandom(seed * 100_003 + order);
   const below = (limit: number) => Math.floor(random() * limit);
   let items = 0;
-  // A background chain only waits for statements. A chain that ignores its failure gets no faults, because the program
+  // A background chain awaits nothing but statements. A chain that ignores its failure gets no faults, because the program
   // itself would then drop the rest of the chain.
   const draw = (depth: number, chain?: string): Body => {
     const groups = [

@@ -19,8 +19,8 @@ const ignore = () => {};
 
 let pointsLeft = isKilled ? 1 + Math.floor(random() * 300) : Infinity;
 /**
- * Passes a kill point. At the end of a body, a random delay lets the kill land in the SDK's statements, in the commit, or
- * between the commit and its record.
+ * Counts a kill point, and kills the process at the chosen one. At the end of a body, a random delay lets the kill land in
+ * the SDK's statements, in the commit, or between the commit and its journal record.
  */
 function pass(isAtEnd = false): void {
   pointsLeft -= 1;

@@ -15,7 +15,7 @@ export async function listen(server: Server): Promise<Listener> {
   const sockets = new Set<Socket>();
   server.prependListener("connection", (socket: Socket) => {
     sockets.add(socket);
-    socket.on("error", () => {}); // "close" follows.
+    socket.on("error", () => {}); // A "close" event always follows an error.
     socket.on("close", () => sockets.delete(socket));
   });
   await once(server.listen(0, "127.0.0.1"), "listening");

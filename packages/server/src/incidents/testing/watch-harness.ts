@@ -14,13 +14,14 @@ import { IncidentWatch } from "../incident-watch.ts";
 
 export const START = Date.parse("2030-01-07T09:00:00Z");
 /**
- * A simulated day has 5,760 periodic checks. `after` runs every check only during this period at its start and its end,
- * which is enough to announce or close an incident. In between, it runs one check per hour.
+ * `after` runs the periodic checks at full frequency only for this long at the start and end of a time jump, which is enough
+ * to announce or close an incident. In between, it runs one check per hour. Otherwise, a simulated day would need 5,760
+ * checks.
  */
 const DENSE_MS = 10 * MINUTE;
 
 export class WatchHarness {
-  /** The alerts that the receiver has accepted, and the status with which it responds. */
+  /** `taken` holds the alerts that the receiver has accepted. `status` is the HTTP status that the receiver returns. */
   readonly taken = [];
   status = 200;
   asked = 0;

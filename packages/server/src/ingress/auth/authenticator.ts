@@ -29,9 +29,9 @@ const BEARER = /^bearer +(\S+)$/i;
 export type Authenticate = (req: HttpRequest) => string | Promise<string>;
 
 /**
- * Creates the authentication function, which limits invalid tokens per address. Tokens cannot be guessed, but each one costs
- * a signature verification. Over the limit, previously valid tokens are still accepted until they expire, because the
- * address may be a proxy with many callers. A token that has never been seen must wait.
+ * Creates the authentication function. It rate-limits invalid tokens per address, because each one costs a signature
+ * verification. (Guessing a token is not feasible.) While an address is over the limit, new tokens from it are rejected.
+ * Previously valid tokens are still accepted until they expire, because the address may be a proxy with many callers.
  */
 export function authenticator(options: AuthenticatorOptions): Authenticate {
   const { verifier, now } = options;

@@ -73,7 +73,8 @@ export async function isValidWith(
       audience: [...rules.audiences],
       requiredClaims: ["sub", "exp"],
       currentDate: new Date(now),
-      // jose rounds the time down to seconds. The extra second leaves the exact limit to `screenJwt`.
+      // jose rounds the time down to whole seconds. Allow one extra second here, because `screenJwt` enforces the exact
+      // limit.
       clockTolerance: rules.clockSkewMs / 1_000 + 1,
     });
     return true;

@@ -33,7 +33,7 @@ type KeyCheck = (key: CryptoKey) => Promise<boolean>;
 
 /** The age at which keys are fetched again, in ms. Older keys are used only if that fails. */
 const FRESH_MS = 10 * 60_000;
-/** The age at which keys are no longer used, in ms, because the issuer may have withdrawn them. */
+/** The age at which keys are discarded because the issuer may have withdrawn them, in ms. */
 const USABLE_MS = 24 * 60 * 60_000;
 const REFRESH_INTERVAL_MS = 30_000;
 const KEYS_MAX = 100;
@@ -57,7 +57,7 @@ export class KeySet {
   async hasOne(jwt: UnverifiedJwt, accepts: KeyCheck): Promise<boolean> {
     const tried = this.#age() <= FRESH_MS ? this.#keys : undefined;
     if (tried !== undefined && (await this.#tryKeys(jwt, accepts))) return true;
-    // Wait for fresh keys even if there are old ones, which may have been withdrawn long ago.
+    // Wait for the refresh even if stale keys are cached, because they may have been withdrawn long ago.
     await this.#refresh();
     if (this.#age() > USABLE_MS) this.#keys = [];
     if (this.#keys.length === 0) throw new HoldfastError("authentication-unavailable");

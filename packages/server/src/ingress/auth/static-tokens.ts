@@ -9,7 +9,7 @@ import { isPrincipal, type TokenVerifier } from "./principal.ts";
 const DIGEST = /^[0-9a-f]{64}$/i;
 const KEY = "ingress.tokens";
 
-/** `name` is everything before the digest. */
+/** A parsed token line. `name` is the part of the line before the digest. */
 export type StaticToken = { readonly name: string; readonly digest: Uint8Array };
 
 export class StaticTokens implements TokenVerifier {
@@ -32,7 +32,7 @@ export class StaticTokens implements TokenVerifier {
     return tokenMatching(this.#tokens, token)?.name;
   }
 
-  /** Valid tokens are always `known`. */
+  /** Always returns false, because `known` already recognizes every valid static token. */
   wasValid(): boolean {
     return false;
   }
@@ -44,8 +44,8 @@ export class StaticTokens implements TokenVerifier {
 }
 
 /**
- * Finds the matching token. It compares against all digests, so that timing reveals neither which one matched nor how much
- * of it.
+ * Finds the matching token. It compares against every digest in constant time, so that timing reveals neither which digest
+ * matched nor how many bytes matched.
  */
 export function tokenMatching<Token extends StaticToken>(
   tokens: readonly Token[],

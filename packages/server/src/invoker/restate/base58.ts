@@ -4,7 +4,7 @@ const ALPHABET = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 
 /** Takes quadratic time, so use it only for short inputs such as keys. */
 export function encodeBase58(bytes: Uint8Array): string {
-  /** Little-endian. */
+  /** The base-58 digits, least significant first. */
   const digits: number[] = [];
   for (const byte of bytes) {
     let carry = byte;

@@ -25,7 +25,7 @@ const SESSION_MEMORY_MB = 256;
 /** The maximum number of concurrent streams per connection, even if the endpoint allows more or sets no limit. */
 const STREAMS_MAX = 500;
 /**
- * The number of streams that the engine may reset before a connection stops accepting new ones. Node servers close a
+ * The number of streams that the engine may reset before it stops opening new ones on a connection. Node servers close a
  * connection, including all of its streams, after 1,000 resets in a short time. Without this limit, killing some invocations
  * could break others. This limit and `STREAMS_MAX` add up to 1,000.
  */
@@ -150,7 +150,8 @@ export class Http2Connection {
       ended: (wasTooMuch) => {
         answered();
         this.#streams -= 1;
-        // The endpoint may hold that memory for the lifetime of the connection, so replace the connection.
+        // The endpoint rejected the stream because this connection uses too much of its memory. It may hold that memory
+        // until the connection closes, so replace the connection.
         if (wasTooMuch) this.#isRetired = true;
         if (this.#isRetired && this.#streams === 0) this.#hangUp();
         else this.#leave();
@@ -214,7 +215,7 @@ export class Http2Connection {
   close(reason: string): void {
     this.#reason = reason;
     this.#session.destroy(new Error(reason));
-    // This runs after GOAWAY has been sent. Closing the session alone would only half-close the connection.
+    // Destroy the socket after GOAWAY has been sent. Closing the session alone would only half-close the connection.
     this.#options.clock.soon(() => this.#socket.destroy());
   }
 

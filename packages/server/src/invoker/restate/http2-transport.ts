@@ -21,8 +21,8 @@ const CONNECTIONS_MAX = 256;
 /** The number of concurrent streams at which a second connection is opened. */
 const SPREAD_STREAMS_MIN = 4;
 /**
- * The number of streams per additional connection. Each connection needs its own writes, which for short streams cost more
- * than spreading them gains.
+ * The number of streams per additional connection. Each connection needs its own writes, and for short streams that cost
+ * outweighs the benefit of spreading the load.
  */
 const STREAMS_EACH = 32;
 /** The number of long-lived streams per additional connection. */
@@ -31,12 +31,15 @@ const LASTING_MS = 1_000;
 /** The weight of each stream in the moving average `#lastingPart`. */
 const STREAM_WEIGHT = 1 / 32;
 const SPREAD_MAX = 16;
-/** Old connections are not replaced once the pool reaches this size, counting those that await their last stream. */
+/**
+ * The pool size at which old connections are no longer replaced. The count includes connections that are waiting for their
+ * last stream to end.
+ */
 const RENEWED_MAX = 64;
 const DIALS_MAX = 4;
 /**
- * While more connections are being opened, each open connection gets at most `UNSPREAD_STREAMS_MAX` streams. This is the
- * maximum duration of that restriction.
+ * While more connections are being opened, each open connection gets at most `UNSPREAD_STREAMS_MAX` streams. `SPREAD_MS` is
+ * the maximum duration of that restriction.
  */
 const SPREAD_MS = 100;
 const UNSPREAD_STREAMS_MAX = 10;

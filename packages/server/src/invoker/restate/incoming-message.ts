@@ -45,7 +45,8 @@ export function readIncoming({ type, flags, body }: RestateFrame, version: numbe
     throw new ProtocolError("message-type-unknown", `An SDK is not allowed to send ${messageTypeName(type)}`);
   }
   if (flags !== 0 && !(flags === WANTS_ACK && mayWantAck(type, version))) {
-    // This version has no such acknowledgement, so the SDK would wait forever.
+    // Reject undefined flags. If the SDK requested an acknowledgement that this version does not support, it would wait
+    // forever.
     throw new ProtocolError(
       "value-invalid",
       `${messageTypeName(type)} has the flags 0x${flags.toString(16)}, which this protocol version does not define`,

@@ -78,7 +78,7 @@ function parsed(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   return value;
 }
 
-/** Drops headers whose values are not strings. None of those are needed. */
+/** Drops headers whose values are not strings. The engine does not need any of them. */
 function textsOf(headers: Readonly<Record<string, unknown>>): Array<[string, string]> {
   return Object.entries(headers).filter(
     (header): header is [string, string] => typeof header[1] === "string",

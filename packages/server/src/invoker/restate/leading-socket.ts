@@ -1,6 +1,7 @@
 /**
- * The last point at which a replaced leader can withhold a message from handlers, which cannot know who the leader is. A
- * late acknowledgement of a step would make a handler run the next step, which the new leader may have recorded long ago.
+ * A socket wrapper that stops a replaced leader from sending messages to handlers, which cannot know which server is the
+ * leader. A late acknowledgement of a step would make a handler run the next step, which the new leader may have recorded
+ * long ago.
  *
  * After the engine has sent a message, it can be delayed in two places:
  * - In Node, until the end of the tick. If the process freezes in the meantime, this socket holds the message until
@@ -16,7 +17,7 @@ import { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
 import type { WhenLeading } from "../wire.ts";
 
-/** The polling interval. Two checks fit between the moment leadership is in doubt and the earliest possible takeover. */
+/** The polling interval. It allows two checks between the moment leadership becomes uncertain and the earliest takeover. */
 const LOOK_MS = 100;
 /** The size of an HTTP/2 frame header. It starts with three length bytes, followed by the frame type. */
 const FRAME_HEAD_BYTES = 9;

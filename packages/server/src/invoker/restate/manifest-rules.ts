@@ -61,7 +61,7 @@ function isHeaderValue(value: unknown): boolean {
     validateHeaderValue("content-type", value);
     return true;
   } catch {
-    // The value is not valid.
+    // Node throws if the string is not a valid header value.
     return false;
   }
 }

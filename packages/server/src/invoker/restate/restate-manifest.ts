@@ -201,7 +201,7 @@ function documentationOf({ documentation }: Json): Json {
   return typeof documentation === "string" && documentation !== "" ? { documentation } : {};
 }
 
-/** Omits options that are not set, so that they are inherited from the next level. */
+/** Extracts the options of a service or handler. Unset options are omitted, so that they are inherited. */
 function optionsOf(owner: Json): Json {
   const retryPolicy = retryPolicyOf(owner);
   return {

@@ -124,7 +124,10 @@ export class RestateSession implements Session, ExchangeListener {
     this.#schedulePump();
   }
 
-  /** Passes the latest report to the listener. Since protocol version 7, SDKs automatically report every change. */
+  /**
+   * Passes the SDK's latest report of what the handler awaits to the listener. No request is needed, because SDKs report
+   * every change automatically since protocol version 7.
+   */
   askAwaited(): boolean {
     const body = this.#awaitingOn;
     const awaiting = body === undefined || this.#isOver ? undefined : readAwaitingOn(body);

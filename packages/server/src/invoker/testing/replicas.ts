@@ -114,7 +114,7 @@ export type Way = Replica | "refused" | "hangs";
 export class ReplicaWorld {
   readonly clock = new VirtualClock(0);
   readonly wire: NativeWire;
-  /** The load balancer's choice. `dial` is the number of earlier connection attempts. */
+  /** Picks the result of a connection attempt, as a load balancer would. `dial` is the number of earlier attempts. */
   choose: (dial: number) => Way;
   dials = 0;
   /** The number of connection attempts that have been neither answered nor cancelled. */

@@ -86,7 +86,7 @@ function bitmap(length: number, isSet: (index: number) => boolean): Uint8Array {
   return bits;
 }
 
-/** Uses the machine's byte order, which is little-endian on all Node platforms. */
+/** Returns the bytes of a typed array in native byte order, which is little-endian on all Node platforms. */
 function bytesOf(numbers: {
   readonly buffer: ArrayBuffer;
   readonly byteOffset: number;

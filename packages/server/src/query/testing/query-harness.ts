@@ -9,7 +9,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { loadConfig } from "../../server/config.ts";
 import { startServer, type RunningServer } from "../../server/server.ts";
 
-/** Untyped, because tests check the values. */
+/** A result row. It is untyped, because the tests assert on the values. */
 // oxlint-disable-next-line typescript/no-explicit-any
 export type Row = Readonly<Record<string, any>>;
 

@@ -65,7 +65,7 @@ export const partitionKey: Column = read(
 
 export const id: Column = sql("id", "text", "ID of the invocation", "i.id");
 
-/** Truncates the key. The ingress limits the length of keys, but a handler can call with a key of any length. */
+/** The key, truncated for display. The ingress limits the length of keys, but handlers can use keys of any length. */
 const KEY = detailedSql("i.key");
 
 const target: readonly Column[] = [
@@ -272,7 +272,10 @@ export const attemptColumns: readonly Column[] = [
 
 const NOTHING = { unreachable: new Set<string>(), awaited: new Map<string, never>() };
 
-/** This column lacks what only the engine's process knows: which deployments are reachable and what running handlers report. */
+/**
+ * The `waiting_for` column. It cannot reflect deployment reachability or the reports of running handlers, because only the
+ * engine's process has that information.
+ */
 export const waitingFor: Column = read(
   "waiting_for",
   "text",

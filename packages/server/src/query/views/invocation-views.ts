@@ -1,6 +1,6 @@
 /**
- * The invocation views: one complete view, and the two views that Restate builds it from. One of those has the stored
- * columns and the other has the attempt columns. Statuses use Restate's names.
+ * The invocation views. As in Restate, there is one complete view and two partial ones: one with the stored columns and one
+ * with the attempt columns. Statuses use Restate's names.
  */
 
 import { defineView, type Branches, type ColumnOf } from "../view.ts";
@@ -40,7 +40,7 @@ const rawStatus: ColumnOf<InvocationRow> = {
 /** Maps each Restate status name to the store statuses that it covers. */
 type Renamed = Readonly<Record<string, readonly string[]>>;
 
-/** The names that the status "ready" has before and after the first attempt. */
+/** The Restate names for the status "ready" before (`fresh`) and after (`begun`) the first attempt. */
 type Ready = { readonly fresh: string; readonly begun: string };
 
 function statusBranches(renamed: Renamed, { fresh, begun }: Ready): Branches {

@@ -15,8 +15,8 @@ import type { Effect, LoggedBatch, WorldEvent } from "../../invariants/world-eve
 import type { WorldMarker } from "../world-markers.ts";
 
 /**
- * How long a replaced leader may still act. An append counts as confirmed if the check for it takes less than this, and
- * another server may be leader by then.
+ * How long a replaced leader may still act. A leader trusts the verification of an append that took less than this, even
+ * though another server may have become leader in the meantime.
  */
 const REPLACED_MS_MAX = 3_000;
 /** The number of checkpoints that are kept. The log is trimmed only up to the oldest of them. */

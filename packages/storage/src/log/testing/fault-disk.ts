@@ -6,8 +6,8 @@ import type { Disk, DiskFile } from "../disk.ts";
 const SECTOR_BYTES = 512;
 
 /**
- * What reads return after a failed sync that stored nothing. ext4 and XFS return what was written, Btrfs returns the old
- * contents.
+ * The data that reads return after a failed sync that stored nothing. ext4 and XFS return the new contents, and Btrfs
+ * returns the old contents.
  */
 export type FailedSyncLeaves = "what was written" | "what was there";
 
@@ -22,7 +22,7 @@ export type FaultDiskOptions = {
   readonly random: () => number;
   /** The maximum total size of all files, in bytes. */
   readonly capacityBytes?: number;
-  /** 512 or 4096. */
+  /** The sector size: 512 or 4096. */
   readonly sectorBytes?: number;
 };
 
@@ -197,7 +197,7 @@ export class FaultDisk implements Disk {
     return used;
   }
 
-  /** Flips bits of a file at rest. */
+  /** Flips bits in a file's stored contents. */
   corrupt(path: string, offset: number, mask: number): void {
     const inode = this.#inode(path);
     for (const bytes of [inode.cache, inode.durable]) bytes[offset] = (bytes[offset] ?? 0) ^ mask;

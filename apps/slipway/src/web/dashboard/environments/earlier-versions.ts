@@ -1,4 +1,7 @@
-/** Returns the versions that an environment can be rolled back to: previously live ones first, then other older ones. */
+/**
+ * Returns the versions that an environment can be rolled back to. The targets of successive rollbacks come first, followed
+ * by other older versions.
+ */
 import { wayBack } from "../../../model/activation.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { useAnswer, useDeployments } from "../frame/session.ts";

@@ -9,7 +9,7 @@ export type Answer<Value> = {
   readonly error: unknown;
 };
 
-/** Describes a change, as far as it is known. */
+/** Describes a change on the server. Any field may be unknown. */
 export type Change = {
   readonly projectId?: string | undefined;
   readonly environmentId?: string | undefined;
@@ -32,10 +32,7 @@ type Entry = {
   isOld: boolean;
 };
 
-/**
- * The delay between two requests for the same query, in milliseconds. A hundred changes in a second cause only a few
- * requests.
- */
+/** The delay between two requests for the same query, in milliseconds. It coalesces a burst of changes into a few requests. */
 const REST_MS = 250;
 /** Unused entries are evicted once the cache reaches this size. */
 const KEPT = 60;

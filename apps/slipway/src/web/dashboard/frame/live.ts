@@ -7,7 +7,7 @@ const UNNOTICED_MS = 1_500;
 
 export class Live {
   readonly #api: SlipwayClient;
-  /** Called without an argument if anything may have changed. */
+  /** Called for each change. Called without an argument if any data may have changed. */
   readonly #onChange: (change?: Change) => void;
   readonly #listeners = new Set<() => void>();
   #lostAt: number | undefined;
@@ -52,7 +52,10 @@ export class Live {
     this.#follow();
   };
 
-  /** A hidden tab disconnects, because browsers allow only six connections per server across all tabs. */
+  /**
+   * Connects while the tab is visible, and disconnects while it is hidden. Browsers allow only six connections per server
+   * across all tabs.
+   */
   readonly #follow = (): void => {
     if (document.hidden) this.#close();
     else if (this.#stop === undefined) {

@@ -32,7 +32,8 @@ export function TokensPage(): JSX.Element {
     const name = fieldOf(event, "name");
     const role = ROLES.find((each) => each === fieldOf(event, "role")) ?? "deploy";
     const listed = fieldOf(event, "projects");
-    // Only an empty field means "all projects". The server rejects a list without names.
+    // Only an empty field means "all projects". A field with only separators produces an empty list, which the server
+    // rejects.
     const limit = listed === "" ? {} : { projects: listed.match(/[^\s,]+/g) ?? [] };
     perform(`Creating a token for ${name}`, async (api) =>
       setMade(await sendFrom(form, api.createToken({ name, role, ...limit }))),

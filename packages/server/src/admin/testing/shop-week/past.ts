@@ -1,4 +1,4 @@
-/** An engine on a simulated clock. With a data directory, a real server can continue from its state. */
+/** Runs an engine on a simulated clock. If it writes to a data directory, a real server can later start from that directory. */
 import { setImmediate as turn } from "node:timers/promises";
 
 import type { HandlerEndpoint, Servable } from "@holdfast/protocol";
@@ -33,8 +33,8 @@ export class Past {
   #opened = new AsyncDisposableStack();
 
   /**
-   * Without `dir`, the data stays in memory. That saves about a second per start, which a data directory needs to start its
-   * threads.
+   * Without `dir`, the data stays in memory. This saves about a second per engine start, because a data directory has to
+   * start worker threads.
    */
   constructor(start: number, disk: () => { freeBytes: number; usedBytes: number }, dir?: string) {
     this.clock = new VirtualClock(start);
@@ -93,7 +93,7 @@ export class Past {
     return id;
   }
 
-  /** Returns the engine as used by an operator with the admin role. */
+  /** Returns an audited engine that attributes its changes to an admin with this name. */
   as(name: string, reason: string) {
     const audit = new AuditLog(this.engine, { keptMs: Infinity, entriesMax: Infinity });
     return auditedEngine(this.engine, audit, { name, role: "admin", reason }, () => {});

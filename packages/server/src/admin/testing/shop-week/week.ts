@@ -1,4 +1,4 @@
-/** Simulates the shop's events in the seven days that lead up to the morning of the incidents. */
+/** Simulates seven days of shop activity, ending with several open incidents. */
 import assert from "node:assert/strict";
 
 import { Alerts } from "../../../alerts/alerts.ts";
@@ -31,7 +31,8 @@ export async function liveThroughWeek(past: Past, world: World): Promise<void> {
   const events: Event[] = [
     ...routine(past, world, shop),
     ...troubles(past, world, shop),
-    // Start watching after the last restart and before the import hangs. Checks see only the calls in a checkpoint.
+    // Start watching after the last restart and before the import hangs. Incident checks see only checkpointed calls, so a
+    // checkpoint follows.
     [BROKEN_FOR_MS + 1, async () => watching.adopt(watchIncidents(past), (watch) => watch.close())],
     [3 * CHECK_MS, () => past.engine.checkpoint()],
   ];

@@ -83,7 +83,7 @@ export const slept = (completionId: number): JournalEntry =>
 export class Heard implements SessionListener {
   readonly messages: SdkMessage[] = [];
   readonly bodies: Uint8Array[] = [];
-  /** The size that each message counts for until it is consumed. */
+  /** The flow-control size of each message. */
   readonly bytes: number[] = [];
   lost: string | undefined;
 
