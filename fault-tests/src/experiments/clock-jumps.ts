@@ -4,7 +4,6 @@
  * due.
  */
 import { renameSync, writeFileSync } from "node:fs";
-import { setTimeout as wait } from "node:timers/promises";
 
 import { EngineProcess } from "@holdfast/testkit";
 
@@ -32,6 +31,9 @@ const LOAD_MS = 500;
 const RUNNING_MS = 700;
 /** The backward jumps come last, because timers set under the later clock must still fire. */
 const RUNNING_JUMPS = [HOUR, -HOUR, DAY, 10 * YEAR, YEAR, -DAY] as const;
+
+/** About one request in seven starts a timer, and each trial needs several timers. */
+const REQUESTS_MIN = 120;
 
 export const clockJumps: Experiment = {
   name: "clock",
@@ -104,7 +106,7 @@ async function jump(scope: Scope, name: string, offsets: readonly number[]): Pro
       if (index === 0) await trial.register(engine);
       else await trial.verifier.look(engine.ingressUrl);
       const load = trial.load(engine);
-      await load.underWay(LOAD_MS);
+      await load.underWay(LOAD_MS, isLast ? REQUESTS_MIN : 1);
       if (!isLast) await engine.kill();
       await load.stop(isLast ? 5_000 : 0);
       if (!isLast) continue;
@@ -139,7 +141,7 @@ async function jumpWhileRunning(scope: Scope): Promise<Jumped> {
       await load.underWay(RUNNING_MS);
       setClock(offset);
     }
-    await wait(RUNNING_MS);
+    await load.underWay(RUNNING_MS, REQUESTS_MIN);
     await load.stop(5_000);
     await trial.verifier.settle(engine.ingressUrl);
     const naps = await checkNapsInJournal(engine.adminUrl, trial.acknowledgements, trial.verifier);

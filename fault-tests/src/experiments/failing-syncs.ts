@@ -92,16 +92,20 @@ async function failOne(
     const load = trial.load(engine);
     for (let lived = 0; lived < LIFE_MS_MAX && injectedIn(callsIn(trace)).length === 0; lived += LOOK_MS)
       await Promise.race([engine.exited, wait(LOOK_MS)]);
-    // If a log sync failed, the process must exit.
-    if (logs(injectedIn(callsIn(trace))) !== undefined)
-      await Promise.race([engine.exited, wait(END_MS_MAX, undefined, { ref: false })]);
-    else await Promise.race([engine.exited, wait(AFTERLIFE_MS)]);
+    const hasLogFailed = (): boolean => logs(injectedIn(callsIn(trace))) !== undefined;
+    if (!hasLogFailed()) await Promise.race([engine.exited, wait(AFTERLIFE_MS)]);
+    // If a log sync failed, the process must exit. The log's thread can reach its failure after another thread has.
+    const mustExit = hasLogFailed();
+    if (mustExit) await Promise.race([engine.exited, wait(END_MS_MAX, undefined, { ref: false })]);
     const endedAt = Date.now();
     const { exit } = engine;
     await engine.kill();
     await load.stop(0);
     const calls = callsIn(trace);
-    const failures = injectedIn(calls);
+    // A log sync that failed after the check above gave the process no time to exit before the kill.
+    const isJudged = (call: TracedCall): boolean =>
+      mustExit || exit !== undefined || logs([call]) === undefined;
+    const failures = injectedIn(calls).filter(isJudged);
     if (failures.length === 0) return false;
     judge(trial, { what, failures, exit: exit?.code, endedAt, calls }, tally);
   } catch (error) {

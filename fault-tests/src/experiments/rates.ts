@@ -23,6 +23,11 @@ const OF_TENANT = 2;
 const BURST = 20;
 /** The weight of every tenth tenant. */
 const WEIGHT = 3;
+/**
+ * The one weighted tenant whose concurrency limit is below its weight, so that the limit takes effect. Its share is not
+ * measured, because it loses part of a turn whenever a busy server starts the calls of that turn together.
+ */
+const CAPPED = "t0";
 const TOLERANCE = 0.02;
 const SIZES = {
   short: { tenants: 50, calls: 2_000, perSecond: 100, seconds: 6, kills: 2 },
@@ -43,6 +48,7 @@ export const rates: Experiment = {
 const tenantOf = (call: number, { tenants, calls }: Size): string =>
   `t${Math.floor((call * tenants) / calls)}`;
 const weightOf = (tenant: string): number => (tenant.endsWith("0") ? WEIGHT : 1);
+const concurrencyOf = (tenant: string): number => OF_TENANT * (tenant === CAPPED ? 1 : weightOf(tenant));
 
 async function run(scope: Scope): Promise<Finding> {
   const size = byLength(scope, SIZES);
@@ -107,8 +113,10 @@ async function fill({ limitRules }: AdminClient, ingressUrl: string, size: Size)
     concurrency: CONCURRENCY,
   });
   await limitRules.set({ pattern: "*", concurrency: OF_TENANT });
-  for (let tenant = 0; tenant < size.tenants; tenant += 10)
-    await limitRules.set({ pattern: `t${tenant}`, weight: WEIGHT });
+  for (let index = 0; index < size.tenants; index += 10) {
+    const tenant = `t${index}`;
+    await limitRules.set({ pattern: tenant, weight: WEIGHT, concurrency: concurrencyOf(tenant) });
+  }
   await limitRules.pause({ handler: HANDLER, because: "the queue is being filled" });
   await inParallel(Array.from({ length: size.calls }).keys(), 64, async (call) => {
     const { status, text } = await post(
@@ -135,10 +143,10 @@ async function startsOf({ invocations }: AdminClient): Promise<Start[]> {
 function beyondRules(
   requests: readonly Request[],
   starts: readonly Start[],
-  { perSecond }: Size,
+  size: Size,
   resumedAt: number,
 ): string[] {
-  const perMs = perSecond / 1_000;
+  const perMs = size.perSecond / 1_000;
   // The largest excess of starts over the rate, in any interval that ends at the current start. A late timer may add less
   // than one start.
   let ahead = 0;
@@ -149,7 +157,7 @@ function beyondRules(
   const findings = {
     "more requests at once than the handler's rule allows": requests.find(({ all }) => all > CONCURRENCY),
     "more requests at once than the tenant's rule allows": requests.find(
-      ({ ofTenant }) => ofTenant > OF_TENANT,
+      ({ call, ofTenant }) => ofTenant > concurrencyOf(tenantOf(call, size)),
     ),
     "more requests, with retries, than the rate allows since the pause": requests.find(
       ({ at }, index) => index + 1 > BURST + (at - resumedAt) * perMs,
@@ -165,8 +173,9 @@ function beyondRules(
 function measureShares(starts: readonly Start[], { tenants, perSecond, seconds }: Size) {
   const from = (starts[0]?.at ?? 0) + 500;
   const measured = starts.filter(({ at }) => at >= from && at < from + seconds * 1_000);
-  const names = Array.from({ length: tenants }, (_, index) => `t${index}`);
-  const perWeight = measured.length / names.reduce((sum, name) => sum + weightOf(name), 0);
+  const names = Array.from({ length: tenants }, (_, index) => `t${index}`).filter((name) => name !== CAPPED);
+  const shared = measured.filter(({ tenant }) => tenant !== CAPPED).length;
+  const perWeight = shared / names.reduce((sum, name) => sum + weightOf(name), 0);
   const counts = Map.groupBy(measured, ({ tenant }) => tenant);
   const turnsOf = (name: string): number => (counts.get(name)?.length ?? 0) / weightOf(name);
   const heavy = names.filter((name) => weightOf(name) > 1);

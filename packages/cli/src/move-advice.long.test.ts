@@ -207,5 +207,6 @@ test("the advice to restore replaced code warns of the invocations that started 
   await op.serve([survey("consent")], op.first.port);
   await op.text("invocations", "resume", id);
   const [{ edit, detail }] = await unservedBecause(op, "replaced");
-  for (const text of [edit, detail]) assert.match(text, /that started on the current code can also become incompatible/);
+  for (const text of [edit, detail])
+    assert.match(text, /that started on the current code can also become incompatible/);
 });

@@ -36,7 +36,7 @@ test("an address has servers, a login, a name and options", () => {
   for (const [address, message] of [
     ["http://me:secret@one", /must have the form nats:/],
     ["nats://me:secret@one/a.b", /use only letters/],
-    ["nats://me:secret@one/?replica=1", /no option "replica". There are replicas/],
+    ["nats://me:secret@one/?replica=1", /Unknown option "replica".* Valid options: replicas/],
     ["nats://me:secret@one/?replicas=none", /positive integer/],
     ["nats://me:secret%@one", /% is %25/],
     ...["@", "/", "/a?"].map((inside) => [`nats://me:1${inside}secret@one/mine`, /percent-encoded/] as const),

@@ -173,7 +173,7 @@ RUN --mount=type=secret,id=TOKEN t=$(cat /run/secrets/TOKEN); echo "\${#t} [$TOK
     const [hasty, own] = [await open({ registryMs: 0 }), await open()];
     await assert.rejects(hasty.builder.build(wanted(await hasty.put(files)), signal), {
       code: "registry_unavailable",
-      message: /base image .* 503/,
+      message: /base image: .* 503/,
     });
     const failed = assert.rejects(own.builder.build(wanted(await own.put(files)), signal), {
       code: "build_command_failed",
