@@ -101,7 +101,7 @@ test("an invalid receiver prevents startup, and the error contains no secret", (
     ["a=https://a.test/ severity=page severity=ticket", /twice/],
     ["a=https://a.test/ secret=whsec_hunter2=", /invalid signing secret/],
     [`a=https://a.test/ format=slack secret=whsec_${"hunter22".repeat(4)}`, /not signed/],
-    ["a=https://a.test/ key=hunter2", /its format is webhook/],
+    ["a=https://a.test/ key=hunter2", /does not apply to the format webhook/],
     ["a=https://events.pagerduty.com/v2/enqueue", /integration key/],
     ["a=https://events.pagerduty.com/v2/enqueue key=hunter2", /integration key/],
     ["a=https://a.test/hunter2, a=https://b.test/", /Entry 2 .* same name/],
