@@ -10,7 +10,8 @@ import { get } from "node:https";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 
-import { takeFreePort } from "../src/network/free-port.ts";
+import { freePort } from "@holdfast/testkit";
+
 import { ServerProcess } from "./server-process.ts";
 
 const FOLDER = ".cache/slipway/kubernetes";
@@ -94,8 +95,8 @@ export class KubernetesCluster implements AsyncDisposable {
   /** Creates the cluster's files in `folder` and starts the cluster. */
   static async start(folder: string, options: ClusterOptions = {}): Promise<KubernetesCluster> {
     // Use the host name that appears in the server's certificate.
-    const url = `https://${options.address === undefined ? "127.0.0.1" : "localhost"}:${await takeFreePort()}`;
-    const cluster = new KubernetesCluster(folder, options, url, `http://127.0.0.1:${await takeFreePort()}`);
+    const url = `https://${options.address === undefined ? "127.0.0.1" : "localhost"}:${await freePort()}`;
+    const cluster = new KubernetesCluster(folder, options, url, `http://127.0.0.1:${await freePort()}`);
     const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
     mkdirSync(folder, { recursive: true });
     writeFileSync(cluster.#keyFile, privateKey.export({ type: "pkcs1", format: "pem" }));
@@ -112,7 +113,7 @@ export class KubernetesCluster implements AsyncDisposable {
   }
 
   async #startEtcd(): Promise<void> {
-    const peer = `http://127.0.0.1:${await takeFreePort()}`;
+    const peer = `http://127.0.0.1:${await freePort()}`;
     const flags = {
       "data-dir": join(this.folder, "etcd"),
       "listen-client-urls": this.#etcdUrl,

@@ -19,7 +19,8 @@ import {
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { takeFreePort } from "../src/network/free-port.ts";
+import { freePort } from "@holdfast/testkit";
+
 import {
   isInstalled,
   KUBERNETES_PATH,
@@ -95,7 +96,7 @@ export class KubernetesNode implements AsyncDisposable {
     writeFileSync(join(folder, "containerd.toml"), containerdSettings(folder));
     writeFileSync(
       join(folder, "kubelet.json"),
-      JSON.stringify(kubeletSettings(this.#cgroup, await takeFreePort())),
+      JSON.stringify(kubeletSettings(this.#cgroup, await freePort())),
     );
     writePauseImage(folder);
     for (const hierarchy of hierarchies()) mkdirSync(join(hierarchy, this.#cgroup));

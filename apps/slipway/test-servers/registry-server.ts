@@ -4,7 +4,8 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { takeFreePort } from "../src/network/free-port.ts";
+import { freePort } from "@holdfast/testkit";
+
 import { ServerProcess } from "./server-process.ts";
 
 export const REGISTRY_LOGIN = { username: "ada", password: "hunter2" } as const;
@@ -36,7 +37,7 @@ export class RegistryServer implements AsyncDisposable {
    * requires `REGISTRY_LOGIN`.
    */
   static async start(folder: string, auth?: object): Promise<RegistryServer> {
-    const registry = new RegistryServer(folder, await takeFreePort());
+    const registry = new RegistryServer(folder, await freePort());
     const { username, password } = REGISTRY_LOGIN;
     const htpasswd = { realm: "test", path: join(folder, "htpasswd") };
     const settings = {

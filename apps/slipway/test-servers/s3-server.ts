@@ -5,7 +5,8 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
 
-import { takeFreePort } from "../src/network/free-port.ts";
+import { freePort } from "@holdfast/testkit";
+
 import { ServerProcess } from "./server-process.ts";
 
 export const S3_MISSING = "needs versitygw: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0";
@@ -34,7 +35,7 @@ export class S3Server implements AsyncDisposable {
   /** Allocates the server's address without starting it. Buckets are stored in `directory`. */
   static async prepare(directory: string): Promise<S3Server> {
     mkdirSync(directory, { recursive: true });
-    return new S3Server(directory, await takeFreePort());
+    return new S3Server(directory, await freePort());
   }
 
   async start(): Promise<void> {
