@@ -93,8 +93,9 @@ test("events are counted per handler, and invocation counts survive a restart", 
   };
   await holds(server, expected);
   await server.engine.checkpoint();
+  // A scrape omits the ages if the store's search thread is slow to start.
+  await until(async () => ((await scrape(server))('holdfast_oldest_waiting_seconds{reason="key"}') ?? 0) > 0);
   const value = await scrape(server);
-  assert.ok((value('holdfast_oldest_waiting_seconds{reason="key"}') ?? 0) > 0);
   assert.ok((value("holdfast_store_size_bytes") ?? 0) > 0);
   assert.ok((value("holdfast_disk_free_bytes") ?? 0) > 0);
   assert.ok((value("holdfast_log_append_seconds_count") ?? 0) > 0);
