@@ -36,7 +36,7 @@ test("a handler rule queues calls, and each call reports its queue position", as
     await text("rules list"),
     /\nhandler:mail\/\* +20 concurrent, 1\/1h, expires after 1d +1 +0 +2/,
   );
-  assert.match((await run("call mail/send --expire-after 0")).stderr, /could not begin at once/);
+  assert.match((await run("call mail/send --expire-after 0")).stderr, /could not start immediately/);
   for (const [line, complaint] of [
     ["rules set --handler mail/* --rate fast", /rate must have the form/],
     ["rules set a --handler mail/* --rate 1/s", /either a scope pattern or --handler/],

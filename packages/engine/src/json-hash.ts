@@ -39,7 +39,7 @@ export function isHashOf(hash: number, value: Uint8Array): boolean {
   return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(asFirstStored(value));
 }
 
-/** Hashes the input in a single pass. The method for each kind of value returns its hash, or `NOT_JSON`. */
+/** Hashes the input in a single pass. There is one method per JSON type. Each returns the hash of the value, or `NOT_JSON`. */
 class JsonHasher {
   readonly #bytes: Uint8Array;
   #at = 0;

@@ -89,7 +89,8 @@ const FIFTH_EDITION = 5;
  * - if an attempt fails before it has seen a cancellation, the next attempt starts immediately.
  *
  * Failures:
- * - an attempt that ends with `INCOMPATIBLE_CODE` is recorded as `incompatible-code` instead of `handler-error`.
+ * - an attempt that ends with `INCOMPATIBLE_CODE` is recorded as `incompatible-code` instead of `handler-error`;
+ * - the messages in `rules/stored-messages.ts` are reworded.
  *
  * Schedule occurrences:
  * - occurrences that are due when a schedule's timing changes, or when code stops declaring it, still get an outcome;

@@ -418,7 +418,7 @@ export const errorCatalogue = {
   "tag-not-found": {
     status: 404,
     source: "admin",
-    message: 'No operator has set a tag "{name}" for {target}',
+    message: 'No tag named "{name}" is defined on the server for {target}',
     hint: "To list all tags, run holdfast tags list. To remove a tag that a handler declares, change the handler's code.",
   },
   "state-version-conflict": {

@@ -99,7 +99,7 @@ export const executionErrors = {
   "queue-expired": {
     status: 429,
     source: "invocation",
-    message: "Expired: it could not begin {when}",
+    message: "Expired: the call could not start {when}",
     hint:
       "The handler did not run. The call waited longer than the expireAfter of the call or of its rule. To see which limits " +
       "are reached, run holdfast rules list.",
@@ -115,7 +115,7 @@ export const executionErrors = {
   dropped: {
     status: 409,
     source: "invocation",
-    message: "Dropped: {invocationId} of its group has not ended",
+    message: "Dropped: invocation {invocationId} in the same group is still in flight",
     hint:
       "The handler did not run, because the call is a singleton and its group already has an invocation in flight. Attach to " +
       "that invocation, or call again after it completes.",

@@ -14,7 +14,7 @@ const ANY_PART = "*";
 export const HANDLER_RULE = "handler:";
 const RULE_KEY_CHARACTERS_MAX = 1_024;
 
-const ALLOWED = `takes 1 to ${FLOW_PART_CHARACTERS_MAX} characters of a-z, A-Z, 0-9, "_", "." and "-"`;
+const ALLOWED = `must have 1 to ${FLOW_PART_CHARACTERS_MAX} characters from a-z, A-Z, 0-9, "_", "." and "-"`;
 
 type MaybeFlow = { readonly [Name in keyof FlowControl]: FlowControl[Name] | undefined };
 
@@ -28,17 +28,30 @@ export function isFlowPart(text: string): boolean {
   return PART.test(text);
 }
 
-/**
- * Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. The message does not include
- * the values.
- */
-export function flowProblem({ scope, limitKey }: FlowControl): string | undefined {
-  if (scope !== undefined && !isFlowPart(scope)) return `A scope ${ALLOWED}`;
+export type FlowFault = "scope" | "no-scope" | "too-many-parts" | "part";
+
+/** The message for each fault. The messages do not include the invalid values. */
+export const FLOW_PROBLEMS: Readonly<Record<FlowFault, string>> = {
+  scope: `A scope ${ALLOWED}`,
+  "no-scope": "A limit key requires a scope",
+  "too-many-parts": 'A limit key must have one or two parts, such as "a/b"',
+  part: `Each part of a limit key ${ALLOWED}`,
+};
+
+/** Returns the rule that a scope and limit key violate, or `undefined` if they are valid. */
+export function flowFault({ scope, limitKey }: FlowControl): FlowFault | undefined {
+  if (scope !== undefined && !isFlowPart(scope)) return "scope";
   if (limitKey === undefined) return undefined;
-  if (scope === undefined) return "A limit key divides a scope, and there is none";
+  if (scope === undefined) return "no-scope";
   const parts = limitKey.split("/");
-  if (parts.length > LIMIT_KEY_PARTS_MAX) return `A limit key has one part or two, as in "a/b"`;
-  return parts.every(isFlowPart) ? undefined : `Each part of a limit key ${ALLOWED}`;
+  if (parts.length > LIMIT_KEY_PARTS_MAX) return "too-many-parts";
+  return parts.every(isFlowPart) ? undefined : "part";
+}
+
+/** Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. */
+export function flowProblem(flow: FlowControl): string | undefined {
+  const fault = flowFault(flow);
+  return fault && FLOW_PROBLEMS[fault];
 }
 
 /**

@@ -27,7 +27,7 @@ export function previewReschedule(tables: Tables, id: string): Outcome {
     return {
       ok: false,
       code: known.status === "completed" ? "invocation-completed" : "invocation-not-scheduled",
-      message: `The invocation ${id} is ${known.status}: only one that is scheduled can be moved`,
+      message: `The invocation ${id} is ${known.status}. Only a scheduled invocation can be rescheduled`,
     };
   }
   return { ok: true };

@@ -190,6 +190,24 @@ test("a delayed call supersedes only until debounceMax, except in the fifth edit
   assert.deepEqual(outcomesIn(5), ["superseded", "superseded", "scheduled"]);
 });
 
+test("a fifth-edition log is replayed with the failure messages that its handlers saw", () => {
+  const messagesIn = (edition: number): string[] => {
+    const w = worldOf(edition);
+    setRule(w, "s", { concurrency: 0 });
+    for (const id of ["first", "second"]) send(w, id, { singleton: "drop", expireAfterMs: 1_000 });
+    w.advance(2_000);
+    return ["first", "second"].map((id) => rowOf(w, id).result.failure.message);
+  };
+  assert.deepEqual(messagesIn(5), [
+    "Expired: it could not begin within 1s",
+    "Dropped: first of its group has not ended",
+  ]);
+  assert.deepEqual(messagesIn(6), [
+    "Expired: the call could not start within 1s",
+    "Dropped: invocation first in the same group is still in flight",
+  ]);
+});
+
 test("a replacement can expire only if the call that it replaces could, except in the fifth edition", () => {
   const replacementIn = (edition: number, isPaused: boolean): string => {
     const w = worldOf(edition);

@@ -2,7 +2,7 @@
  * Admission control for new calls. The delay and the debounce apply first. When the call is due, its group's singleton
  * policy applies and its expiry timer starts.
  */
-import { formatDuration, type Failure, type Queueing } from "@holdfast/protocol";
+import type { Failure, Queueing } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { isSixthEdition } from "../limits.ts";
@@ -12,6 +12,7 @@ import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { startOrQueue } from "./locks.ts";
+import { droppedMessage, expiredMessage } from "./stored-messages.ts";
 import { setTimer, timeAfter } from "./timers.ts";
 
 /** Starts a new invocation now, or sets the timer for its start. */
@@ -89,8 +90,7 @@ function enterGroup(fold: Fold, row: Invocation, key: string, { singleton }: Que
   if (singleton !== undefined && active === "") group.active = row.id;
   dropEmptyGroup(fold.tables, key, group);
   if (singleton === undefined || active === "") startOrQueue(fold, row);
-  else if (singleton === "drop")
-    end(fold, row, 409, "dropped", `Dropped: ${active} of its group has not ended`);
+  else if (singleton === "drop") end(fold, row, 409, "dropped", droppedMessage(fold.tables.settings, active));
   else {
     group.next = row.id;
     // The invocation is not in any queue. It starts when the active call completes, which may happen immediately.
@@ -106,9 +106,8 @@ function supersede(fold: Fold, id: string, newer: Invocation): void {
 
 /** Fails an invocation that has not started in time. */
 export function expireWaiting(fold: Fold, row: Invocation): void {
-  const ms = row.extras?.queueing?.expireAfterMs ?? 0;
-  const when = ms === 0 ? "at once" : `within ${formatDuration(ms)}`;
-  end(fold, row, 429, "queue-expired", `Expired: it could not begin ${when}`);
+  const message = expiredMessage(fold.tables.settings, row.extras?.queueing?.expireAfterMs ?? 0);
+  end(fold, row, 429, "queue-expired", message);
 }
 
 function end(fold: Fold, row: Invocation, code: number, name: string, message: string): void {

@@ -9,10 +9,9 @@ import { addEvent, newEvent } from "./events.ts";
 import type { Fold } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
 import { cancelsCallees, usesRestateSdk } from "./restate.ts";
+import { cancelRepeatedMessage, cancelRequestedMessage } from "./stored-messages.ts";
 
 const CANCELLED: Failure = { code: 409, message: "cancelled" };
-const REQUESTED = "Cancel was requested";
-const REPEATED = "Cancel was requested again, which does not interrupt the clean-up. A kill does";
 
 /**
  * Cancels an invocation. If it has not started, it completes immediately. Otherwise its handler receives the cancel signal.
@@ -34,7 +33,9 @@ export function cancelCallTree(fold: Fold, id: string, by: string): void {
       row.cancelledInAttempt > 0 &&
       isFifthEdition(fold.tables.settings) &&
       (row.id === by || !hasGoneOn(fold, row));
-    addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", isRepeated ? REPEATED : REQUESTED));
+    const { settings } = fold.tables;
+    const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
+    addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", message));
     // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
     if (!isRepeated) deliverCancel(fold, row);
     else if (row.id === id && usesRestateSdk(row)) holdCancel(fold, row);

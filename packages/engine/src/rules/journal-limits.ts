@@ -16,7 +16,10 @@ export type JournalLimits = { readonly entries: number; readonly bytes: number }
 /** How much in-flight steps may add to a full journal. */
 const MARGIN: JournalLimits = { entries: 1_000, bytes: 64 * 1024 * 1024 };
 
-/** A fast check that returns false for most journals, whichever limits apply. `bytes` is the size of the entry to add. */
+/**
+ * A fast preliminary check against the base limits. If it returns false, the journal is not full under any limit. `bytes` is
+ * the size of the entry to add.
+ */
 export function mayBeFull(settings: FoldSettings, row: Readonly<Invocation>, bytes = 0): boolean {
   return (
     row.journalLength >= settings.journalEntriesMax || row.journalBytes + bytes >= settings.journalBytesMax

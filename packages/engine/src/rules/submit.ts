@@ -1,5 +1,5 @@
 /** Creates invocations for calls from clients and handlers. */
-import { flowOf, flowProblem, MessageType, type FlowControl } from "@holdfast/protocol";
+import { flowFault, flowOf, MessageType, type FlowControl } from "@holdfast/protocol";
 
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { CallExtras, Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
@@ -13,6 +13,7 @@ import { appendEntry } from "./journal.ts";
 import { queueingOf } from "./limit-rules.ts";
 import { editObject } from "./locks.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
+import { inboxFullMessage, invalidFlowMessage } from "./stored-messages.ts";
 import { pickTags } from "./tags.ts";
 import { hasBegun } from "./unclaimed-promises.ts";
 
@@ -67,8 +68,9 @@ export function resolveTarget(
           message: `"${service}" is keyed: call ${service}/{key}/${handler} with a key that is not empty`,
         };
   }
-  const problem = flowProblem(flow);
-  if (problem !== undefined) return { code: "scope-invalid", message: problem };
+  const fault = flowFault(flow);
+  if (fault !== undefined)
+    return { code: "scope-invalid", message: invalidFlowMessage(fold.tables.settings, fault) };
   return { service, handler, key, kind: manifest.kind, ...flowOf(flow) };
 }
 
@@ -151,7 +153,7 @@ function refuseFullInbox({ tables }: Fold, { target, source }: Submission): Refu
     return undefined;
   return {
     code: "overloaded",
-    message: `${waiting} invocations already wait for ${target.service}/${target.key}; the limit inboxMax is ${inboxMax}`,
+    message: inboxFullMessage(tables.settings, `${target.service}/${target.key}`, waiting),
   };
 }
 

@@ -55,10 +55,7 @@ describe("a call from a handler with a multi-megabyte key", () => {
     const shelf = object("shelf", { look: async () => 1 });
     const reader = service("reader", { read: (ctx) => ctx.call(shelf.look, "x".repeat(2_000_000)) });
     await using engine = await createTestEngine({ services: [shelf, reader] });
-    await assert.rejects(
-      engine.call(reader.read),
-      /A key has 2000000 characters, and at most 65536 are taken/,
-    );
+    await assert.rejects(engine.call(reader.read), /A key has 2000000 characters, but the limit is 65536/);
   });
 });
 

@@ -193,7 +193,7 @@ describe("call options", () => {
       status: 429,
     });
     await r.engine.advance("5m");
-    await assert.rejects(sent[2].attach(), /could not begin within 1m 30s/);
+    await assert.rejects(sent[2].attach(), /could not start within 1m 30s/);
     assert.deepEqual(r.begun, ["a", "b"]);
   });
 

@@ -113,9 +113,12 @@ describe("a scope", () => {
 
   it("that is invalid pauses the handler that uses it, before anything is recorded", async () => {
     for (const [options, message] of [
-      [{ scope: "" }, /^UsageError: scope, limitKey: A scope takes 1 to 36 characters/],
-      [{ limitKey: "a" }, /^UsageError: limitKey: A limit key divides a scope, and there is none/],
-      [{ scope: "s", limitKey: "a/b/c" }, /^UsageError: scope, limitKey: A limit key has one part or two/],
+      [{ scope: "" }, /^UsageError: scope, limitKey: A scope must have 1 to 36 characters/],
+      [{ limitKey: "a" }, /^UsageError: limitKey: A limit key requires a scope/],
+      [
+        { scope: "s", limitKey: "a/b/c" },
+        /^UsageError: scope, limitKey: A limit key must have one or two parts/,
+      ],
     ] as const) {
       const { engine, id } = await start((ctx) => ctx.call(who.asks, undefined, options));
       const { status, journalLength, events } = rowOf(engine, id);

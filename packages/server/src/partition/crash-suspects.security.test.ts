@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { planRestarts, type CrashRules, type Running } from "./crash-suspects.ts";
+import { planRestarts, runningOf, type CrashRules, type Running } from "./crash-suspects.ts";
 import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 
 const RULES: CrashRules = { crashesMax: 5, holdMs: 30_000 };
@@ -126,4 +126,15 @@ describe("an invocation that was running when the engine crashed", () => {
     assert.equal(harness.status(body.id), "running");
     await harness.processor.close();
   });
+});
+
+it("recognizes a suspect whose retry was delayed by an earlier release", () => {
+  const wasDelayed = (message: string): boolean =>
+    runningOf({ id: "a", lastFailure: { code: "engine-crashed", count: 1, message } }).resumedLater;
+  const crashed = "The engine crashed while this attempt ran";
+  assert.equal(wasDelayed(crashed), false);
+  assert.equal(
+    wasDelayed(`${crashed}. It follows later, in case one of those that go on crashes it again`),
+    true,
+  );
 });

@@ -23,8 +23,10 @@ import { HoldfastError } from "@holdfast/protocol";
  * state machine counts the crashes as consecutive. After the next restart, the message shows which group an invocation was
  * in.
  */
-const WENT_ON = "The engine crashed while this attempt ran";
-const FOLLOWS =
+const RESUMED = "The engine crashed while this attempt ran";
+const DELAYED = `${RESUMED}. The retry is delayed while the engine determines which invocation causes the crash`;
+/** The wording of `DELAYED` that earlier releases stored. */
+const LEGACY_DELAYED =
   "The engine crashed while this attempt ran. It follows later, in case one of those that go on crashes it again";
 /** The maximum delay for the suspects that resume later. */
 const HOLD_MS_MAX = 60 * 60_000;
@@ -54,7 +56,8 @@ const GO_ON: Restart = { kind: "go on" };
 
 export function runningOf({ id, lastFailure }: Pick<Invocation, "id" | "lastFailure">): Running {
   if (lastFailure?.code !== ENGINE_CRASHED) return { id, crashes: 1, resumedLater: false };
-  return { id, crashes: lastFailure.count + 1, resumedLater: lastFailure.message === FOLLOWS };
+  const resumedLater = lastFailure.message === DELAYED || lastFailure.message === LEGACY_DELAYED;
+  return { id, crashes: lastFailure.count + 1, resumedLater };
 }
 
 /** Decides whether each invocation that was running during the crash resumes now, resumes later or is paused. */
@@ -106,7 +109,7 @@ export function lossOf(
   }
   return {
     code: ENGINE_CRASHED,
-    message: restart.kind === "wait" ? FOLLOWS : WENT_ON,
+    message: restart.kind === "wait" ? DELAYED : RESUMED,
     pause: false,
     retryDelayMs: restart.kind === "wait" ? restart.delayMs : 0,
   };

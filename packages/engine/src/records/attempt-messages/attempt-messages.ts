@@ -40,6 +40,7 @@ import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../r
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
+import { needlessSuspensionMessage } from "../../rules/stored-messages.ts";
 import { isBadKey } from "../../rules/submit.ts";
 import { takeTags } from "../../rules/tags.ts";
 import { timeAfter } from "../../rules/timers.ts";
@@ -161,11 +162,7 @@ function suspendOn(fold: Fold, row: Invocation, awaiting: AwaitingSet): Refusal 
   }
   if (hasArrived(row, awaiting) && !hasNewEntries(fold.tables, row)) {
     // The next attempt would start with the same journal and suspend in the same way, in an endless busy loop.
-    return {
-      code: "protocol-violation",
-      message:
-        "The handler suspended for what its journal held from the beginning, or for what it never asked for",
-    };
+    return { code: "protocol-violation", message: needlessSuspensionMessage(fold.tables.settings) };
   }
   suspend(fold, row, awaiting);
   return undefined;

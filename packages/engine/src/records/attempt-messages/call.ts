@@ -18,6 +18,7 @@ import type { Refusal } from "../../rules/fold.ts";
 import { inheritedCallOf } from "../../rules/identity.ts";
 import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
+import { keyTooLongMessage } from "../../rules/stored-messages.ts";
 import { isBadKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
@@ -52,10 +53,7 @@ function submitCallee(
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
   const length = Math.max(callee.key.length, callee.idempotencyKey?.length ?? 0);
   if (length > KEY_LENGTH_MAX && isFifthEdition(fold.tables.settings))
-    return {
-      code: "limit-exceeded",
-      message: `A key has ${length} characters, and at most ${KEY_LENGTH_MAX} are taken. Use its hash`,
-    };
+    return { code: "limit-exceeded", message: keyTooLongMessage(fold.tables.settings, length) };
   const earlier = inheritedCallOf(row, callee);
   const joined = earlier?.callee === undefined ? undefined : fold.tables.invocations.get(earlier.callee);
   if (joined !== undefined) {

@@ -17,6 +17,7 @@ import {
   type Settled,
 } from "../../rules/promises.ts";
 import { maySettleLate } from "../../rules/restate.ts";
+import { notWorkflowMessage } from "../../rules/stored-messages.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId } from "./steps.ts";
 
@@ -28,7 +29,7 @@ function refuseOutsideWorkflow(context: CommandContext): Refusal | undefined {
   if (isWorkflow) return undefined;
   return {
     code: "protocol-violation",
-    message: `Durable promises belong to workflows; ${service}/${key} is none`,
+    message: notWorkflowMessage(fold.tables.settings, `${service}/${key}`),
   };
 }
 
