@@ -19,7 +19,8 @@ const server = createServer((request, response) => {
   }
   const name = pathname === "/" ? "index" : pathname.slice(1);
   const file = join(import.meta.dirname, "dist", `${name}.html`);
-  if (!/^[\w-]+$/.test(name) || !existsSync(file)) return send(response, 404, "text/plain", "no such page\n");
+  if (!/^[\w-]+$/.test(name) || !existsSync(file))
+    return send(response, 404, "text/plain", "Page not found.\n");
   const facts = {
     region: REGION,
     deployment: DEPLOYMENT,

@@ -192,7 +192,7 @@ export type StartMessage = FlowControl & {
   isCodeReplaced?: true;
   /** The number of entries that the handler had received when it last suspended. Requires `takesPassed` in the manifest. */
   passedEntries?: number;
-  /** The number of entries sent to the attempt that recorded the last command. It may not have received all of them. */
+  /** The number of entries sent to the attempt that recorded the last command. That attempt may not have received all of them. */
   givenEntries?: number;
   /** Set if a rate limit applies. The SDK then ends the attempt when a step retry is due, instead of retrying. */
   isMetered?: true;

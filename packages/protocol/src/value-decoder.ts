@@ -164,7 +164,7 @@ function reviveRegExp(content: unknown): RegExp {
 function reviveUrl(content: unknown): unknown {
   const constructor: unknown = Reflect.get(globalThis, "URL");
   if (typeof constructor !== "function")
-    throw new ValueDecodeError("This runtime has no URL class to revive a stored URL with");
+    throw new ValueDecodeError("A stored URL cannot be decoded, because this runtime has no URL class");
   try {
     return Reflect.construct(constructor, [textOf(content, "$url")]);
   } catch {

@@ -97,7 +97,7 @@ process.on("SIGTERM", () => server.close(() => process.exit(0)));
 async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
   if (request.method !== "GET" && request.method !== "HEAD") {
     response.setHeader("allow", "GET, HEAD");
-    sendText(response, 405, "There are only pages here.\n");
+    sendText(response, 405, "Method not allowed.\n");
     return;
   }
   const [path = "/", query] = (request.url ?? "/").split("?", 2);
@@ -115,7 +115,7 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   const file = found ?? (isPage ? fallback : undefined);
   if (file !== undefined) await send(request, response, { path: file, status: 200 });
   else if (errorPage !== undefined) await send(request, response, { path: errorPage, status: 404 });
-  else sendText(response, 404, "There is no such page.\n");
+  else sendText(response, 404, "Page not found.\n");
 }
 
 /**

@@ -99,7 +99,7 @@ function manifestProblem(value: unknown): string | undefined {
 }
 
 function serviceProblem(service: unknown): string | undefined {
-  if (!isObject(service)) return "a service is not an object";
+  if (!isObject(service)) return "a service entry is not a JSON object";
   const { name, kind, handlers } = service;
   if (typeof name !== "string" || !SERVICE_NAME.test(name))
     return `"${shown(name)}" is not a valid service name`;
@@ -125,7 +125,7 @@ function serviceProblem(service: unknown): string | undefined {
 }
 
 function handlerProblem(service: string, kind: ServiceKind, handler: unknown): string | undefined {
-  if (!isObject(handler)) return `a handler of "${service}" is not an object`;
+  if (!isObject(handler)) return `a handler entry of "${service}" is not a JSON object`;
   const { name } = handler;
   if (typeof name !== "string" || !HANDLER_NAME.test(name)) {
     return `"${shown(name)}" in service "${service}" is not a valid handler name`;

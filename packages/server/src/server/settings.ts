@@ -344,8 +344,8 @@ export const settings = {
   ),
   "identity.keyFile": text(
     "",
-    "PEM file with the Ed25519 signing key, with mode 0600. The file is created if it is missing. If empty, identity.pem in " +
-      "the data directory is used",
+    "Path of the PEM file (mode 0600) that contains the Ed25519 signing key. The file is created if it is missing. Defaults " +
+      "to identity.pem in the data directory",
   ),
 
   "tracing.endpoint": text(

@@ -43,7 +43,7 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
     const document = { ...renamed, metadata: { ...renamed.metadata, name: process } };
     const isRenamed = document.kind === "Deployment" && target !== undefined && target !== process;
     const warnings = isRenamed
-      ? [`Slipway uses this Deployment for the process "${process}" and replaces its name.`, ...each.warnings]
+      ? [`Slipway renames this Deployment and uses it for the process "${process}".`, ...each.warnings]
       : each.warnings;
     if (!isServer) return [{ ...each, document, warnings }];
     const own = complete.map((other) => processOf(other.document.metadata?.name));

@@ -99,7 +99,7 @@ describe("an existing manifest", () => {
     }
     for (const warning of [
       /declares port 8080, but the image exposes port 80/,
-      /replaces its name/,
+      /renames this Deployment/,
       /not apply Service store/,
     ])
       assert.match(warningsOf(plan), warning);

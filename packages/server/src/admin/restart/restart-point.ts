@@ -25,7 +25,7 @@ import { transactionsIn } from "./transactions.ts";
 export type Diagnosis = {
   readonly history: History;
   readonly cause: Cause;
-  /** The commands before the undo steps. */
+  /** The commands that the handler recorded before its first undo step. */
   readonly work: readonly Step[];
   /** Steps and calls whose effects were reversed. */
   readonly takenBack: ReadonlySet<Step>;

@@ -147,7 +147,7 @@ function isVersion(value: unknown): value is number {
 }
 
 function serviceOf(url: string, service: unknown): Json {
-  if (!isObject(service)) throw new RuleProblem("a service is not an object");
+  if (!isObject(service)) throw new RuleProblem("a service entry is not a JSON object");
   const { name, ty, handlers } = service;
   const kind = SERVICE_KINDS.get(ty);
   if (kind === undefined)
@@ -171,7 +171,7 @@ function serviceOf(url: string, service: unknown): Json {
 
 function handlerOf(service: Json, handler: unknown): Json {
   const serviceName = shown(service["name"]);
-  if (!isObject(handler)) throw new RuleProblem(`a handler of "${serviceName}" is not an object`);
+  if (!isObject(handler)) throw new RuleProblem(`a handler entry of "${serviceName}" is not a JSON object`);
   const owner = `handler "${serviceName}/${shown(handler["name"])}"`;
   const type = handler["ty"] ?? "";
   const kind = HANDLER_KINDS.get(service["ty"])?.get(type);

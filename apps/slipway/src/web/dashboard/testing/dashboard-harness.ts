@@ -1,4 +1,4 @@
-/** Runs the dashboard in a browser, against the real API and operations on a fake machine. */
+/** Runs the dashboard in a browser against the real API and operations layer. Only the machine is faked. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
