@@ -1,7 +1,7 @@
-# Slipway's own image, from the root of a checkout on Linux after `npm ci`. deploy/kubernetes/slipway.yaml runs it.
+# Slipway's image, which deploy/kubernetes/slipway.yaml runs. Build it on Linux, in the root of a checkout, after `npm ci`:
 #   docker build --file apps/slipway/Dockerfile --tag registry.example/team/slipway .
 
-# This variant has git, which `git push` to Slipway needs.
+# This base image includes git, which Slipway needs to accept `git push`.
 FROM node:24-bookworm
 WORKDIR /opt/slipway
 COPY package.json ./

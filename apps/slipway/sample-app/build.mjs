@@ -1,4 +1,4 @@
-// Turns pages/*.txt into dist/*.html: "# " begins a heading, `…` is code, an empty line ends a paragraph.
+// Converts pages/*.txt to dist/*.html. "# " starts a heading, `…` marks code, and an empty line ends a paragraph.
 
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-# The program is compiled before, so that no base image has to be pulled: CGO_ENABLED=0 go build -o orders
+# Compile the program first, so that no base image has to be pulled: CGO_ENABLED=0 go build -o orders
 FROM scratch
 COPY orders /orders
 ARG PAUSE_URL

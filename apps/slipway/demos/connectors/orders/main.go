@@ -1,6 +1,6 @@
 // The service of `slipway demo connectors`. Each file in migrations/ adds a column to its table, which is a file in DATA_DIR.
 //
-//	orders           serves
+//	orders           starts the server
 //	orders check     fails if a migration cannot be read
 //	orders migrate   applies the migrations that the table lacks
 package main
@@ -40,7 +40,7 @@ func main() {
 	}
 }
 
-// A version is the number of its migrations. It runs on the table of a later one, so that it can be rolled back to.
+// The version number is the number of migrations. A version also works with the table of a later version, which allows rollbacks.
 func serve(version int) {
 	if len(present()) < version {
 		log.Fatal("the table has not been migrated")
@@ -56,7 +56,7 @@ func serve(version int) {
 	must(http.ListenAndServe(net.JoinHostPort(os.Getenv("HOST"), os.Getenv("PORT")), nil))
 }
 
-// A release command that is cut off runs again, so each migration is one write, and is left out if the table has it.
+// An interrupted release command runs again, so each migration is a single write and is skipped if it was already applied.
 func migrate(columns []string) {
 	file, err := os.OpenFile(table, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	must(err)
@@ -91,7 +91,7 @@ func present() []string {
 	return strings.Fields(string(text))
 }
 
-// The demonstration answers when it has killed what it wants to kill at this point.
+// Waits for the demo, which responds after it has injected its faults for this point.
 func pause(point string) {
 	if address := os.Getenv("PAUSE_URL"); address != "" {
 		_, err := http.Get(address + "/" + point)

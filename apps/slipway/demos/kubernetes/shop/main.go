@@ -1,4 +1,4 @@
-// A service that says which version it is, and where it runs. With the word "migrate" it is its own release command.
+// A service that reports its version and location. With the argument "migrate", it runs its release command instead.
 package main
 
 import (

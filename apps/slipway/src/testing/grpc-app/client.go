@@ -16,7 +16,7 @@ import (
 
 var background = context.Background()
 
-// client prints what it gets, and ends with an error at the first call that fails unexpectedly.
+// client prints each response, and exits with an error if a call fails unexpectedly.
 func client(task, url, authority string) {
 	connection, err := grpc.NewClient(strings.TrimPrefix(url, "http://"),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority(authority))
@@ -64,7 +64,7 @@ func callAllKinds(shop pb.TestServiceClient) {
 	fmt.Println("duplex", bytes, err)
 }
 
-// callThroughSwitch makes unary calls side by side until its endless stream has been ended and another version answers.
+// callThroughSwitch makes concurrent unary calls until its endless stream has been closed and another version responds.
 func callThroughSwitch(shop pb.TestServiceClient) {
 	first, err := shop.UnaryCall(background, &pb.SimpleRequest{})
 	must(err)

@@ -1,4 +1,4 @@
-// A gRPC server for the tests of the edge, and with arguments its client. Both use the service that grpc-go brings for such tests.
+// A gRPC server for the edge proxy's tests. With arguments, the program acts as the client. Both use grpc-go's test service.
 package main
 
 import (
@@ -37,7 +37,7 @@ func (service) UnaryCall(ctx context.Context, in *pb.SimpleRequest) (*pb.SimpleR
 	return &pb.SimpleResponse{Payload: in.Payload, ServerId: os.Getenv("DEPLOYMENT")}, nil
 }
 
-// EmptyCall never answers.
+// EmptyCall never responds.
 func (service) EmptyCall(ctx context.Context, _ *pb.Empty) (*pb.Empty, error) {
 	<-ctx.Done()
 	return nil, status.FromContextError(ctx.Err()).Err()
@@ -73,7 +73,7 @@ func main() {
 		client(os.Args[1], os.Args[2], os.Args[3])
 		return
 	}
-	// It gives up its connections often, as servers behind load balancers do.
+	// Close connections frequently, as servers behind load balancers do.
 	server := grpc.NewServer(grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: 300 * time.Millisecond}))
 	pb.RegisterTestServiceServer(server, service{})
 	if wanted := os.Getenv("HEALTH"); wanted != "" {

@@ -1,4 +1,4 @@
-// The steps of main.go that the contract of regions uses, for machines without Go.
+// Implements the steps of main.go that the region contract tests use, for machines without Go.
 
 const { appendFileSync, readFileSync } = require("node:fs");
 

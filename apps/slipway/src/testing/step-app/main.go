@@ -1,6 +1,6 @@
-// An application for tests of regions. It runs as a process and in an image that has nothing else.
+// A test application for regions. It runs as a process or in a scratch image.
 //
-// Its arguments are steps, which it takes in turn. Without any it serves.
+// The arguments are steps, which run in order. Without arguments, the program starts its server.
 package main
 
 import (
@@ -119,7 +119,7 @@ func take(step string) string {
 			eaten = append(eaten, []byte(strings.Repeat("x", 1<<20)))
 		}
 	case "spin":
-		// The share of one processor that it gets in a second, in percent.
+		// Measures the CPU time that the process gets in one second, as a percentage of one core.
 		var before, after syscall.Rusage
 		syscall.Getrusage(syscall.RUSAGE_SELF, &before)
 		begin := time.Now()
@@ -131,7 +131,7 @@ func take(step string) string {
 	return ""
 }
 
-// Answers "/?STEP" with what the step yields, and everything else with a number that differs for each start.
+// Responds to "/?STEP" with the result of the step, and to other requests with a number that is unique to this process.
 // "/readyz" fails after the step "unready".
 func serve(address string) {
 	if address == "" {

@@ -42,7 +42,7 @@ class AwaitFirstSucceeded(private val commands: List<Awaitable>) : Command {
       try {
         return completed.await()
       } catch (e: TerminalException) {
-        // The next one may succeed.
+        // Ignore the failure, because the next command may succeed.
       }
     }
     throw TerminalException("all failed")
