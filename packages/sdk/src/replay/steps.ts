@@ -235,6 +235,8 @@ interface StepDefinition {
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
+  /** True if an earlier attempt recorded the step's command, and so may have executed the step. */
+  readonly isReplayed: boolean;
   /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
@@ -294,8 +296,8 @@ export class RunStep {
       options?.timeout === undefined
         ? undefined
         : waitMs(options.timeout, "timeout", steps.environment.now());
-    // It is not known here why the executions of earlier attempts failed, so any of them may have timed out.
-    this.#hasTimedOut = this.#timeoutMs !== undefined && step.failures > 0;
+    // It is not known here how the executions of earlier attempts ended, so any of them may have timed out.
+    this.#hasTimedOut = this.#timeoutMs !== undefined && step.isReplayed;
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ??
       (options?.undo === undefined ? STOP_TIMEOUT_MS : STOP_TIMEOUT_BEFORE_UNDO_MS);
