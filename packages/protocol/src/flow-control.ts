@@ -31,7 +31,7 @@ export function isFlowPart(text: string): boolean {
 export type FlowFault = "scope" | "no-scope" | "too-many-parts" | "part";
 
 /** The message for each fault. The messages do not include the invalid values. */
-export const FLOW_PROBLEMS: Readonly<Record<FlowFault, string>> = {
+export const FLOW_FAULT_MESSAGES: Readonly<Record<FlowFault, string>> = {
   scope: `A scope ${ALLOWED}`,
   "no-scope": "A limit key requires a scope",
   "too-many-parts": 'A limit key must have one or two parts, such as "a/b"',
@@ -51,7 +51,7 @@ export function flowFault({ scope, limitKey }: FlowControl): FlowFault | undefin
 /** Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. */
 export function flowProblem(flow: FlowControl): string | undefined {
   const fault = flowFault(flow);
-  return fault && FLOW_PROBLEMS[fault];
+  return fault && FLOW_FAULT_MESSAGES[fault];
 }
 
 /**

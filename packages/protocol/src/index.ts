@@ -167,7 +167,7 @@ export {
   HANDLER_RULE,
   serviceOfRule,
   shownPattern,
-  FLOW_PROBLEMS,
+  FLOW_FAULT_MESSAGES,
   flowFault,
   flowProblem,
   type FlowFault,

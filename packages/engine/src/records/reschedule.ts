@@ -3,6 +3,7 @@ import type { Outcome } from "../effect.ts";
 import { becomeDue } from "../rules/admission.ts";
 import type { Fold } from "../rules/fold.ts";
 import { notFound } from "../rules/refusals.ts";
+import { notScheduledMessage } from "../rules/stored-messages.ts";
 import { clearTimer, setTimer } from "../rules/timers.ts";
 import type { Tables } from "../tables/tables.ts";
 
@@ -27,7 +28,7 @@ export function previewReschedule(tables: Tables, id: string): Outcome {
     return {
       ok: false,
       code: known.status === "completed" ? "invocation-completed" : "invocation-not-scheduled",
-      message: `The invocation ${id} is ${known.status}. Only a scheduled invocation can be rescheduled`,
+      message: notScheduledMessage(tables.settings, id, known.status),
     };
   }
   return { ok: true };

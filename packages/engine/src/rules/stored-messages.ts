@@ -1,13 +1,13 @@
 /**
- * Stored messages that the sixth edition reworded. Each function returns the current wording first and the earlier wording
- * second. Replaying an older log must produce the earlier wording, because a handler may have passed it to a later call.
+ * Stored messages that the sixth edition reworded. Each function returns the wording for the log's edition. Never change an
+ * earlier wording: replaying a log must produce the same tables, and a handler may have passed the message to a later call.
  */
-import { FLOW_PROBLEMS, formatDuration, type FlowFault } from "@holdfast/protocol";
+import { FLOW_FAULT_MESSAGES, formatDuration, type FlowFault } from "@holdfast/protocol";
 
 import { isSixthEdition, KEY_LENGTH_MAX, type FoldSettings } from "../limits.ts";
 
 const EARLIER_RULE = 'takes 1 to 36 characters of a-z, A-Z, 0-9, "_", "." and "-"';
-const EARLIER_FLOW_PROBLEMS: Readonly<Record<FlowFault, string>> = {
+const EARLIER_FLOW_FAULT_MESSAGES: Readonly<Record<FlowFault, string>> = {
   scope: `A scope ${EARLIER_RULE}`,
   "no-scope": "A limit key divides a scope, and there is none",
   "too-many-parts": 'A limit key has one part or two, as in "a/b"',
@@ -15,7 +15,7 @@ const EARLIER_FLOW_PROBLEMS: Readonly<Record<FlowFault, string>> = {
 };
 
 export function invalidFlowMessage(settings: FoldSettings, fault: FlowFault): string {
-  return isSixthEdition(settings) ? FLOW_PROBLEMS[fault] : EARLIER_FLOW_PROBLEMS[fault];
+  return isSixthEdition(settings) ? FLOW_FAULT_MESSAGES[fault] : EARLIER_FLOW_FAULT_MESSAGES[fault];
 }
 
 export function droppedMessage(settings: FoldSettings, activeId: string): string {
@@ -49,6 +49,12 @@ export function notWorkflowMessage(settings: FoldSettings, object: string): stri
   return isSixthEdition(settings)
     ? `Only workflows have durable promises, and ${object} is not a workflow`
     : `Durable promises belong to workflows; ${object} is none`;
+}
+
+export function notScheduledMessage(settings: FoldSettings, id: string, status: string): string {
+  return isSixthEdition(settings)
+    ? `The invocation ${id} is ${status}. Only a scheduled invocation can be rescheduled`
+    : `The invocation ${id} is ${status}: only one that is scheduled can be moved`;
 }
 
 export function needlessSuspensionMessage(settings: FoldSettings): string {

@@ -122,7 +122,7 @@ describe("an invalid message pauses the session's invocation with a reason", () 
     [
       "a suspension for something it never asked for",
       (s) => s.send({ type: MessageType.Suspension, completions: [99], signals: [], namedSignals: [] }),
-      /^protocol-violation: .*never asked for/,
+      /^protocol-violation: .*had never requested/,
     ],
     [
       "a message that is too large",
