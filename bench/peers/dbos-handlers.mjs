@@ -93,7 +93,7 @@ async function answerTo(path, body) {
     await DBOS.send(third, JSON.parse(body), "awakeable");
     return { status: 202, body: { status: "accepted" } };
   }
-  return { status: 404, body: { message: `nothing is at ${path}` } };
+  return { status: 404, body: { message: `no route matches ${path}` } };
 }
 
 const server = createServer((request, response) => {

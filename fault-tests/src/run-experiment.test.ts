@@ -22,7 +22,7 @@ function tried(finding: Partial<Finding>): Result {
 
 test("a clean run passes, and an inconclusive run or one with violations fails", () => {
   assert.deepEqual(complaintsOf(tried({})), []);
-  assert.deepEqual(complaintsOf(tried({ vacuous: ["no load"] })), ["kill proves nothing: no load"]);
+  assert.deepEqual(complaintsOf(tried({ vacuous: ["no load"] })), ["kill is inconclusive: no load"]);
   assert.deepEqual(complaintsOf(tried({ violations: [{ kind: "lost", text: "x" }] })), ["kill: lost: x"]);
 });
 

@@ -46,11 +46,11 @@ export function complaintsOf(result: Result): readonly string[] {
     case "skipped":
       return [];
     case "failed":
-      return [`${result.name} could not be carried out: ${result.reason}`];
+      return [`${result.name} failed to run: ${result.reason}`];
     case "tried":
       return [
         ...result.finding.violations.map(({ kind, text }) => `${result.name}: ${kind}: ${text}`),
-        ...result.finding.vacuous.map((text) => `${result.name} proves nothing: ${text}`),
+        ...result.finding.vacuous.map((text) => `${result.name} is inconclusive: ${text}`),
       ];
   }
 }

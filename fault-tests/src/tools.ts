@@ -16,9 +16,10 @@ const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
 const REMEDIES: Readonly<Record<Need, string>> = {
   strace: "apt-get install strace",
   faketime: "apt-get install faketime",
-  root: "run it as root: it mounts a small file system",
-  linux: "run it on Linux",
-  network: "run it as root on Linux: it makes a network of its own. apt-get install iproute2",
+  root: "run as root, because the experiment mounts a small file system",
+  linux: "run on Linux",
+  network:
+    "apt-get install iproute2, and run as root on Linux, because the experiment creates an isolated network",
   postgresql: "apt-get install postgresql",
   "nats-server": "go install github.com/nats-io/nats-server/v2@v2.15.3",
 };

@@ -32,7 +32,7 @@ describe("an attempt", () => {
   it("reports prototype pollution and reverts it", async () => {
     const attempts = attemptsAt(() => void Reflect.set(Object.prototype, "polluted", 1));
     const all = await attempts.runAll([INPUT]);
-    assert.match(String(all?.found), /Object\.prototype was given the property polluted/);
+    assert.match(String(all?.found), /Object\.prototype was polluted with the property polluted/);
     assert.equal(Reflect.get({}, "polluted"), undefined);
   });
 

@@ -67,6 +67,6 @@ async function replay(name: string, file: string): Promise<number> {
   const attempts = new Attempts(findTarget(name));
   using _stray = attempts.catchStray();
   const found = await attempts.runAlone(new Uint8Array(readFileSync(file)));
-  console.log(found ?? "nothing was found");
+  console.log(found ?? "no findings");
   return found === undefined ? 0 : 1;
 }

@@ -40,7 +40,7 @@ export function readOptions(args: readonly string[], known: readonly string[]): 
   });
   const targets = values.target === undefined ? known : readNames("target", values.target, known);
   if (values.replay !== undefined && targets.length !== 1)
-    throw new OptionError("--replay needs --target NAME: the target that the input is for");
+    throw new OptionError("--replay requires --target with exactly one target name");
   return {
     help: values.help ?? false,
     targets,

@@ -28,6 +28,6 @@ export const targets: readonly Target[] = [
 
 export function findTarget(name: string): Target {
   const target = targets.find((candidate) => candidate.name === name);
-  if (target === undefined) throw new Error(`There is no target "${name}"`);
+  if (target === undefined) throw new Error(`Unknown target "${name}"`);
   return target;
 }

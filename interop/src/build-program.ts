@@ -33,7 +33,7 @@ export function buildProgram(program: Program): void {
 
 /** Declares one skipped test, and logs the reason so that it is visible in a passing run. */
 export function notTried({ name, tool }: Pick<Program, "name" | "tool">, what: string): void {
-  const needs = `needs ${tool}, and once: npm run test:long`;
+  const needs = `needs ${tool} and one run of npm run test:long`;
   console.log(`NOT TRIED: Restate's SDK for ${name}, ${what}: ${needs}`);
   it(`Restate's SDK for ${name}, ${what}`, { skip: needs }, () => {});
 }

@@ -59,7 +59,7 @@ async function measure(): Promise<void> {
     "a running version": () => post(`${adminUrl}/check`, { url }) as Promise<Report>,
     "holdfast check": () => command(adminUrl),
   };
-  console.log(`${cpu}, ${cores} cores, Node ${node}, load ${loadBefore} before`);
+  console.log(`${cpu}, ${cores} cores, Node ${node}, initial load ${loadBefore}`);
   for (const [name, work] of Object.entries(cases))
     console.log(`  ${name}: ${await besideCalls(`${ingressUrl}/orders/quote`, work)}`);
 }
@@ -77,7 +77,8 @@ async function besideCalls(url: string, work: () => Promise<Report | undefined>)
   const seconds = ((performance.now() - from) / 1_000).toFixed(1);
   const waits = (await Promise.all(calls)).toSorted((one, other) => one - other);
   const at = (share: number): string => `${waits[Math.floor((waits.length - 1) * share)]?.toFixed(1)} ms`;
-  const judged = report === undefined ? "" : `${report.total} judged in ${seconds} s, ${report.stop} stop; `;
+  const judged =
+    report === undefined ? "" : `${report.total} checked in ${seconds} s, ${report.stop} incompatible; `;
   return `${judged}${waits.length} calls, median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`;
 }
 

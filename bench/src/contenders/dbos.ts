@@ -26,18 +26,18 @@ export function dbosOn(postgresUrl: string | undefined): Contender {
   return {
     name: "dbos",
     version: () =>
-      `${peerVersion("@dbos-inc/dbos-sdk")} on ${postgresUrl === undefined ? "a PostgreSQL of its own" : "the given PostgreSQL"}`,
+      `${peerVersion("@dbos-inc/dbos-sdk")} on ${postgresUrl === undefined ? "a dedicated PostgreSQL server" : "the specified PostgreSQL server"}`,
     settings: [],
     lacks: new Map([
       ["object-hot", NO_OBJECTS],
       ["object-many", NO_OBJECTS],
-      ["sleepers-delayed", "DBOS delays only what goes through a queue, which looks for work once a second"],
+      ["sleepers-delayed", "DBOS supports delays only through queues, which it polls once per second"],
     ]),
     absence: async () =>
       installPeers() ??
       (postgresUrl !== undefined || postgresPrograms() !== undefined
         ? undefined
-        : "no PostgreSQL: neither --postgres nor initdb and postgres on PATH"),
+        : "PostgreSQL not found: pass --postgres, or add initdb and postgres to PATH"),
     embedded: async () => {
       const own = postgresUrl === undefined ? await PostgresServer.start() : undefined;
       return {

@@ -9,8 +9,9 @@ import { holdfast, HOLDFAST_PROGRAM, holdfastProcesses, portArguments } from "./
 import { HOST, type Places } from "./processes.ts";
 import { RunningCluster, type ClusterKind, type LogSystem } from "./running-cluster.ts";
 
-const NO_POSTGRES = "no PostgreSQL: initdb and postgres are neither on PATH nor where Debian puts them";
-const NO_NATS = "no NATS server: go install github.com/nats-io/nats-server/v2@v2.15.3";
+const NO_POSTGRES =
+  "PostgreSQL not found: initdb and postgres are not on PATH or in Debian's default location";
+const NO_NATS = "NATS server not found: go install github.com/nats-io/nats-server/v2@v2.15.3";
 
 export const holdfastClusters: readonly Contender[] = [
   cluster({
@@ -23,14 +24,14 @@ export const holdfastClusters: readonly Contender[] = [
   cluster({
     name: "holdfast-postgres-standby",
     system: "on PostgreSQL with a standby",
-    settings: [["synchronous_standby_names=*", "an entry is on both disks before it counts"]],
+    settings: [["synchronous_standby_names=*", "an entry is committed after it is on both disks"]],
     absence: () => (postgresPrograms() === undefined ? NO_POSTGRES : undefined),
     startLog: () => startDatabase(true),
   }),
   cluster({
     name: "holdfast-nats",
     system: "on three NATS servers",
-    settings: [["sync_interval: always", "an entry is on two of three disks before it counts"]],
+    settings: [["sync_interval: always", "an entry is committed after it is on two of three disks"]],
     absence: () => (natsProgram() === undefined ? NO_NATS : undefined),
     startLog: startJetStream,
   }),

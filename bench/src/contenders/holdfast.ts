@@ -50,7 +50,7 @@ export const holdfastRestateSdk: Contender = {
   ...holdfast,
   name: "holdfast-restate-sdk",
   version: () => `${ownVersion()}, Restate's SDK ${peerVersion("@restatedev/restate-sdk")}`,
-  lacks: new Map([["embedded", "handlers of Restate's SDK run in a process of their own"]]),
+  lacks: new Map([["embedded", "handlers that use Restate's SDK run in a separate process"]]),
   absence: async () => installPeers(),
   embedded: undefined,
   start: (directory) => RunningTwoProcesses.start(restateSdkProcesses, directory),

@@ -23,7 +23,7 @@ export function installPeers(): string | undefined {
 function install(): string | undefined {
   const hash = createHash("sha256").update(readFileSync(LOCK)).digest("hex");
   if (existsSync(STAMP) && readFileSync(STAMP, "utf8") === hash) return undefined;
-  console.error("Installing the peers (once per change of bench/peers/package-lock.json)…");
+  console.error("Installing the peers (required whenever bench/peers/package-lock.json changes)…");
   const windows = process.platform === "win32";
   const args = ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error", "--fetch-retries=1"];
   const npm = spawnSync(windows ? "npm.cmd" : "npm", args, {
@@ -32,9 +32,9 @@ function install(): string | undefined {
     shell: windows,
     timeout: INSTALL_MS_MAX,
   });
-  if (npm.error !== undefined) return `npm could not install it: ${npm.error.message}`;
+  if (npm.error !== undefined) return `npm could not install the peers: ${npm.error.message}`;
   if (npm.status !== 0)
-    return `npm could not install it: ${npm.stderr.replaceAll(/\s+/g, " ").trim().slice(0, SHOWN_CHARACTERS)}`;
+    return `npm could not install the peers: ${npm.stderr.replaceAll(/\s+/g, " ").trim().slice(0, SHOWN_CHARACTERS)}`;
   writeFileSync(STAMP, hash);
   return undefined;
 }

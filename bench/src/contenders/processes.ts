@@ -41,13 +41,13 @@ export interface RunningHandlers {
 export async function untilHealthy(name: ContenderName, server: Child, address: Address): Promise<number> {
   const spawnedAt = performance.now();
   const ask = async (): Promise<boolean> => {
-    if (server.exit !== undefined) throw server.failure(`${name} ended`);
+    if (server.exit !== undefined) throw server.failure(`${name} exited`);
     const answer = await fetch(`http://${address.host}:${address.port}/restate/health`).catch(() => {
       // The server is not listening yet, so until() retries.
     });
     return answer?.ok === true;
   };
-  await until(ask, `the start of ${name}`, { msMax: READY_MS_MAX, pauseMs: READY_PAUSE_MS });
+  await until(ask, `${name} to start`, { msMax: READY_MS_MAX, pauseMs: READY_PAUSE_MS });
   return performance.now() - spawnedAt;
 }
 
@@ -76,10 +76,10 @@ export async function startHandlers(
       });
       const text = await response.text();
       if (response.status >= 500) return false;
-      if (!response.ok) throw new Error(`registering answered ${response.status}: ${text}`);
+      if (!response.ok) throw new Error(`registration failed with status ${response.status}: ${text}`);
       return true;
     };
-    await until(register, `the registration with ${name}`, { msMax: REGISTER_MS_MAX });
+    await until(register, `the handlers to register with ${name}`, { msMax: REGISTER_MS_MAX });
     return { child, controlPort };
   } catch (error) {
     await child.stop();

@@ -22,11 +22,11 @@ const TUNING: ReadonlyArray<readonly [variable: string, value: string, reason: s
   [
     "RESTATE_DEFAULT_NUM_PARTITIONS",
     "2",
-    "one for each core of a small machine instead of 24: fewer, larger batches",
+    "one partition per core of a small machine instead of 24, for fewer and larger batches",
   ],
-  ["RESTATE_LOG_FILTER", "warn", "no line in the log for ordinary events"],
+  ["RESTATE_LOG_FILTER", "warn", "routine events are not logged"],
   ["RESTATE_DISABLE_PROMETHEUS", "true", "no metrics"],
-  ["RESTATE_ROCKSDB_PERF_LEVEL", "disable", "no counters in RocksDB"],
+  ["RESTATE_ROCKSDB_PERF_LEVEL", "disable", "no RocksDB performance counters"],
 ];
 
 const HANDLERS = join(PEERS, "restate-handlers.mjs");
@@ -62,11 +62,13 @@ function program(
 const common = {
   version: () =>
     `${peerVersion("@restatedev/restate-server")}, SDK ${peerVersion("@restatedev/restate-sdk")}`,
-  lacks: new Map([["embedded", "Restate runs in no program but its own server"]]),
+  lacks: new Map([["embedded", "Restate has no embedded mode"]]),
   embedded: undefined,
   absence: async () =>
     installPeers() ??
-    (existsSync(SERVER) ? undefined : `there is no server for ${process.platform}-${process.arch}`),
+    (existsSync(SERVER)
+      ? undefined
+      : `no Restate server is available for ${process.platform}-${process.arch}`),
 };
 
 function contender(name: ContenderName, tuning: typeof TUNING): Contender {
@@ -112,7 +114,7 @@ const clusterKind: ClusterKind = {
 export const restateCluster: Contender = {
   ...common,
   name: "restate-cluster",
-  settings: [["RESTATE_DEFAULT_REPLICATION=2", "three servers, of which one may be lost"]],
+  settings: [["RESTATE_DEFAULT_REPLICATION=2", "three servers, which tolerate the loss of one"]],
   scenarios: [],
   start: async (directory) => {
     const running = await RunningCluster.start(clusterKind, directory);

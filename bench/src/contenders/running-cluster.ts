@@ -109,7 +109,10 @@ export class RunningCluster implements RunningContender, Members {
 
   async findLeader(): Promise<void> {
     const asked = this.#another.places;
-    const leader = await until(() => this.#kind.leader(this.#places, asked), `a leader of ${this.name}`);
+    const leader = await until(
+      () => this.#kind.leader(this.#places, asked),
+      `${this.name} to elect a leader`,
+    );
     this.#leader = this.#servers.find(({ places }) => places === leader);
   }
 
@@ -157,7 +160,7 @@ export class RunningCluster implements RunningContender, Members {
     this.#readyMs = Math.max(...(await Promise.all(times)));
     await this.findLeader();
     const leader = this.#leader?.places;
-    if (leader === undefined) throw new Error(`No server of ${this.name} leads`);
+    if (leader === undefined) throw new Error(`${this.name} has no leader`);
     this.#handlers = await startHandlers(this.#kind, leader, join(this.dataDirectory, "handlers.log"));
   }
 
@@ -195,7 +198,7 @@ export class RunningCluster implements RunningContender, Members {
     await untilHealthy(this.name, child, { host: HOST, port: places.ingressPort });
     const { readyLine } = this.#kind;
     if (readyLine === undefined) return performance.now() - spawnedAt;
-    await until(() => readyLine.test(child.output), `a server of ${this.name} is ready`);
+    await until(() => readyLine.test(child.output), `a server of ${this.name} to become ready`);
     return performance.now() - spawnedAt;
   }
 }

@@ -24,7 +24,7 @@ export async function keepGoing(
     while (!isOver) {
       started += 1;
       const sum = await run(`${process.pid}-${started}`, steps);
-      if (sum !== expected) throw new Error(`a workflow returned ${sum} and not ${expected}`);
+      if (sum !== expected) throw new Error(`a workflow returned ${sum}, expected ${expected}`);
       completed += 1;
     }
   };

@@ -27,7 +27,8 @@ export function createResolver(ingress: Address): Resolver {
     connection.send(request, {
       onResponse: ({ status, body }) => {
         free.push(connection);
-        if (status < 200 || status > 299) throw new Error(`resolving answered ${status}: ${body.toString()}`);
+        if (status < 200 || status > 299)
+          throw new Error(`resolving an awakeable failed with status ${status}: ${body.toString()}`);
       },
       onError: (error) => {
         if (tries === 1) throw error;

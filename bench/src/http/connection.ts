@@ -47,7 +47,7 @@ export class HttpConnection {
   /** Sends `request`, which must be ASCII, and calls `exchange` once with the result. */
   send(request: string, exchange: Exchange): void {
     if (this.#isClosed) {
-      queueMicrotask(() => exchange.onError(new Error("the server closed the connection before")));
+      queueMicrotask(() => exchange.onError(new Error("the server has already closed the connection")));
       return;
     }
     this.#exchange = exchange;

@@ -36,12 +36,9 @@ describe("the response parser", () => {
   });
 
   it("rejects malformed responses", () => {
-    assert.throws(() => parse("SSH-2.0-x\r\n\r\n"), /no HTTP\/1\.1 response/);
-    assert.throws(() => parse("HTTP/1.1 200 OK\r\nserver: x\r\n\r\n"), /neither how long/);
-    assert.throws(
-      () => parse("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n"),
-      /size of a chunk/,
-    );
-    assert.throws(() => parse("x".repeat(70_000)), /does not end/);
+    assert.throws(() => parse("SSH-2.0-x\r\n\r\n"), /not an HTTP\/1\.1 response/);
+    assert.throws(() => parse("HTTP/1.1 200 OK\r\nserver: x\r\n\r\n"), /no Content-Length/);
+    assert.throws(() => parse("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n"), /chunk size/);
+    assert.throws(() => parse("x".repeat(70_000)), /headers are too large/);
   });
 });

@@ -23,13 +23,13 @@ const HEXADECIMAL = 16;
 export function parseResponse(bytes: Buffer): Response | undefined {
   const headEnd = bytes.indexOf(END_OF_HEAD);
   if (headEnd === -1) {
-    if (bytes.length > HEAD_BYTES_MAX) throw new Error("the head of a response does not end");
+    if (bytes.length > HEAD_BYTES_MAX) throw new Error("the response headers are too large");
     return undefined;
   }
   const head = bytes.toString("latin1", 0, headEnd);
   const status = Number(head.slice(STATUS_AT, STATUS_AT + STATUS_DIGITS));
   if (!head.startsWith("HTTP/1.1 ") || !Number.isInteger(status)) {
-    throw new Error(`no HTTP/1.1 response: ${JSON.stringify(head.slice(0, 80))}`);
+    throw new Error(`not an HTTP/1.1 response: ${JSON.stringify(head.slice(0, 80))}`);
   }
   const bodyStart = headEnd + END_OF_HEAD.length;
   if (status === 204 || status === 304) return { status, body: Buffer.alloc(0), length: bodyStart };
@@ -40,7 +40,7 @@ export function parseResponse(bytes: Buffer): Response | undefined {
     return bytes.length < length ? undefined : { status, body: bytes.subarray(bodyStart, length), length };
   }
   if (/\r\ntransfer-encoding: *chunked/i.test(head)) return parseChunks(bytes, bodyStart, status);
-  throw new Error("a response says neither how long it is nor that it is chunked");
+  throw new Error("the response has no Content-Length and is not chunked");
 }
 
 function parseChunks(bytes: Buffer, bodyStart: number, status: number): Response | undefined {
@@ -50,7 +50,7 @@ function parseChunks(bytes: Buffer, bodyStart: number, status: number): Response
     const lineEnd = bytes.indexOf(END_OF_LINE, at);
     if (lineEnd === -1) return undefined;
     const size = Number.parseInt(bytes.toString("latin1", at, lineEnd), HEXADECIMAL);
-    if (!Number.isInteger(size) || size < 0) throw new Error("the size of a chunk is no number");
+    if (!Number.isInteger(size) || size < 0) throw new Error("the chunk size is not a number");
     const start = lineEnd + END_OF_LINE.length;
     if (size === 0) {
       const end = endOfTrailers(bytes, start);

@@ -36,7 +36,7 @@ export class LoadGenerator {
     this.#child.onMessage((message) => this.#take(message as LoadEvent));
     void this.#child.exited.then(() => {
       for (const { reject } of this.#running.values())
-        reject(this.#child.failure("the load generator ended"));
+        reject(this.#child.failure("the load generator exited"));
     });
   }
 

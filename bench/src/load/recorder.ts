@@ -61,5 +61,5 @@ function problemOf({ status, body }: Response, expected: Buffer | undefined): st
   const isGood = status >= 200 && status < 300;
   if (isGood && (expected === undefined || expected.equals(body))) return undefined;
   const shown = body.subarray(0, SHOWN_BODY_CHARACTERS).toString();
-  return isGood ? `the answer is not the expected one: ${shown}` : `status ${status}: ${shown}`;
+  return isGood ? `unexpected response body: ${shown}` : `status ${status}: ${shown}`;
 }

@@ -58,7 +58,7 @@ describe("the load generator", () => {
     const same: RequestListener = (_request, response) => response.end('"one"');
     await assert.rejects(
       withServer(same, (target) => runPlan(plan(target), SILENT)),
-      /not the expected one: "one"/,
+      /unexpected response body: "one"/,
     );
   });
 
@@ -71,7 +71,7 @@ describe("the load generator", () => {
     );
     await assert.rejects(
       run((_request, response) => response.end('"no"')),
-      /not the expected one: "no"/,
+      /unexpected response body: "no"/,
     );
     await assert.rejects(
       run((request) => request.socket.destroy()),

@@ -10,10 +10,10 @@ const COLUMNS: readonly string[] = [
   "p50 ms",
   "p99 ms",
   "CPU µs/op srv+hdl",
-  "memory srv",
+  "server memory",
   "bytes/op",
   "load gen",
-  "Holdfast is",
+  "Holdfast ratio",
 ];
 
 export function headerText(results: Omit<Results, "scenarios">): string {
@@ -21,9 +21,9 @@ export function headerText(results: Omit<Results, "scenarios">): string {
   const lines = [
     `${machine.cpu}, ${machine.cores} cores, ${megabytes(machine.memoryBytes)}, ${machine.kernel}, ${machine.fileSystem}, Node ${machine.node}, load ${shortNumber(machine.loadBefore)}`,
     `fdatasync of 4 KiB: p50 ${shortNumber(floor.p50)} ms, p99 ${shortNumber(floor.p99)} ms`,
-    `load generator against an empty server: ${shortNumber(generator.perSecond)}/s at ${generator.connections} connections, ${shortNumber(generator.cpuMicrosPerOp)} µs of CPU each, ${Math.round(generator.cpuShare * 100)} % of one core`,
+    `load generator against an empty server: ${shortNumber(generator.perSecond)}/s at ${generator.connections} connections, ${shortNumber(generator.cpuMicrosPerOp)} µs of CPU per request, ${Math.round(generator.cpuShare * 100)} % of one core`,
     ...Object.entries(contenders).map(([name, { version, present, reason }]) =>
-      present ? `${name} ${version}` : `${name} absent: ${reason ?? ""}`,
+      present ? `${name} ${version}` : `${name} unavailable: ${reason ?? ""}`,
     ),
   ];
   return lines.join("\n");

@@ -53,7 +53,7 @@ const PARKING_CONNECTIONS = 4;
 const cells: readonly Cell[] = [
   {
     scenario: "cluster-step",
-    title: "servers that share a log: a workflow of ten durable steps, divided by ten",
+    title: "shared log: latency per step in a workflow of 10 durable steps",
     connections: 1,
     unit: "ms",
     better: "lower",
@@ -66,7 +66,7 @@ const cells: readonly Cell[] = [
   },
   {
     scenario: "cluster-steps-10",
-    title: "servers that share a log: workflow of 10 durable steps",
+    title: "shared log: workflow of 10 durable steps",
     connections: CONNECTIONS,
     unit: "workflows/s",
     better: "higher",
@@ -75,7 +75,7 @@ const cells: readonly Cell[] = [
   },
   {
     scenario: "cluster-empty",
-    title: "servers that share a log: empty handler",
+    title: "shared log: empty handler",
     connections: CONNECTIONS,
     unit: "calls/s",
     better: "higher",
@@ -84,7 +84,7 @@ const cells: readonly Cell[] = [
   },
   {
     scenario: "cluster-take-over",
-    title: "from kill -9 of the leading server until another one has answered 30 calls",
+    title: "time from kill -9 of the leader until another server has responded to 30 calls",
     connections: 0,
     unit: "ms",
     better: "lower",
@@ -94,7 +94,7 @@ const cells: readonly Cell[] = [
   },
   {
     scenario: "cluster-take-over-waiting",
-    title: "the same take-over while 2,000 callers wait for their results at that server",
+    title: "the same failover while 2,000 callers wait for results on the other server",
     connections: 0,
     unit: "ms",
     better: "lower",
@@ -104,7 +104,7 @@ const cells: readonly Cell[] = [
   },
   {
     scenario: "cluster-join",
-    title: "until a server with an empty directory could take over a million delayed sends",
+    title: "time until a server with an empty data directory is ready to take over a million delayed sends",
     connections: 0,
     unit: "ms",
     better: "lower",
@@ -198,6 +198,6 @@ async function untilAnswered({ host, port }: Address): Promise<void> {
 }
 
 function membersOf({ name, members }: RunningContender): Members {
-  if (members === undefined) throw new Error(`${name} is one server`);
+  if (members === undefined) throw new Error(`${name} is not a cluster`);
   return members;
 }

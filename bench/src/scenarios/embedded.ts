@@ -14,7 +14,7 @@ const MS_PER_SECOND = 1_000;
 export const embeddedCells: readonly Cell[] = [
   {
     scenario: "embedded",
-    title: "200 workflows of 10 steps at a time, engine and handlers in one process",
+    title: "200 concurrent workflows of 10 steps, with the engine and handlers in one process",
     connections: CONCURRENCY,
     unit: "steps/s",
     better: "higher",

@@ -12,7 +12,7 @@ const SETTLE_MS = 2_000;
 export const idleCells: readonly Cell[] = [
   {
     scenario: "idle-memory",
-    title: "resident memory of a server that has handlers and nothing to do",
+    title: "resident memory of an idle server with registered handlers",
     connections: 0,
     unit: "MiB",
     better: "lower",
@@ -21,7 +21,7 @@ export const idleCells: readonly Cell[] = [
   },
   {
     scenario: "start-up",
-    title: "from the start of the server on an empty directory to its first answer",
+    title: "time from server start on an empty data directory to the first response",
     connections: 0,
     unit: "ms",
     better: "lower",

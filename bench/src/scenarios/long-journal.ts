@@ -19,7 +19,7 @@ const SUSPENDED_AFTER_MS = 3_000;
 export const longJournalCells: readonly Cell[] = [
   {
     scenario: "long-journal",
-    title: "one invocation of 10,000 steps: what one of the last 500 costs, in those of the beginning",
+    title: "one invocation of 10,000 steps: time per step in the last 500, relative to the early steps",
     connections: 1,
     unit: "ratio",
     better: "lower",

@@ -40,13 +40,13 @@ export const pageCells: readonly Cell[] = [
   {
     scenario: "pages",
     title:
-      "empty handler beside the overview and the plots, with a million stored and 100,000 open, as a share of the rate without",
+      "empty handler with a million stored and 100,000 in-flight invocations: throughput while the overview and charts are polled, relative to no polling",
     connections: CONNECTIONS,
     unit: "ratio",
     better: "higher",
     roundsMax: 1,
     isApart: true,
-    lacks: (name) => (name === "holdfast" ? undefined : "these are Holdfast's pages"),
+    lacks: (name) => (name === "holdfast" ? undefined : "this scenario measures Holdfast's console"),
     measure: (stage) => measurePages(stage, stage.stored ?? (stage.quick ? QUICK_STORED : STORED)),
   },
 ];
@@ -114,7 +114,7 @@ async function askForPages(
   times: ReadonlyMap<string, number[]>,
   over: AbortSignal,
 ): Promise<void> {
-  if (admin === undefined) throw new Error("it has no admin API");
+  if (admin === undefined) throw new Error("the contender has no admin API");
   for (let round = 0; !over.aborted; round++) {
     for (const [name, [path, every]] of Object.entries(PAGES)) {
       if (round % every !== 0) continue;
@@ -123,7 +123,7 @@ async function askForPages(
       const text = await response.text();
       times.get(name)?.push(performance.now() - startedAt);
       if (!response.ok || (name === "incidents" && !text.includes("troubled/pay")))
-        throw new Error(`${path} answered ${response.status}: ${text}`);
+        throw new Error(`${path} returned ${response.status}: ${text}`);
     }
     await wait(ASK_MS, undefined, { signal: over }).catch(() => {});
   }

@@ -11,6 +11,6 @@ export async function post(
     ...(body === undefined ? {} : { body, headers: { "content-type": "application/json" } }),
   });
   const text = await response.text();
-  if (!response.ok) throw new Error(`${path} answered ${response.status}: ${text}`);
+  if (!response.ok) throw new Error(`${path} returned ${response.status}: ${text}`);
   return text;
 }

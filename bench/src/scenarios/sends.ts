@@ -35,7 +35,7 @@ async function measureSends(stage: Stage): Promise<Measurement> {
     const now = await executed();
     return now >= wanted ? now : undefined;
   };
-  const done = await until(enough, "the execution of all sends", { msMax: DRAIN_MS_MAX });
+  const done = await until(enough, "all sends to execute", { msMax: DRAIN_MS_MAX });
   const seconds = (performance.now() - startedAt) / MS_PER_SECOND;
   return {
     ...measurement,

@@ -37,7 +37,7 @@ interface Woken {
 export const sleeperCells: readonly Cell[] = [
   {
     scenario: "sleepers",
-    title: "handlers that sleep: KiB of resident memory per sleeper when all do",
+    title: "sleeping invocations: KiB of resident memory per invocation while all are asleep",
     connections: CONNECTIONS,
     unit: "KiB",
     better: "lower",
@@ -144,7 +144,7 @@ async function wokenInTheEnd(
     }
     return sleepers >= wanted || now - newestAt > STALLED_MS;
   };
-  await until(isOver, "the waking of all sleepers", { msMax: WAKE_MS_MAX });
+  await until(isOver, "all sleepers to wake up", { msMax: WAKE_MS_MAX });
   await wait(settleMs);
   return wokenOf(running);
 }

@@ -57,7 +57,8 @@ const BY_TAG: Readonly<Record<string, (running: RunningContender) => Promise<num
 export const storedCells: readonly Cell[] = [
   {
     scenario: "stored",
-    title: "empty handler with a million completed invocations in the store, as a share of the rate without",
+    title:
+      "empty handler: throughput with a million completed invocations in the store, relative to an empty store",
     connections: CONNECTIONS,
     unit: "ratio",
     better: "higher",
@@ -190,19 +191,19 @@ async function timeOfList(running: RunningContender, query: string): Promise<num
     if (nextCursor === undefined) break;
     cursor = `&cursor=${encodeURIComponent(nextCursor)}`;
   }
-  if (found < PAGE) throw new Error(`a list has ${found} invocations: ${query}`);
+  if (found < PAGE) throw new Error(`the list contains only ${found} invocations: ${query}`);
   return performance.now() - startedAt;
 }
 
 async function timeOfGroups(running: RunningContender, path: string): Promise<number> {
   const startedAt = performance.now();
-  if ((await pageOf(running, `/${path}`)).items.length === 0) throw new Error(`${path} has found nothing`);
+  if ((await pageOf(running, `/${path}`)).items.length === 0) throw new Error(`${path} returned no results`);
   return performance.now() - startedAt;
 }
 
 async function pageOf({ admin }: RunningContender, rest: string): Promise<ListPage> {
-  if (admin === undefined) throw new Error("it has no admin API");
+  if (admin === undefined) throw new Error("the contender has no admin API");
   const response = await fetch(`http://${admin.host}:${admin.port}/invocations${rest}`);
-  if (!response.ok) throw new Error(`${rest} answered ${response.status}: ${await response.text()}`);
+  if (!response.ok) throw new Error(`${rest} returned ${response.status}: ${await response.text()}`);
   return (await response.json()) as ListPage;
 }

@@ -105,8 +105,8 @@ async function measure(name: string, { post, settings, flaw }: Application): Pro
   console.log(
     `${name}: ${cpu}, ${cores} cores, Node ${node}, load ${loadBefore} before and ${loadavg()[0]} after`,
   );
-  console.log(`  ${waits.length} requests answered, ${visitors.failures.length} failed`);
-  console.log(`  wait: median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`);
+  console.log(`  ${waits.length} requests succeeded, ${visitors.failures.length} failed`);
+  console.log(`  latency: median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`);
   console.log(`  deployments took ${seconds.join(", ")} s`);
   for (const failure of new Set(visitors.failures)) console.log(`  ${failure}`);
   if (visitors.failures.length > 0) process.exitCode = 1;

@@ -53,10 +53,10 @@ export class Visitors {
   long(what: string, version: number): Promise<void> {
     return this.#begin(what, async () => {
       const body = await this.#fetch(what);
-      if (versionIn(body) !== version) throw new Error(`it was not answered by version ${version}`);
+      if (versionIn(body) !== version) throw new Error(`the response did not come from version ${version}`);
       const digest = createHash("sha256").update(body.subarray(0, -DIGEST_LENGTH)).digest("hex");
       if (what.startsWith("GET /download") && digest !== body.subarray(-DIGEST_LENGTH).toString())
-        throw new Error("it is not whole");
+        throw new Error("the download is incomplete or corrupted");
     });
   }
 
@@ -135,7 +135,7 @@ export class Visitors {
         reject(new Error(`status ${answer.statusCode}`));
       });
       outgoing.once("upgrade", (answer, socket) => resolve([answer, socket]));
-      outgoing.once("timeout", () => outgoing.destroy(new Error("nothing came")));
+      outgoing.once("timeout", () => outgoing.destroy(new Error("the request timed out")));
       outgoing.on("error", reject).end(method === "POST" ? "a row" : undefined);
     });
   }

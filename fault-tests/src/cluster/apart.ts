@@ -42,7 +42,7 @@ export async function runApart<Result>(options: {
     if ("say" in told) say(told.say);
     else resolve(told.result);
   });
-  void child.ended.then(() => reject(child.failure("It ended before it had a result")));
+  void child.ended.then(() => reject(child.failure("The program exited without a result")));
   return await promise;
 }
 

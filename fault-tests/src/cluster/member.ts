@@ -95,7 +95,7 @@ export class ClusterMember {
     if (load.aborted > 0)
       this.#options.trial.verifier.report({
         kind: "stuck",
-        text: `${load.aborted} callers have waited at ${this.name} for ${ANSWER_MS_MAX} ms without an answer`,
+        text: `${load.aborted} callers received no response from ${this.name} within ${ANSWER_MS_MAX} ms`,
       });
   }
 
@@ -103,7 +103,7 @@ export class ClusterMember {
   async answers(): Promise<void> {
     const load = this.#load;
     const before = load?.succeeded ?? 0;
-    await until(() => (load?.succeeded ?? 0) > before, `${this.name} answers its callers`, {
+    await until(() => (load?.succeeded ?? 0) > before, `${this.name} to respond to its callers`, {
       msMax: ANSWER_MS_MAX,
     });
   }
@@ -114,7 +114,7 @@ export class ClusterMember {
     else
       this.#options.trial.verifier.report({
         kind: "lost",
-        text: `${this.name} runs, and a caller who waited there got no answer: ${failure.message} ${String(failure.cause)}`,
+        text: `${this.name} is running, but a waiting caller received no response: ${failure.message} ${String(failure.cause)}`,
       });
   }
 
@@ -166,7 +166,7 @@ export class ClusterMember {
 
   async #stop(): Promise<void> {
     const overdue = setTimeout(() => {
-      const text = `${this.name} was told to stop, and had not after ${STOP_MS_MAX} ms`;
+      const text = `${this.name} did not exit within ${STOP_MS_MAX} ms of the stop signal`;
       this.#options.trial.verifier.report({ kind: "stuck", text });
       void this.engine.kill();
     }, STOP_MS_MAX);

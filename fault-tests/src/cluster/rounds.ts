@@ -59,7 +59,7 @@ export async function runRounds(input: RoundsInput, say: (text: string) => void)
   }
   if (trial.verifier.violations.length > 0) {
     cluster.keepOutputs(input.outputs);
-    say(`The outputs of the servers are in ${input.outputs}`);
+    say(`The server logs are in ${input.outputs}`);
   }
   return cluster.finding();
 }
@@ -109,7 +109,7 @@ class Cluster {
         () => true,
         () => false,
       );
-    await until(register, "a server registers the handlers", { msMax: START_MS_MAX });
+    await until(register, "a server to register the handlers", { msMax: START_MS_MAX });
     for (const member of this.#members) member.beginLoad();
   }
 
@@ -147,7 +147,7 @@ class Cluster {
   keepOutputs(directory: string): void {
     mkdirSync(directory, { recursive: true });
     for (const member of this.#members) {
-      const outputs = member.outputs.join("\n--- the next process ---\n");
+      const outputs = member.outputs.join("\n--- next process ---\n");
       writeFileSync(join(directory, `${member.name}.log`), outputs);
     }
   }

@@ -79,8 +79,8 @@ async function run(scope: Scope): Promise<Finding> {
       `${tally.detected} × detected, ${tally.harmless} × harmless`,
     ],
     vacuous: vacuous(
-      [tally.detected > 0, "no flip was ever detected: all of them were harmless"],
-      [tally.files.size >= 5, `only ${tally.files.size} kinds of files were hit`],
+      [tally.detected > 0, "no bit flip was detected, because all were harmless"],
+      [tally.files.size >= 5, `only ${tally.files.size} kinds of files were corrupted`],
     ),
   };
 }
@@ -145,7 +145,7 @@ async function serveFrom(data: string, { outcomes }: Template, what: string, tal
       const answer = await get(`${engine.ingressUrl}/restate/invocation/${id}/output`).catch(() => undefined);
       if (answer === undefined || answer.status === INTERNAL_ERROR || answer.status === 503) refused += 1;
       else if (answer.text === outcome) tally.verified += 1;
-      else wrong ??= `${id} had the outcome ${outcome}, now ${answer.status} ${answer.text}`;
+      else wrong ??= `the outcome of ${id} changed from ${outcome} to ${answer.status} ${answer.text}`;
     });
     if (wrong !== undefined) tally.violations.push({ kind: "wrong", text: `${what}: ${wrong}` });
     else if (refused > 0) tally.detected += 1;

@@ -72,7 +72,7 @@ async function run(scope: Scope): Promise<Finding> {
       `${running.jumps} of the jumps occurred while the engine was running`,
       "a timer that was set before the clock went back fires after its original duration",
     ],
-    vacuous: vacuous([all.every(({ naps }) => naps > 3), "hardly any timer ran"]),
+    vacuous: vacuous([all.every(({ naps }) => naps > 3), "too few timers fired"]),
   };
 }
 

@@ -69,7 +69,7 @@ async function run(scope: Scope): Promise<Finding> {
     ],
     vacuous: vacuous(
       [injected >= faults.length * 0.7, `only ${injected} of ${faults.length} syncs failed`],
-      [tally.log > 0, "no sync of the log failed while serving"],
+      [tally.log > 0, "no log sync failed while the server was serving requests"],
       [verified > faults.length, `only ${verified} acknowledgements`],
     ),
   };
@@ -111,7 +111,10 @@ async function failOne(
   } catch (error) {
     if (!(error instanceof EngineStartError)) throw error;
     if (injectedIn(callsIn(trace)).length === 0) {
-      trial.verifier.report({ kind: "stuck", text: `no sync failed, and yet: ${error.message}` });
+      trial.verifier.report({
+        kind: "stuck",
+        text: `the server failed to start although no sync failed: ${error.message}`,
+      });
       return false;
     }
     tally.start += 1;
@@ -153,23 +156,30 @@ function judge({ verifier }: Trial, { what, failures, exit, endedAt, calls }: Li
     if (exit === undefined) tally.store += 1;
     // Exiting is not required in this case, but it is always safe.
     else if (exit === EXIT_ENGINE_FAILED) tally.store += 1;
-    else verifier.report({ kind: "wrong", text: `${what} (${failures[0]?.text}): it ended with ${exit}` });
+    else
+      verifier.report({
+        kind: "wrong",
+        text: `${what} (${failures[0]?.text}): the server exited with code ${exit}`,
+      });
     return;
   }
   if (exit === undefined) {
-    verifier.report({ kind: "stuck", text: `${what} (${ofLog.text}), and the process went on` });
+    verifier.report({ kind: "stuck", text: `${what} (${ofLog.text}), but the server kept running` });
     return;
   }
   tally.log += 1;
   const endMs = endedAt - ofLog.at * 1_000;
   tally.slowest = Math.max(tally.slowest, endMs);
   if (exit !== EXIT_ENGINE_FAILED)
-    verifier.report({ kind: "wrong", text: `${what} (${ofLog.text}): it ended with ${exit}` });
+    verifier.report({ kind: "wrong", text: `${what} (${ofLog.text}): the server exited with code ${exit}` });
   if (endMs > END_MS_MAX)
-    verifier.report({ kind: "stuck", text: `${what}: it ended only ${endMs.toFixed(0)} ms later` });
+    verifier.report({ kind: "stuck", text: `${what}: the server took ${endMs.toFixed(0)} ms to exit` });
   const isLate = ({ at, text }: TracedCall): boolean =>
     (at - ofLog.at) * 1_000 > ON_ITS_WAY_MS && /"HTTP\/1\.1 20[02]/.test(text);
   const late = calls.find(isLate);
   if (late !== undefined)
-    verifier.report({ kind: "wrong", text: `${what} (${ofLog.text}), and later it answered ${late.text}` });
+    verifier.report({
+      kind: "wrong",
+      text: `${what} (${ofLog.text}), but the server later responded with ${late.text}`,
+    });
 }

@@ -62,7 +62,7 @@ async function run(scope: Scope): Promise<Finding> {
     }
   });
   if (catchUpMs > CATCH_UP_MS_MAX)
-    verifier.report({ kind: "stuck", text: `it took ${catchUpMs.toFixed(0)} ms to catch up` });
+    verifier.report({ kind: "stuck", text: `catching up took ${catchUpMs.toFixed(0)} ms` });
   const engines = frozen.filter(([who]) => who === "engine").length;
   return {
     rounds: frozen.length,
@@ -83,7 +83,10 @@ async function secondStart({ data, verifier }: Trial): Promise<number> {
   try {
     const second = await EngineProcess.start({ data });
     await second.kill();
-    verifier.report({ kind: "wrong", text: "a second engine started on the directory of a frozen one" });
+    verifier.report({
+      kind: "wrong",
+      text: "a second engine started on the data directory of a frozen engine",
+    });
     return 0;
   } catch (error) {
     if (error instanceof EngineStartError && error.exit?.code === EXIT_DIRECTORY_LOCKED) return 1;

@@ -88,8 +88,8 @@ async function run(scope: Scope): Promise<Finding> {
       `${questions.answered} of ${questions.asked} admin and read requests got a response while the disk was full`,
     ],
     vacuous: vacuous(
-      [fulls === rounds, `the server noticed a full disk only ${fulls} of ${rounds} times`],
-      [questions.refused > 0, "nothing was refused"],
+      [fulls === rounds, `the server detected the full disk in only ${fulls} of ${rounds} rounds`],
+      [questions.refused > 0, "no request was rejected"],
       [verifier.verified > rounds * 10, `only ${verifier.verified} acknowledgements`],
     ),
   };
@@ -110,12 +110,15 @@ async function watch(trial: Trial, engine: EngineProcess, questions: Questions):
     if (noticedAt === undefined ? now > begun + NOTICE_MS_MAX : now > noticedAt + FULL_MS) break;
     const status = await healthOf(engine.adminUrl);
     if (engine.exit !== undefined) {
-      trial.verifier.report({ kind: "stuck", text: `the server ended on a full disk: ${engine.output}` });
+      trial.verifier.report({
+        kind: "stuck",
+        text: `the server exited while the disk was full: ${engine.output}`,
+      });
       break;
     }
     questions.asked += 1;
     if (status !== "silent") questions.answered += 1;
-    else trial.verifier.report({ kind: "stuck", text: "/health did not answer on a full disk" });
+    else trial.verifier.report({ kind: "stuck", text: "/health did not respond while the disk was full" });
     await read(trial, engine, questions);
     if (status === "degraded") {
       noticedAt ??= now;
@@ -137,7 +140,11 @@ async function read(
   const answer = await get(url, AbortSignal.timeout(ADMIN_MS_MAX)).catch((error: unknown) => String(error));
   questions.asked += 1;
   if (typeof answer !== "string") questions.answered += 1;
-  else verifier.report({ kind: "stuck", text: `a reader was not answered on a full disk: ${answer}` });
+  else
+    verifier.report({
+      kind: "stuck",
+      text: `a read request received no response while the disk was full: ${answer}`,
+    });
 }
 
 /**
@@ -167,7 +174,7 @@ async function untilAccepting({ verifier }: Trial, engine: EngineProcess): Promi
   }
   verifier.report({
     kind: "stuck",
-    text: `there is room again, and after ${RECOVER_MS_MAX} ms nothing is accepted`,
+    text: `the server did not recover within ${RECOVER_MS_MAX} ms after disk space was freed`,
   });
   return RECOVER_MS_MAX;
 }

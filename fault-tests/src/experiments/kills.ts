@@ -104,7 +104,7 @@ async function run(scope: Scope, handlers: { readonly program?: string } = {}): 
     ],
     vacuous: vacuous(
       [verifier.verified >= rounds, `only ${verifier.verified} acknowledgements for ${rounds} kills`],
-      [executions > rounds && naps > 0, "hardly anything ran"],
+      [executions > rounds && naps > 0, "too few steps or timers ran"],
     ),
   };
 }

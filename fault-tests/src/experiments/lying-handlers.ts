@@ -51,9 +51,13 @@ async function run(scope: Scope): Promise<Finding> {
           await wait(500);
           rogue.thaw();
         }
-        if (engine.exit !== undefined) throw new Error(`a liar brought the server down: ${engine.output}`);
+        if (engine.exit !== undefined)
+          throw new Error(`a faulty handler crashed the server: ${engine.output}`);
         if ((await healthOf(engine.adminUrl)) !== "ok")
-          verifier.report({ kind: "stuck", text: "the server was not well beside a liar" });
+          verifier.report({
+            kind: "stuck",
+            text: "the server was unhealthy while a faulty handler was running",
+          });
       }
       await load.stop(5_000);
       await verifier.settle(engine.ingressUrl);
@@ -62,7 +66,10 @@ async function run(scope: Scope): Promise<Finding> {
         const { status = "gone" } = JSON.parse(text) as { readonly status?: string };
         statuses.set(status, (statuses.get(status) ?? 0) + 1);
         if (status === "gone")
-          verifier.report({ kind: "lost", text: `the liar's invocation ${id} is not there: ${text}` });
+          verifier.report({
+            kind: "lost",
+            text: `invocation ${id} of the faulty handler is missing: ${text}`,
+          });
       }
     });
   } finally {
@@ -77,8 +84,8 @@ async function run(scope: Scope): Promise<Finding> {
       `invocations of the faulty handlers: ${[...statuses].map(([status, count]) => `${count} ${status}`).join(", ")}`,
     ],
     vacuous: vacuous(
-      [sent.length >= rounds * 10, `only ${sent.length} invocations went to the liar`],
-      [verifier.verified > rounds * 5, `only ${verifier.verified} honest acknowledgements`],
+      [sent.length >= rounds * 10, `only ${sent.length} invocations were sent to the faulty handler`],
+      [verifier.verified > rounds * 5, `only ${verifier.verified} acknowledgements for the correct handlers`],
     ),
   };
 }

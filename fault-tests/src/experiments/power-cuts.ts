@@ -67,7 +67,7 @@ async function run(scope: Scope): Promise<Finding> {
         join(image, "data"),
         told,
         tally,
-        `a cut after event ${index} (${event.kind}), survival ${luck.survival}`,
+        `power failure after event ${index} (${event.kind}), survival rate ${luck.survival}`,
       );
       rmSync(image, { recursive: true });
       if (tally.images % 200 === 0) say(`${tally.images} images`);
@@ -85,8 +85,8 @@ async function run(scope: Scope): Promise<Finding> {
     ],
     vacuous: vacuous(
       [told.size >= 50, `only ${told.size} invocations were acknowledged in the trace`],
-      [tally.atStake >= tally.images / 2, `only ${tally.atStake} images had anything to lose`],
-      [count("rename") > 3 && count("unlink") > 3, "the log hardly rolled"],
+      [tally.atStake >= tally.images / 2, `only ${tally.atStake} images had unsynced changes`],
+      [count("rename") > 3 && count("unlink") > 3, "the log rolled over too few times"],
     ),
   };
 }
@@ -167,14 +167,17 @@ async function recover(
         const { status, text } = await get(`${server.ingressUrl}/restate/invocation/${invocation}/output`);
         const isKept = outcome === undefined ? status === 200 || status === NOT_READY : text === outcome;
         if (isKept) tally.verified += 1;
-        else gone.push(`${invocation} is ${status} ${text}`);
+        else gone.push(`${invocation} returned ${status} ${text}`);
       });
       if (gone.length > 0)
-        tally.report({ kind: "lost", text: `${what}: ${gone.length} of ${told.size}, first ${gone[0]}` });
+        tally.report({
+          kind: "lost",
+          text: `${what}: ${gone.length} of ${told.size} invocations were lost; first: ${gone[0]}`,
+        });
     } finally {
       await server.close();
     }
   } catch (error) {
-    tally.report({ kind: "stuck", text: `${what}: no recovery: ${String(error)}` });
+    tally.report({ kind: "stuck", text: `${what}: recovery failed: ${String(error)}` });
   }
 }

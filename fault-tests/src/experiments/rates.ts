@@ -76,7 +76,7 @@ async function run(scope: Scope): Promise<Finding> {
     engine = stack.use(await EngineProcess.start({ data }));
     await wait(between(scope.random, 300, 2_000));
   }
-  await until(async () => (await waiting()) === 0, "the end of the queue", {
+  await until(async () => (await waiting()) === 0, "the queue to drain", {
     msMax: 900_000,
     pauseMs: 1_000,
   });
@@ -89,8 +89,7 @@ async function run(scope: Scope): Promise<Finding> {
   // A run of a few seconds cannot judge whether the machine keeps up with the rate.
   if (scope.length === "long" && Math.abs(shares.rateError) > TOLERANCE) wrong.push(shares.note);
   const violations: Violation[] = wrong.map((text) => ({ kind: "wrong", text }));
-  if (made < size.calls)
-    violations.push({ kind: "lost", text: `${size.calls - made} calls were never made` });
+  if (made < size.calls) violations.push({ kind: "lost", text: `${size.calls - made} calls never ran` });
   const largest = { "concurrent requests": requests.reduce((most, { all }) => Math.max(most, all), 0) };
   const proves = vacuous([faults === size.kills, "the queue was empty before the last kill"]);
   return {
@@ -123,7 +122,7 @@ async function fill({ limitRules }: AdminClient, ingressUrl: string, size: Size)
       `${ingressUrl}/restate/scope/${tenantOf(call, size)}/send/provider/request`,
       { body: call },
     );
-    if (status !== 202) throw new Error(`A send was answered with ${status} ${text}`);
+    if (status !== 202) throw new Error(`A send failed with ${status} ${text}`);
   });
 }
 
@@ -155,14 +154,14 @@ function beyondRules(
     return ahead >= BURST + 1;
   });
   const findings = {
-    "more requests at once than the handler's rule allows": requests.find(({ all }) => all > CONCURRENCY),
-    "more requests at once than the tenant's rule allows": requests.find(
+    "concurrent requests exceeded the handler's limit": requests.find(({ all }) => all > CONCURRENCY),
+    "concurrent requests exceeded the tenant's limit": requests.find(
       ({ call, ofTenant }) => ofTenant > concurrencyOf(tenantOf(call, size)),
     ),
-    "more requests, with retries, than the rate allows since the pause": requests.find(
+    "requests since the pause, including retries, exceeded the rate limit": requests.find(
       ({ at }, index) => index + 1 > BURST + (at - resumedAt) * perMs,
     ),
-    "more starts in a stretch of time than rate and burst allow": tooMany,
+    "starts within an interval exceeded the rate and burst limits": tooMany,
   };
   return Object.entries(findings).flatMap(([what, found]) =>
     found === undefined ? [] : [`${what}: ${JSON.stringify(found)}`],
@@ -183,7 +182,7 @@ function measureShares(starts: readonly Start[], { tenants, perSecond, seconds }
   const turnError = Math.max(...names.map((name) => Math.abs(turnsOf(name) - perWeight)));
   const rateError = measured.length / (perSecond * seconds) - 1;
   const percent = (error: number): string => `${(error * 100).toFixed(2)} %`;
-  const note = `over ${seconds} s the rate was off by ${percent(rateError)}, the share of weight ${WEIGHT} by ${percent(shareError)}, and no tenant by more than ${turnError.toFixed(1)} of ${perWeight.toFixed(0)} turns`;
+  const note = `over ${seconds} s, the rate deviated by ${percent(rateError)}, the share of weight ${WEIGHT} by ${percent(shareError)}, and each tenant by at most ${turnError.toFixed(1)} of ${perWeight.toFixed(0)} starts per unit of weight`;
   // A round-robin turn that straddles the edge of the window causes a larger error when there are few turns.
   const isFair = Math.abs(shareError) <= Math.max(TOLERANCE, 0.5 / perWeight) && turnError <= 2;
   return { note, rateError, wrong: isFair ? [] : [note] };

@@ -43,7 +43,7 @@ async function run(scope: Scope): Promise<Finding> {
       await load.underWay(300);
       const idle = await openIdle(engine.ingressUrl);
       if ((await healthOf(engine.adminUrl)) === "silent")
-        stuck("idle connections of the ingress keep operators out");
+        stuck("idle ingress connections made the admin API unreachable");
       await wait(STARVED_MS);
       const cut = idle.filter(({ destroyed }) => destroyed).length;
       cutOff += cut;
@@ -51,11 +51,11 @@ async function run(scope: Scope): Promise<Finding> {
       for (const socket of idle) socket.destroy();
       await load.stop(5_000);
       if (engine.exit !== undefined) {
-        stuck(`idle connections ended the server with ${engine.exit.code}: ${engine.output}`);
+        stuck(`idle connections caused the server to exit with code ${engine.exit.code}: ${engine.output}`);
         break;
       }
       if ((await healthOf(engine.adminUrl)) !== "ok")
-        stuck("descriptors are free again, and /health does not answer that all is well");
+        stuck("/health did not report ok after the file descriptors were released");
       await verifier.settle(engine.ingressUrl);
     }
   } finally {
@@ -68,7 +68,7 @@ async function run(scope: Scope): Promise<Finding> {
     violations: verifier.violations,
     notes: [`${cutOff} × idle connections were rejected`],
     vacuous: vacuous(
-      [crowded === rounds, `there was room for all connections in ${rounds - crowded} of ${rounds} rounds`],
+      [crowded === rounds, `no connection was rejected in ${rounds - crowded} of ${rounds} rounds`],
       [verifier.verified > rounds * 10, `only ${verifier.verified} acknowledgements`],
     ),
   };

@@ -54,7 +54,7 @@ async function run(scope: Scope): Promise<Finding> {
         if (engine.exit !== undefined) break;
         peakBytes = Math.max(peakBytes, peakResidentBytes(engine.pid));
         if ((await healthOf(engine.adminUrl)) === "silent")
-          verifier.report({ kind: "stuck", text: "/health did not answer during a flood" });
+          verifier.report({ kind: "stuck", text: "/health did not respond during a flood" });
         await wait(100);
       }
       await Promise.all([flood.stop(2_000), load.stop(5_000)]);
@@ -65,13 +65,13 @@ async function run(scope: Scope): Promise<Finding> {
     if (engine.exit !== undefined)
       verifier.report({
         kind: "stuck",
-        text: `the server ended under a flood: ${engine.output.slice(-1_000)}`,
+        text: `the server exited during a flood: ${engine.output.slice(-1_000)}`,
       });
   });
   // The server must restart with the same small heap. Replaying the flood from the log must not cause a crash loop.
   await withEngine(options, (engine) => verifier.settle(engine.ingressUrl));
   if (peakBytes > RESIDENT_BYTES_MAX)
-    verifier.report({ kind: "stuck", text: `the server took ${(peakBytes / MIB).toFixed(0)} MiB` });
+    verifier.report({ kind: "stuck", text: `the server used ${(peakBytes / MIB).toFixed(0)} MiB of memory` });
   return {
     rounds: 2,
     faults: refused.tooLarge + refused.tooMuch,
@@ -79,8 +79,8 @@ async function run(scope: Scope): Promise<Finding> {
     violations: verifier.violations,
     notes: [...summaries, `at most ${(peakBytes / MIB).toFixed(0)} MiB resident`],
     vacuous: vacuous(
-      [refused.tooLarge > 0, "nothing was refused as too large"],
-      [refused.tooMuch > 0, "nothing was refused as too much: the flood never pressed"],
+      [refused.tooLarge > 0, "no request was rejected as too large"],
+      [refused.tooMuch > 0, "no request was rejected because of overload: the flood was too light"],
       [verifier.verified > 20, `only ${verifier.verified} acknowledgements`],
     ),
   };

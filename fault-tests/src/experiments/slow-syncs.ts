@@ -56,13 +56,19 @@ async function run(scope: Scope): Promise<Finding> {
         `${delayMs} ms: health ${[...seen.statuses].join(", ")}, at most ${(seen.peakBytes / MIB).toFixed(0)} MiB, ${flood.summary()}`,
       );
       if (seen.statuses.has("silent"))
-        verifier.report({ kind: "stuck", text: `at ${delayMs} ms a sync /health did not answer` });
+        verifier.report({
+          kind: "stuck",
+          text: `/health did not respond with a sync delay of ${delayMs} ms`,
+        });
       if (delayMs >= DEGRADED_FROM_MS && !seen.statuses.has("degraded"))
-        verifier.report({ kind: "wrong", text: `at ${delayMs} ms a sync /health showed nothing of it` });
+        verifier.report({
+          kind: "wrong",
+          text: `/health did not report degraded with a sync delay of ${delayMs} ms`,
+        });
       if (seen.peakBytes > RESIDENT_BYTES_MAX)
         verifier.report({
           kind: "stuck",
-          text: `at ${delayMs} ms a sync the server took ${seen.peakBytes} bytes`,
+          text: `the server used ${seen.peakBytes} bytes of memory with a sync delay of ${delayMs} ms`,
         });
     } finally {
       await engine.kill();
@@ -76,7 +82,7 @@ async function run(scope: Scope): Promise<Finding> {
     violations: verifier.violations,
     notes,
     vacuous: vacuous(
-      [overloads > 0, "the flood never reached the limit of what may be pending"],
+      [overloads > 0, "the flood never reached the limit on pending bytes"],
       [verifier.verified > 0, "nothing was acknowledged"],
     ),
   };

@@ -181,11 +181,18 @@ async function tryOne(scope: Scope, lane: Lane, target: Target, index: number): 
     await engine.kill();
     if (exit?.signal === "SIGKILL") lane.killed += 1;
     else if (exit?.code !== 0)
-      verifier.report({ kind: "stuck", text: `not killed, and no clean stop: ${engine.output}` });
+      verifier.report({
+        kind: "stuck",
+        text: `the server was not killed, but did not shut down cleanly: ${engine.output}`,
+      });
   } catch (error) {
     if (!(error instanceof EngineStartError)) throw error;
     if (error.exit?.signal === "SIGKILL") lane.killed += 1;
-    else verifier.report({ kind: "stuck", text: `not killed, and yet: ${error.message}` });
+    else
+      verifier.report({
+        kind: "stuck",
+        text: `the server was not killed, but failed to start: ${error.message}`,
+      });
   }
   try {
     await withEngine(options, async (engine) => verifier.settle(engine.ingressUrl));

@@ -194,7 +194,7 @@ export class TraceReader {
   #write(file: number, offset: number, text: string, length: number): void {
     const bytes = Uint8Array.from(Buffer.concat(stringsIn(text)).subarray(0, length));
     if (bytes.length !== length || Number.isNaN(offset))
-      throw new Error(`cannot read the traced call ${text.slice(0, 200)}`);
+      throw new Error(`cannot parse the traced call ${text.slice(0, 200)}`);
     this.#sizes.set(file, Math.max(this.#sizes.get(file) ?? 0, offset + length));
     this.events.push({ kind: "write", file, offset, bytes });
   }

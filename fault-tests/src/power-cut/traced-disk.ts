@@ -119,7 +119,7 @@ export class TracedDisk {
 
   #file(number: number): TracedFile {
     const file = this.#files.get(number);
-    if (file === undefined) throw new Error(`the trace writes to file ${number} before it was made`);
+    if (file === undefined) throw new Error(`the trace writes to file ${number} before it was created`);
     return file;
   }
 
@@ -127,7 +127,7 @@ export class TracedDisk {
     if (path === this.#rootPath) return this.#root;
     const found = this.#directory(dirname(path)).names.get(basename(path));
     if (!(found instanceof TracedDirectory))
-      throw new Error(`the trace uses the directory ${path} before it was made`);
+      throw new Error(`the trace uses the directory ${path} before it was created`);
     return found;
   }
 

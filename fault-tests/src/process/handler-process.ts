@@ -36,7 +36,7 @@ export class HandlerProcess {
   async start(): Promise<void> {
     const args = [this.#program, String(this.#port), this.#argument, this.#host];
     this.#child = new Child({ command: process.execPath, args, environment: this.#environment });
-    this.#port = await this.#child.line("the handlers were served", portIn, START_MS_MAX);
+    this.#port = await this.#child.line("the port of the handlers", portIn, START_MS_MAX);
   }
 
   async kill(): Promise<void> {

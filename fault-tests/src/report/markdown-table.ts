@@ -10,7 +10,7 @@ const HEAD = [
   "Faults injected",
   "Acknowledgements verified",
   "Lost",
-  "Done twice",
+  "Duplicated",
   "Notes",
 ];
 
@@ -42,7 +42,7 @@ function cellsOf(result: Result): string[] {
     ...Object.entries(largest).map(([value, most]) => `at most ${most} ${value}`),
     ...notes,
     ...others.map(({ kind, text }) => `**${kind}**: ${text}`),
-    ...vacuous.map((text) => `**proves nothing**: ${text}`),
+    ...vacuous.map((text) => `**inconclusive**: ${text}`),
   ];
   const figures = [rounds, faults, verified, count("lost"), count("duplicate")];
   return [what, ...figures.map((figure) => figure.toLocaleString("en")), allNotes.join("; ")];

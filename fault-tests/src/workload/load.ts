@@ -83,7 +83,7 @@ export class Load {
     await wait(ms);
     await until(
       () => this.isUnderWay && this.#succeeded >= succeededMin,
-      `${succeededMin} requests succeed while others are in flight`,
+      `${succeededMin} requests to succeed while others are in flight`,
     );
   }
 

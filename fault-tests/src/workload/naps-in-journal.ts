@@ -26,7 +26,10 @@ export async function checkNapsInJournal(
     const until = Date.parse(sleep?.detail?.slice("until ".length) ?? "");
     const at = Date.parse(sleep?.completedAt ?? "");
     if (!(at >= until))
-      verifier.report({ kind: "early", text: `${id} woke before its time: ${JSON.stringify(sleep)}` });
+      verifier.report({
+        kind: "early",
+        text: `${id} woke before its timer was due: ${JSON.stringify(sleep)}`,
+      });
   });
   return naps.length;
 }

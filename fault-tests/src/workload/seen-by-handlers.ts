@@ -50,7 +50,7 @@ export class SeenByHandlers {
       if (wrong >= 0)
         this.#report({
           kind: "wrong",
-          text: `${counter} has the value ${values[wrong]} where ${wrong + 1} was due`,
+          text: `${counter} has the value ${values[wrong]}, expected ${wrong + 1}`,
         });
       last.set(counter, values.length);
     }
@@ -84,7 +84,7 @@ export class SeenByHandlers {
     const before = this.#results.get(step);
     this.#results.set(step, result);
     if (before !== undefined && before !== result)
-      this.#report({ kind: "wrong", text: `step ${step} had the result ${before} and now has ${result}` });
+      this.#report({ kind: "wrong", text: `the result of step ${step} changed from ${before} to ${result}` });
   }
 
   #count(counter: string, invocation: string, value: number): void {

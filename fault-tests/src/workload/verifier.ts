@@ -68,7 +68,8 @@ export class Verifier {
         get(`${ingressUrl}/restate/invocation/${id}/output`, signal),
       );
       if (status === 200 || status === NOT_READY) this.verified += 1;
-      else this.report({ kind: "lost", text: `${path} ${id} was accepted; now it is ${status} ${text}` });
+      else
+        this.report({ kind: "lost", text: `${path} ${id} was accepted, but now returns ${status} ${text}` });
     });
     const known = [...this.outcomes];
     const sample = Array.from(
@@ -83,7 +84,7 @@ export class Verifier {
         if (again.text !== outcome)
           this.report({
             kind: "wrong",
-            text: `${id} had the outcome ${outcome} and now ${again.status} ${again.text}`,
+            text: `the outcome of ${id} changed from ${outcome} to ${again.status} ${again.text}`,
           });
       },
     );
@@ -104,7 +105,7 @@ export class Verifier {
     await inParallel([...unanswered], WIDTH, async (name) => {
       const { status, text } = await this.#repeat(ingressUrl, name, signal);
       if (status !== 200)
-        this.report({ kind: "lost", text: `the call ${name} ended with ${status} ${text}` });
+        this.report({ kind: "lost", text: `the call ${name} failed with ${status} ${text}` });
       unanswered.delete(name);
     });
     await this.#checkAnswers(ingressUrl, signal);
@@ -125,12 +126,15 @@ export class Verifier {
     const attached = await patiently(() => get(`${url}/attach`, signal));
     if (attached.status !== 200) {
       const what = `${attached.status} ${attached.text}`;
-      this.report({ kind: "lost", text: `${path} ${id} was accepted and ended with ${what}` });
+      this.report({ kind: "lost", text: `${path} ${id} was accepted, but failed with ${what}` });
       return;
     }
     const read = await patiently(() => get(`${url}/output`, signal));
     if (read.text !== attached.text)
-      this.report({ kind: "wrong", text: `${id}: one observer saw ${attached.text}, another ${read.text}` });
+      this.report({
+        kind: "wrong",
+        text: `${id}: attach returned ${attached.text}, but output returned ${read.text}`,
+      });
     this.outcomes.set(id, attached.text);
   }
 
@@ -141,7 +145,10 @@ export class Verifier {
       const again = await this.#repeat(ingressUrl, name, signal);
       if (again.text === answer) this.verified += 1;
       else
-        this.report({ kind: "wrong", text: `the call ${name} was answered ${answer} and now ${again.text}` });
+        this.report({
+          kind: "wrong",
+          text: `the response to the call ${name} changed from ${answer} to ${again.text}`,
+        });
     });
   }
 
@@ -162,7 +169,7 @@ export class Verifier {
       else
         this.report({
           kind: "lost",
-          text: `the promise of gate ${key} was settled; its workflow is ${status} ${text}`,
+          text: `the promise of gate ${key} was settled, but its workflow returned ${status} ${text}`,
         });
     });
   }
@@ -183,7 +190,7 @@ export class Verifier {
       if (status === 200 && Number(text) === counts.get(counter)) continue;
       this.report({
         kind: "wrong",
-        text: `${counter} had ${counts.get(counter)} increments; the last one made it ${status} ${text}`,
+        text: `${counter} was incremented ${counts.get(counter)} times, but the last increment returned ${status} ${text}`,
       });
     }
   }
@@ -196,14 +203,14 @@ export class Verifier {
       if (this.seen.countOf(id) !== value)
         this.report({
           kind: "wrong",
-          text: `${path} ${id} ended with ${outcome}; its handler counted ${this.seen.countOf(id)}`,
+          text: `${path} ${id} returned ${outcome}, but its handler counted ${this.seen.countOf(id)}`,
         });
       const lane = `${client} ${path}`;
       const before = this.#lastOfClient.get(lane) ?? 0;
       if (value <= before)
         this.report({
           kind: "wrong",
-          text: `${path}: a later send of ${client} got ${value}, an earlier one ${before}`,
+          text: `${path}: sends from ${client} ran out of order: the later one returned ${value}, the earlier one ${before}`,
         });
       this.#lastOfClient.set(lane, value);
     }
@@ -217,7 +224,7 @@ async function patiently(ask: () => Promise<Answer>): Promise<Answer> {
       const answer = await ask();
       if (answer.status !== 429 && answer.status !== 503) return answer;
     } catch (error) {
-      return { status: 0, text: `no answer: ${String(error)}` };
+      return { status: 0, text: `no response: ${String(error)}` };
     }
     await wait(REFUSED_PAUSE_MS);
   }

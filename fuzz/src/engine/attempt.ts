@@ -49,7 +49,7 @@ export class Attempts {
       if (running !== undefined) await running;
       return this.#takeStray();
     } catch (error) {
-      return error ?? new Finding("nothing was thrown");
+      return error ?? new Finding("the target threw null or undefined");
     } finally {
       this.#watch.end();
     }
@@ -82,7 +82,9 @@ export class Attempts {
   #takeStray(): unknown {
     const stray = this.#stray;
     this.#stray = undefined;
-    return stray === undefined ? undefined : (stray.error ?? new Finding("something was rejected"));
+    return stray === undefined
+      ? undefined
+      : (stray.error ?? new Finding("an unhandled rejection or exception had no error value"));
   }
 
   #checkShared(): unknown {

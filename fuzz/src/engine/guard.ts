@@ -27,7 +27,7 @@ export class Guard {
       const added = Reflect.ownKeys(object).filter((key) => this.#known[index]?.has(key) === false);
       for (const key of added) Reflect.deleteProperty(object, key);
       if (added.length > 0)
-        throw new Finding(`${name} was given the property ${added.map(String).join(", ")}`);
+        throw new Finding(`${name} was polluted with the property ${added.map(String).join(", ")}`);
     }
   }
 

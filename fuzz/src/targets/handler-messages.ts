@@ -132,7 +132,7 @@ function run(input: Uint8Array): void {
   }
   world.send(messages);
   const { problems } = checkTables(world.tables);
-  require(problems.length === 0, "tables that do not fit together", problems);
+  require(problems.length === 0, "the tables are inconsistent", problems);
   world.tables.freeze();
   while (!world.tables.encodeFrozen(1_000));
 }

@@ -112,10 +112,11 @@ async function run(input: Uint8Array): Promise<void> {
   for (let turns = 0; turns < TURNS; turns++) await turn();
   checkAnswers(socket.sent);
   const answered = socket.sent.split("HTTP/1.1 ").length - 1;
-  require(!socket.writableEnded || answered >= handled, "a connection that ended before its answers");
+  require(!socket.writableEnded ||
+    answered >= handled, "the connection ended before all responses were sent");
   socket.destroy();
   await turn();
-  require(!connection.isOpen, "a connection that is open without its socket");
+  require(!connection.isOpen, "the connection is still open after its socket was destroyed");
   checkProposed();
   const [defect] = defects.splice(0);
   if (defect !== undefined) throw defect instanceof Error ? defect : new Finding(inspect(defect));
@@ -131,10 +132,10 @@ function checkProposed(): void {
 
 /** Checks that the output consists of HTTP responses and leaks no internal details. */
 function checkAnswers(sent: string): void {
-  require(sent === "" || /^HTTP\/1\.1 \d{3} /.test(sent), "something else than a response", sent);
-  require(!/\bnode:internal|\.ts:\d+/.test(sent), "a stack trace in an answer", sent);
+  require(sent === "" || /^HTTP\/1\.1 \d{3} /.test(sent), "the output is not an HTTP response", sent);
+  require(!/\bnode:internal|\.ts:\d+/.test(sent), "a response contains a stack trace", sent);
   require(!sent.startsWith("HTTP/1.1 500 ") ||
-    defects.length > 0, "an internal error that nobody heard of", sent);
+    defects.length > 0, "an internal error was not reported", sent);
 }
 
 function turn(): Promise<void> {
@@ -153,7 +154,7 @@ function request(api: number, line: string, body?: unknown): Uint8Array {
 
 export const httpApi: Target = {
   name: "http-api",
-  decodes: "connections, bodies, queries and routes of ingress and admin",
+  decodes: "connections, bodies, queries and routes of the ingress and admin APIs",
   seeds: () => [
     request(0, "POST /Greeter/greet", { name: "Ada", friends: ["Bob"] }),
     request(0, "POST /Greeter/echo/send?delay=1h", [1]),

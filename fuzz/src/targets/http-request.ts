@@ -42,12 +42,15 @@ async function run(input: Uint8Array): Promise<void> {
   const reader = new PlainRequestReader(LIMITS);
   const head = reader.read(bytes);
   if (head === "unusual") return;
-  require(isDeepStrictEqual(reader.read(bytes), head), "another request the second time", head);
+  require(isDeepStrictEqual(
+    reader.read(bytes),
+    head,
+  ), "parsing the same bytes again returned a different request", head);
   checkPath(head.url);
   for (const [name, value] of storedHeaders(head.headers))
     require(head.headers[name] === value &&
       name !== "authorization" &&
-      name !== "cookie", "a header that is not kept", name);
+      name !== "cookie", "a stored header is altered or must not be stored", name);
   const body = bytes.subarray(head.headBytes, head.headBytes + head.bodyBytes);
   if (body.length < head.bodyBytes || bytes.length > COMPARED_BYTES_MAX) return;
   const { method, url, httpVersion, headers } = head;
@@ -55,7 +58,7 @@ async function run(input: Uint8Array): Promise<void> {
   require(isDeepStrictEqual(
     { method, url, httpVersion, headers: { ...headers }, body: body.toString("latin1") },
     other,
-  ), "Node reads another request", head, other);
+  ), "Node's parser returned a different request", head, other);
 }
 
 function asNodeReads(bytes: Uint8Array): Promise<object> {
@@ -87,11 +90,13 @@ function pathOf(url: string): string {
 function checkPath(url: string): void {
   const path = refusedOr([HoldfastError], () => readPath(url));
   if (path === undefined) return;
-  require(path.segments.length > 0, "a path without a segment", url);
+  require(path.segments.length > 0, "the path has no segments", url);
   for (const segment of path.segments)
     // Only percent-encoded characters matter, because the request readers accept only printable ASCII.
     require(!pathOf(url).includes("%") ||
-      !["\u0000", "\uffff"].some((bad) => segment.includes(bad)), "a character that keys may not have", url);
+      !["\u0000", "\uffff"].some((bad) =>
+        segment.includes(bad),
+      ), "the path contains a character that is not allowed in keys", url);
 }
 
 /** The fast checks of the text must agree with slow checks of the parsed value. */
@@ -109,8 +114,8 @@ function checkJson(input: Uint8Array): void {
   const problem = suspiciousKey(text);
   if (problem !== undefined) return;
   require((excessOf(text, JSON_DEPTH_MAX) === "depth") ===
-    isDeep, "another depth than that of the value", text);
-  require(!hasPrototypeKey(value), 'a key "__proto__" that was not seen', text);
+    isDeep, "the depth check disagrees with the depth of the parsed value", text);
+  require(!hasPrototypeKey(value), 'a "__proto__" key was not detected', text);
 }
 
 function depthOf(value: unknown): number {
@@ -145,7 +150,7 @@ const LINES = [
 
 export const httpRequest: Target = {
   name: "http-request",
-  decodes: "plain requests against Node's parser, paths, stored headers, strict JSON",
+  decodes: "plain requests (compared with Node's parser), paths, stored headers and strict JSON",
   seeds: () => LINES.map((text) => Buffer.from(text)),
   tokens: [
     [

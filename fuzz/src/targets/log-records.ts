@@ -98,7 +98,7 @@ function run(input: Uint8Array): void {
   require(isDeepStrictEqual(
     decodeRecords(again),
     records,
-  ), "records read otherwise when written again", records);
+  ), "the records changed after encoding and decoding again", records);
 }
 
 export const logRecords: Target = {

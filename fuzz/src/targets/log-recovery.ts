@@ -155,7 +155,7 @@ function run(input: Uint8Array): void {
   for (const { position, payload } of read) {
     const written = batches[position - 1]?.payload;
     require(written !== undefined &&
-      Buffer.compare(written, payload) === 0, "a batch that was never written", position);
+      Buffer.compare(written, payload) === 0, "recovery returned a batch that was never written", position);
   }
 }
 
@@ -175,7 +175,7 @@ const threeSegments = [
 
 export const logRecovery: Target = {
   name: "log-recovery",
-  decodes: "frames, segment headers, scan and recovery of segment files",
+  decodes: "frames, segment headers, and the scanning and recovery of segment files",
   seeds: () => [
     Buffer.concat(oneSegment),
     Buffer.concat(threeSegments),

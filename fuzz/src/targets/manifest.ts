@@ -37,7 +37,7 @@ export function register(manifest: EndpointManifest): void {
   const [handler] = service?.handlers ?? [];
   if (service === undefined || handler === undefined) return;
   require(tables.service(service.name)?.handlers.has(handler.name) ===
-    true, "a handler that cannot be found", handler);
+    true, "a registered handler was not found", handler);
   const target = {
     service: service.name,
     handler: handler.name,
@@ -75,7 +75,7 @@ function seed(...services: readonly object[]): Uint8Array {
 
 export const manifest: Target = {
   name: "manifest",
-  decodes: "discovery manifest and the schemas in it",
+  decodes: "discovery manifests and their schemas",
   seeds: () => [
     seed({ name: "Greeter", kind: "service", handlers: [handler] }),
     seed({

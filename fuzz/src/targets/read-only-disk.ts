@@ -7,7 +7,7 @@ export function readOnlyDisk(files: ReadonlyMap<string, Uint8Array>): Disk {
   return {
     open(path) {
       const bytes = files.get(basename(path));
-      if (bytes === undefined) throw Object.assign(new Error(`There is no file ${path}`), { code: "ENOENT" });
+      if (bytes === undefined) throw Object.assign(new Error(`File not found: ${path}`), { code: "ENOENT" });
       return fileOf(bytes);
     },
     list: () => [...files.keys()],
@@ -34,5 +34,5 @@ function fileOf(bytes: Uint8Array): DiskFile {
 }
 
 function refuse(): never {
-  throw new Error("What only reads tried to write");
+  throw new Error("Cannot write to a read-only disk");
 }

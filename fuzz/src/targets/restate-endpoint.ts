@@ -53,7 +53,10 @@ function checkResponse(cut: number, response: Uint8Array): void {
   const version = 5 + ((cut >> 4) % 3);
   const whole = hear([response], version);
   const cutUp = hear(pieces, version);
-  require(isDeepStrictEqual(whole, cutUp), "a response says something else in pieces", whole, cutUp);
+  require(isDeepStrictEqual(
+    whole,
+    cutUp,
+  ), "the response decodes differently when split into chunks", whole, cutUp);
 }
 
 function hear(chunks: readonly Uint8Array[], protocolVersion: number): Heard {
@@ -87,8 +90,8 @@ function hear(chunks: readonly Uint8Array[], protocolVersion: number): Heard {
   } as const;
   new RestateSession(options, START, [], {
     onMessage: (message, body) => {
-      require(lost === undefined, "a message came after the session was lost", message);
-      require(body.length <= MESSAGE_BYTES_MAX, "a message is larger than allowed", message);
+      require(lost === undefined, "a message arrived after the session was lost", message);
+      require(body.length <= MESSAGE_BYTES_MAX, "a message exceeds the size limit", message);
       messages.push(message);
     },
     onLost: (code, reason) => {
@@ -132,7 +135,7 @@ function manifestOf(...services: readonly object[]): Uint8Array {
 
 export const restateEndpoint: Target = {
   name: "restate-endpoint",
-  decodes: "manifests of Restate's SDKs, and responses of attempts",
+  decodes: "manifests and attempt responses from Restate's SDKs",
   seeds: () => [
     ...sampleBodies.map(({ type, body }) => response(frame(type, body))),
     response(...sdkMessages.map((message) => frame(message.type, encodeMessage(message)))),

@@ -21,7 +21,7 @@ function row<T>(what: string, decode: (value: Uint8Array) => T, encode: (value: 
       require(isDeepStrictEqual(
         decode(again),
         decoded,
-      ), `${what} reads otherwise when written again`, decoded);
+      ), `${what} changed after encoding and decoding again`, decoded);
     },
   };
 }
@@ -29,7 +29,7 @@ function row<T>(what: string, decode: (value: Uint8Array) => T, encode: (value: 
 /** The first byte of an input selects one of these. */
 const rows: readonly Row[] = [
   row("an invocation", engine.decodeInvocation, engine.encodeInvocation),
-  row("a chunk of a journal", engine.decodeChunk, engine.encodeChunk),
+  row("a journal chunk", engine.decodeChunk, engine.encodeChunk),
   row("an object", engine.decodeObject, engine.encodeObject),
   row("an inbox entry", engine.decodeInbox, engine.encodeInbox),
   row("a timer", engine.decodeTimer, engine.encodeTimer),
@@ -49,11 +49,13 @@ function checkChunkKey(key: string): void {
     name = chunkName(key);
   } catch (error) {
     require(error instanceof Error &&
-      error.message.startsWith("Invalid journal chunk key"), "another error than expected", error);
+      error.message.startsWith("Invalid journal chunk key"), "unexpected error", error);
     return;
   }
-  require(name.id !== "" && key.startsWith(`${name.id}/`), "the id is not the beginning of the key", key);
-  require(Number.isInteger(name.first) && name.first >= 0 && name.first < 2 ** PLACE_BITS, "no place", key);
+  require(name.id !== "" && key.startsWith(`${name.id}/`), "the key does not start with the id", key);
+  require(Number.isInteger(name.first) &&
+    name.first >= 0 &&
+    name.first < 2 ** PLACE_BITS, "the journal index in the key is invalid", key);
 }
 
 function checkPacked(value: Uint8Array): void {
@@ -62,7 +64,7 @@ function checkPacked(value: Uint8Array): void {
   while (!source.isEmpty && writes.length < 2_000) writes.push(writeOf(source));
   const back = [...PackedWrites.of(writes).blocks()].flatMap((block) => [...unpackWrites(block)]);
   const same = back.every((write, index) => sameWrite(write, writes[index]));
-  require(back.length === writes.length && same, "writes arrive otherwise than they were sent", writes);
+  require(back.length === writes.length && same, "the writes changed after packing and unpacking", writes);
 }
 
 function writeOf(source: ByteSource): RowWrite {
@@ -200,7 +202,7 @@ const seeds: ReadonlyArray<readonly number[]> = [
 
 export const storeRows: Target = {
   name: "store-rows",
-  decodes: "rows of every table of the checkpoint store, keys of journal chunks, packed writes",
+  decodes: "rows of every checkpoint store table, journal chunk keys and packed writes",
   seeds: () => seeds.map((seed) => Uint8Array.from(seed)),
   tokens: [
     "\xff\xff\xff\xff\xff\xff\xff\x0f",

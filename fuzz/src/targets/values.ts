@@ -49,9 +49,8 @@ function run(input: Uint8Array): void {
   const first = refusedOr([UnstorableValueError], () => encodeValue(decoded.value));
   if (first === undefined) return;
   const second = encodeValue(decodeValue(first));
-  require(Buffer.compare(first, second) === 0, "a value is stored otherwise after it was read", text(
-    first,
-  ), text(second));
+  require(Buffer.compare(first, second) ===
+    0, "the encoding of a value changed after decoding and encoding again", text(first), text(second));
 }
 
 /** Checks that base64 and base64url are canonical: each byte sequence has exactly one accepted encoding. */
@@ -69,7 +68,7 @@ function text(bytes: Uint8Array): string {
 
 export const values: Target = {
   name: "values",
-  decodes: "stored values of handlers, base64",
+  decodes: "stored handler values and base64",
   seeds: () => [...SAMPLES.map((value) => encodeValue(value)), Buffer.from("AQID"), Buffer.from("AQ==")],
   tokens: [
     VALUE_TAGS.map((tag) => `{"${tag}":`),

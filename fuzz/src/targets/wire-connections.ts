@@ -32,7 +32,7 @@ class Output {
   isEnded = false;
 
   write(bytes: Uint8Array): boolean {
-    require(!this.isEnded, "bytes were sent after the end");
+    require(!this.isEnded, "bytes were sent after the stream ended");
     this.#decoder.push(bytes);
     return true;
   }
@@ -93,7 +93,7 @@ function openSession(connection: EngineConnection): void {
   let isLost = false;
   const listener: Parameters<EngineConnection["open"]>[2] = {
     onMessage(message, body) {
-      require(!isLost, "a message came after the session was lost", message);
+      require(!isLost, "a message arrived after the session was lost", message);
       session.consumed(body.length);
     },
     onLost(_code, reason) {

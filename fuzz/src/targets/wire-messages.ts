@@ -42,7 +42,10 @@ function checkBody(type: number, body: Uint8Array): void {
   const message = refusedOr([ProtocolError], () => decodeMessage(type, body));
   if (message === undefined) return;
   const again = decodeMessage(message.type, encodeMessage(message));
-  require(isDeepStrictEqual(again, message), "a message reads otherwise when written again", message, again);
+  require(isDeepStrictEqual(
+    again,
+    message,
+  ), "a message changed after encoding and decoding again", message, again);
 }
 
 function framesOf(source: ByteSource): Uint8Array {
@@ -63,12 +66,14 @@ function checkStream(cut: number, stream: Uint8Array): void {
     // An error discards the other frames in its chunk, so fewer frames are lost when the chunks are small.
     const expected =
       whole.mistake === undefined ? whole.frames : inPieces.frames.slice(0, whole.frames.length);
-    require(whole.mistake === inPieces.mistake, "another mistake in pieces", whole.mistake, inPieces.mistake);
+    require(whole.mistake ===
+      inPieces.mistake, "the error differs when the stream is split into chunks", whole.mistake, inPieces.mistake);
     require(isDeepStrictEqual(
       whole.mistake === undefined ? inPieces.frames : expected,
       expected,
-    ), "other frames in pieces", whole.frames, inPieces.frames);
-    require(whole.isBetweenFrames === inPieces.isBetweenFrames, "another end in pieces");
+    ), "the frames differ when the stream is split into chunks", whole.frames, inPieces.frames);
+    require(whole.isBetweenFrames ===
+      inPieces.isBetweenFrames, "the final decoder state differs when the stream is split into chunks");
     if (tooLarge === "throw") for (const { type, body } of whole.frames) checkBody(type, body);
   }
 }
@@ -102,7 +107,7 @@ const uint16 = (value: number): Uint8Array => Uint8Array.of(value & 0xff, value 
 
 export const wireMessages: Target = {
   name: "wire-messages",
-  decodes: "frames in any chunking, every message, credit and reasons",
+  decodes: "frames split at any boundary, every message type, credits and close reasons",
   seeds: () => [
     ...sampleBodies.map(({ type, body }) => Buffer.concat([Uint8Array.of(0), uint16(type), body])),
     Buffer.concat([Uint8Array.of(1, 5), streamOf(sampleBodies.slice(0, 8))]),

@@ -27,7 +27,10 @@ test("a process's output can be awaited, and its exit is reported with its outpu
   await using child = new Child({ command: process.execPath, args: ["-e", program] });
   assert.equal(await child.line("a long line", (line) => (line === "two" ? line : undefined)), "two");
   await child.says(/three/);
-  await assert.rejects(child.says(/four/), /ended with exit code 3 before \/four\/\none\ntwo\nthree/);
+  await assert.rejects(
+    child.says(/four/),
+    /exited \(exit code 3\) before it printed \/four\/\none\ntwo\nthree/,
+  );
   assert.deepEqual(await child.ended, { code: 3, signal: null, stdout: "one\ntwo\n", stderr: "three\n" });
 });
 

@@ -112,7 +112,7 @@ export class Child implements AsyncDisposable {
     const { promise, resolve, reject } = Promise.withResolvers<Message>();
     const listener = (message: unknown): void => resolve(message as Message);
     this.#process.once("message", listener);
-    void this.exited.then(() => reject(this.failure("the process ended before it sent a message")));
+    void this.exited.then(() => reject(this.failure("the process exited before it sent a message")));
     try {
       return await promise;
     } finally {
@@ -175,10 +175,10 @@ export class Child implements AsyncDisposable {
         resolve(found);
       } else if (this.#hasEnded) {
         const how = this.#exit?.signal ?? `exit code ${this.#exit?.code}`;
-        reject(this.failure(`the process ended with ${how} before ${what}`));
+        reject(this.failure(`the process exited (${how}) before it printed ${what}`));
       }
     };
-    const giveUp = (): void => reject(this.failure(`${what} did not come within ${msMax} ms`));
+    const giveUp = (): void => reject(this.failure(`timed out after ${msMax} ms waiting for ${what}`));
     const timer = setTimeout(giveUp, Math.min(msMax, TIMER_MS_MAX));
     this.#waiting.add(look);
     look();

@@ -26,7 +26,7 @@ export function readNumber(option: string, text: string | undefined): number | u
   if (text === undefined) return undefined;
   const number = Number(text);
   if (number > 0 && Number.isFinite(number)) return number;
-  throw new OptionError(`${option} takes a number above 0, not "${text}"`);
+  throw new OptionError(`${option} must be a number greater than 0, but got "${text}"`);
 }
 
 export function readWhole(
@@ -38,7 +38,7 @@ export function readWhole(
   if (text === undefined) return undefined;
   const number = Number(text);
   if (text !== "" && Number.isInteger(number) && number >= min && number <= max) return number;
-  throw new OptionError(`${option} takes a whole number from ${min} to ${max}, not "${text}"`);
+  throw new OptionError(`${option} must be an integer from ${min} to ${max}, but got "${text}"`);
 }
 
 /** Parses the names in a list such as `A,B` and in repeated options. Rejects unknown names. */
@@ -54,7 +54,7 @@ export function readNames<Name extends string>(
     .filter((name) => name !== "");
   const unknown = names.find((name) => !known.some((each) => each === name));
   if (unknown !== undefined)
-    throw new OptionError(`There is no ${what} "${unknown}". There are: ${known.join(", ")}.`);
+    throw new OptionError(`Unknown ${what} "${unknown}". Use one of: ${known.join(", ")}.`);
   return known.filter((name) => names.includes(name));
 }
 

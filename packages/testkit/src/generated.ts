@@ -27,7 +27,7 @@ export function assertGenerated(path: string, text: string, section?: string): v
   let line = 0;
   while (foundLines[line] === wantedLines[line]) line++;
   assert.fail(
-    `${path}:${line + 1} is not what the code says. Run this test with UPDATE=1 in front, and commit the file.\n` +
-      `  the file: ${foundLines[line] ?? "ends"}\n  the code: ${wantedLines[line] ?? "ends"}`,
+    `${path}:${line + 1} is out of date. Run this test with UPDATE=1 set, and commit the file.\n` +
+      `  found:    ${foundLines[line] ?? "(end of file)"}\n  expected: ${wantedLines[line] ?? "(end of file)"}`,
   );
 }

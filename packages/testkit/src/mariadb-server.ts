@@ -71,7 +71,7 @@ export class MariadbServer implements AsyncDisposable {
     process.once("exit", this.#killAtExit);
     let log = "";
     await new Promise<void>((resolve, reject) => {
-      child.once("error", reject).once("close", () => reject(new Error(`${PROGRAM} has ended:\n${log}`)));
+      child.once("error", reject).once("close", () => reject(new Error(`${PROGRAM} exited:\n${log}`)));
       child.stderr.setEncoding("utf8").on("data", (text: string) => {
         if ((log = `${log}${text}`.slice(-10_000)).includes("ready for connections")) resolve();
       });

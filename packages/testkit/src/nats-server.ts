@@ -107,7 +107,7 @@ export class NatsServer {
         said = (await answer?.text()) ?? "nothing";
         return answer?.ok;
       },
-      () => `${this.name} is healthy. It says: ${said}`,
+      () => `${this.name} to become healthy (last response: ${said})`,
       { pauseMs: 50 },
     );
   }

@@ -100,7 +100,7 @@ export class PostgresServer {
   #run(program: string, args: readonly string[]): string {
     const { command, args: all } = this.#asUser(program, args);
     const { status, stdout, stderr } = spawnSync(command, all, { encoding: "utf8" });
-    if (status !== 0) throw new Error(`${program} has failed: ${stderr}`);
+    if (status !== 0) throw new Error(`${program} failed: ${stderr}`);
     return stdout;
   }
 
@@ -196,6 +196,6 @@ export function unprivilegedUser(): { readonly uid: number; readonly gid: number
     if (uid?.status === 0 && gid?.status === 0) return { uid: Number(uid.stdout), gid: Number(gid.stdout) };
   }
   throw new Error(
-    `PostgreSQL refuses to run as root, and this machine has none of the users ${UNPRIVILEGED.join(", ")} to run it`,
+    `PostgreSQL cannot run as root, and none of these users exist on this machine: ${UNPRIVILEGED.join(", ")}`,
   );
 }

@@ -12,7 +12,7 @@ export async function runProgram(
 ): Promise<string> {
   const child = new Child({ ...options, command, args });
   const { code, stdout } = await child.ended;
-  if (code !== 0) throw child.failure(`${[command, ...args].join(" ")} ended with exit code ${code}`);
+  if (code !== 0) throw child.failure(`${[command, ...args].join(" ")} exited with code ${code}`);
   return stdout;
 }
 

@@ -23,7 +23,7 @@ export async function until<Value>(
     const found = await look();
     if (found !== undefined && found !== false) return found as Exclude<Value, undefined | false>;
     if (performance.now() > deadline)
-      throw new Error(`Not within ${msMax} ms: ${typeof what === "string" ? what : what()}`);
+      throw new Error(`Timed out after ${msMax} ms waiting for: ${typeof what === "string" ? what : what()}`);
     await wait(pauseMs);
   }
 }

@@ -170,9 +170,13 @@ function judge(file: SourceFile, { specifier, offset }: ImportedModule): Finding
   const [above, below] = [levels.indexOf(from), levels.indexOf(to)];
   if (above === -1 && from.endsWith(".ts")) return undefined;
   if (above === -1)
-    return findingAt(file, offset, `give ${from}/ a line in tools/tidy/rules/folder-levels.ts`);
+    return findingAt(file, offset, `add ${from}/ to the layers in tools/tidy/rules/folder-levels.ts`);
   if (above < below) return undefined;
-  return findingAt(file, offset, `${from} stands below ${to}: move what both need down`);
+  return findingAt(
+    file,
+    offset,
+    `${from} must not import from the higher layer ${to}: move the shared code to a lower layer`,
+  );
 }
 
 /** Returns the top-level directory under src, or the file name if the file is directly in src. */

@@ -107,9 +107,9 @@ export const CALL_CASES: readonly ConformanceCase[] = [
     const counter = tester.ingress.objectClient(Counter, key);
     // Delayed calls do not block a new call.
     const { oldValue } = await counter.add(0, tester.once());
-    assert.ok(oldValue === 0 || Date.now() - begun >= DELAY_MS, `${oldValue} came too early`);
+    assert.ok(oldValue === 0 || Date.now() - begun >= DELAY_MS, `${oldValue} delayed calls ran too early`);
     await counts(tester, key, DELAYED);
-    assert.ok(Date.now() - begun >= DELAY_MS, "they came too early");
+    assert.ok(Date.now() - begun >= DELAY_MS, "the delayed calls ran too early");
   }),
 
   conformanceCase("Ingress.headersPassThrough", async (tester) => {

@@ -27,8 +27,8 @@ async function unlock(tester: Tester, key: string): Promise<void> {
 /** Waits until a callee is queued for the lock that its own caller holds. As in Restate, this deadlock never resolves. */
 async function stuck(tester: Tester, target: string, caller: string): Promise<void> {
   const query = `SELECT id FROM sys_invocation WHERE target = '${target}' AND status = 'pending'`;
-  await tester.until("a circle", async () => (await tester.query(query)).length > 0);
-  assert.equal(await tester.hasEnded(caller), false, "it did not wait");
+  await tester.until("a call cycle", async () => (await tester.query(query)).length > 0);
+  assert.equal(await tester.hasEnded(caller), false, "the caller completed instead of blocking");
 }
 
 function cancellation(
@@ -51,7 +51,7 @@ function cancellation(
 }
 
 async function byHandler(tester: Tester, id: string): Promise<void> {
-  await tester.until(`the cancel of ${id}`, async () => {
+  await tester.until(`the cancellation of ${id}`, async () => {
     await tester.ingress.serviceClient(TestUtilsService).cancelInvocation(id, tester.once());
     return tester.hasEnded(id);
   });

@@ -38,7 +38,7 @@ async function fail(
  */
 function wasTried({ isKilled }: Tester, times: number, leastWithKill: number, expected: number): void {
   const holds = isKilled ? times >= leastWithKill && times <= expected + 1 : times === expected;
-  assert.ok(holds, `${times} times, not ${expected}`);
+  assert.ok(holds, `${times} attempts, expected ${expected}`);
 }
 
 const DIVERGING = [
@@ -55,7 +55,7 @@ async function diverge(tester: Tester, handler: (typeof DIVERGING)[number]): Pro
   const diverging = tester.ingress.objectClient(NonDeterministic, key)[handler](tester.once());
   assert.match((await tester.refusal(diverging)).message, MISMATCH);
   await tester.settled(key);
-  assert.equal(await counter.get(tester.once()), 1, "what diverged had an effect");
+  assert.equal(await counter.get(tester.once()), 1, "the non-deterministic handler had a side effect");
 }
 
 export const FAILURE_CASES: readonly ConformanceCase[] = [

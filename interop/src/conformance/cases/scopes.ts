@@ -31,13 +31,13 @@ async function endOneByOne(tester: Tester, sent: readonly string[]): Promise<voi
       `SELECT id, status FROM sys_invocation WHERE id IN (${ids})`,
     );
     const found = rows.filter(({ status }) => status === "running").map(({ id }) => id);
-    assert.ok(found.length <= ROOM, `${found.length} run at once`);
+    assert.ok(found.length <= ROOM, `${found.length} invocations are running concurrently`);
     return found;
   };
   while (left.size > 0) {
     let ids: string[] = [];
     const room = Math.min(ROOM, left.size);
-    await tester.until(`${room} that run`, async () => (ids = await running()).length === room);
+    await tester.until(`${room} running invocations`, async () => (ids = await running()).length === room);
     const [next = ""] = ids;
     await tester.end(next, "cancel");
     left.delete(next);
