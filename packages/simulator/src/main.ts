@@ -39,7 +39,7 @@ async function putIn(name: string): Promise<void> {
   const { mutants } = await import("./mutants/mutants.ts");
   const { applyMutant } = await import("./mutants/apply-mutant.ts");
   const mutant = mutants.find((each) => each.name === name);
-  if (mutant === undefined) throw new OptionError(`There is no mutant "${name}"`);
+  if (mutant === undefined) throw new OptionError(`Unknown mutant "${name}"`);
   applyMutant(mutant);
 }
 
@@ -59,7 +59,9 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
     const { failureOfHistory } = await import("./model/histories.ts");
     const { THEMES } = await import("./themes.ts");
     if (values.theme !== undefined && !Object.hasOwn(THEMES, values.theme))
-      throw new OptionError(`There is no theme "${values.theme}", only ${Object.keys(THEMES).join(", ")}`);
+      throw new OptionError(
+        `Unknown theme "${values.theme}". Valid themes: ${Object.keys(THEMES).join(", ")}`,
+      );
     for (let number = 0; number < Number(values.histories); number++) {
       const failure = failureOfHistory(number, values.theme);
       if (failure === undefined) continue;
@@ -70,7 +72,8 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
     return 0;
   }
   if (values.changes !== undefined) {
-    if (!/^[1-9]\d*$/.test(values.changes)) throw new OptionError("--changes takes a number, such as 100000");
+    if (!/^[1-9]\d*$/.test(values.changes))
+      throw new OptionError("--changes must be a positive integer, such as 100000");
     const { compareVerdicts, problemsOf, tableOf } = await import("./changes/verdicts.ts");
     const tally = await compareVerdicts(values.base ?? "changes", Number(values.changes));
     console.log([tableOf(tally), ...problemsOf(tally)].join("\n"));
@@ -83,7 +86,7 @@ async function carryOut(values: ReturnType<typeof readOptions>): Promise<number>
   if (values.seed !== undefined || values.plan !== undefined) {
     for (const option of ["seeds", "minutes", "jobs", "base"] as const)
       if (values[option] !== undefined)
-        throw new OptionError(`--${option} is for a batch, and means nothing with --seed or --plan`);
+        throw new OptionError(`--${option} applies only to a batch and cannot be used with --seed or --plan`);
     const { replay } = await import("./replay.ts");
     return replay(values);
   }

@@ -3,15 +3,15 @@
 import type { EventOf, WorldEvent } from "./invariants/world-event.ts";
 
 export const LOG_MARKERS = [
-  "log: power lost with batches that were not durable",
-  "log: killed with batches that were not durable",
-  "log: a batch that nobody was told of was there after the crash",
-  "log: a batch that nobody was told of was gone after the crash",
-  "log: several appends on their way when the process died",
+  "log: power was lost before some batches were durable",
+  "log: the process was killed before some batches were durable",
+  "log: an unacknowledged batch survived a crash",
+  "log: an unacknowledged batch was lost in a crash",
+  "log: several appends were in flight during a crash",
   "log: recovered from a trimmed log",
-  "log: recovered from a log that a checkpoint is far behind",
-  "log: recovered with nothing behind the checkpoint",
-  "log: recovered twice and nothing became durable in between",
+  "log: recovered many batches after the checkpoint",
+  "log: recovered with no batches after the checkpoint",
+  "log: recovered twice with no durable write in between",
 ] as const;
 
 export type LogMarker = (typeof LOG_MARKERS)[number];
@@ -54,26 +54,25 @@ export class LogMarkers {
   #crashed({ how }: EventOf<"crashed">): void {
     this.#lost = this.#underway;
     this.#underway = new Set();
-    if (this.#lost.size > 1) this.#reach("log: several appends on their way when the process died");
+    if (this.#lost.size > 1) this.#reach("log: several appends were in flight during a crash");
     if (this.#lost.size === 0) return;
     this.#reach(
       how === "power"
-        ? "log: power lost with batches that were not durable"
-        : "log: killed with batches that were not durable",
+        ? "log: power was lost before some batches were durable"
+        : "log: the process was killed before some batches were durable",
     );
   }
 
   #recovered({ batches, checkpointPosition }: EventOf<"recovered">): void {
     const tail = batches.at(-1)?.position ?? checkpointPosition;
-    if (this.#lost.has(tail)) this.#reach("log: a batch that nobody was told of was there after the crash");
+    if (this.#lost.has(tail)) this.#reach("log: an unacknowledged batch survived a crash");
     if (this.#lost.has(this.#durable + 1) && tail <= this.#durable)
-      this.#reach("log: a batch that nobody was told of was gone after the crash");
+      this.#reach("log: an unacknowledged batch was lost in a crash");
     if ((batches[0]?.position ?? 1) > 1) this.#reach("log: recovered from a trimmed log");
-    if (tail - checkpointPosition > FAR)
-      this.#reach("log: recovered from a log that a checkpoint is far behind");
+    if (tail - checkpointPosition > FAR) this.#reach("log: recovered many batches after the checkpoint");
     if (tail === checkpointPosition && tail > 0)
-      this.#reach("log: recovered with nothing behind the checkpoint");
-    if (!this.#wasDurable) this.#reach("log: recovered twice and nothing became durable in between");
+      this.#reach("log: recovered with no batches after the checkpoint");
+    if (!this.#wasDurable) this.#reach("log: recovered twice with no durable write in between");
     this.#wasDurable = false;
     this.#lost = new Set();
   }

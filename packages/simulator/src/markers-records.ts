@@ -25,14 +25,14 @@ function isRefusal(code: string): Shows {
 }
 
 export const RECORD_MARKERS: Readonly<Record<string, Shows>> = {
-  "attempt: a record of an attempt that is over was refused": isRefusal("stale-attempt"),
+  "attempt: a record from a stale attempt was rejected": isRefusal("stale-attempt"),
   "attempt: lost because the engine was restarted": isLoss("engine-restarted"),
-  "attempt: lost with its connection": isLoss("connection-lost"),
-  "attempt: lost because no process answered": isLoss("deployment-unavailable"),
-  "attempt: cut off after the abort timeout": isLoss("abort-timeout"),
-  "attempt: failed because the replay differed": ({ record: { body } }, { invocations }) =>
+  "attempt: lost because the connection failed": isLoss("connection-lost"),
+  "attempt: lost because the deployment was unavailable": isLoss("deployment-unavailable"),
+  "attempt: aborted after the abort timeout": isLoss("abort-timeout"),
+  "attempt: failed with a journal mismatch": ({ record: { body } }, { invocations }) =>
     body.kind === "attempt-messages" && invocations.get(body.id)?.lastFailure?.code === "journal-mismatch",
-  "suspension: something had arrived meanwhile": ({ record: { body }, effects }) =>
+  "suspension: an awaited notification had already arrived": ({ record: { body }, effects }) =>
     body.kind === "attempt-messages" &&
     endOf(body)?.type === MessageType.Suspension &&
     effects.some((effect) => effect.kind === "start-attempt" && effect.id === body.id),

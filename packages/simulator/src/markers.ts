@@ -15,19 +15,19 @@ import type { RunResult } from "./run.ts";
 import { WORLD_MARKERS, type WorldMarker } from "./world/world-markers.ts";
 
 const CLIENT_MARKERS = [
-  "client: outcome unknown, asked again, and told",
-  "client: refused because of overload",
-  "client: refused because the disk is full",
-  "client: idempotency key used again, the same invocation",
-  "client: idempotency key used for another request",
+  "client: a retry resolved an unknown outcome",
+  "client: rejected because of overload",
+  "client: rejected because the disk is full",
+  "client: a reused idempotency key returned the same invocation",
+  "client: idempotency key reused for a different request",
   "client: workflow started twice",
-  "client: told a failure as the outcome",
-  "client: told that a callee was left out of a restart",
-  "handler: a step ended after a newer attempt had begun",
-  "handler: a step was cut off and executed again",
-  "run: no fault at all",
-  "run: the clock went back",
-  "run: handlers died, engine lived",
+  "client: received a failure as the outcome",
+  "client: a response reported a callee as excluded from a restart",
+  "handler: a step finished after a newer attempt had started",
+  "handler: a step was interrupted and executed again",
+  "run: no faults occurred",
+  "run: the clock moved backward",
+  "run: handlers crashed but the engine did not",
 ] as const;
 
 /** A record that is ahead of the machine's clock by more than this shows that the clock was set back. */
@@ -98,7 +98,7 @@ export class Markers implements Monitor {
       case "step-ended":
         this.#begun.delete(event.key);
         if (event.attempt < (this.#attempts.get(event.invocation) ?? 0))
-          this.#reach("handler: a step ended after a newer attempt had begun");
+          this.#reach("handler: a step finished after a newer attempt had started");
         return;
       case "client-sent":
         if (event.idempotencyKey !== undefined)
@@ -114,7 +114,7 @@ export class Markers implements Monitor {
   #stepBegan({ key, attempt }: EventOf<"step-began">): void {
     const before = this.#begun.get(key);
     if (before !== undefined && before < attempt)
-      this.#reach("handler: a step was cut off and executed again");
+      this.#reach("handler: a step was interrupted and executed again");
     this.#begun.set(key, attempt);
   }
 
@@ -122,16 +122,16 @@ export class Markers implements Monitor {
     const sent = this.#sent.get(operation);
     if (sent !== undefined && outcome === "unknown") this.#unknown.add(sent);
     else if (sent !== undefined && this.#unknown.delete(sent))
-      this.#reach("client: outcome unknown, asked again, and told");
-    if (outcome === "failed") this.#reach("client: told a failure as the outcome");
+      this.#reach("client: a retry resolved an unknown outcome");
+    if (outcome === "failed") this.#reach("client: received a failure as the outcome");
     if (body.includes("its upstream caller "))
-      this.#reach("client: told that a callee was left out of a restart");
-    if (body.includes('"overloaded"')) this.#reach("client: refused because of overload");
-    if (body.includes('"disk-full"')) this.#reach("client: refused because the disk is full");
+      this.#reach("client: a response reported a callee as excluded from a restart");
+    if (body.includes('"overloaded"')) this.#reach("client: rejected because of overload");
+    if (body.includes('"disk-full"')) this.#reach("client: rejected because the disk is full");
     if (body.includes("PreviouslyAccepted"))
-      this.#reach("client: idempotency key used again, the same invocation");
+      this.#reach("client: a reused idempotency key returned the same invocation");
     if (status === 409 && body.includes("idempotency-conflict"))
-      this.#reach("client: idempotency key used for another request");
+      this.#reach("client: idempotency key reused for a different request");
     if (status === 409 && body.includes("workflow-already-started"))
       this.#reach("client: workflow started twice");
   }
@@ -139,8 +139,9 @@ export class Markers implements Monitor {
   /** Records the markers that can be determined only for the run as a whole. */
   noteRun({ struck, seen }: Pick<RunResult, "struck" | "seen">): void {
     for (const marker of seen) this.#reach(marker);
-    if (struck.size === 0) this.#reach("run: no fault at all");
-    if (this.#wentClockBack) this.#reach("run: the clock went back");
-    if (struck.has("handlers-crash") && !this.#hasEngineDied) this.#reach("run: handlers died, engine lived");
+    if (struck.size === 0) this.#reach("run: no faults occurred");
+    if (this.#wentClockBack) this.#reach("run: the clock moved backward");
+    if (struck.has("handlers-crash") && !this.#hasEngineDied)
+      this.#reach("run: handlers crashed but the engine did not");
   }
 }

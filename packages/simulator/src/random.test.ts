@@ -45,7 +45,7 @@ describe("seeded random numbers", () => {
     const random = createRandom("a");
     assert.throws(() => random.below(0), /below\(0\)/);
     assert.throws(() => random.below(1.5), /below\(1.5\)/);
-    assert.throws(() => random.pick([]), /nothing to pick/);
+    assert.throws(() => random.pick([]), /the list is empty/);
     assert.equal(random.below(1), 0);
     assert.ok(random.below(2 ** 32) < 2 ** 32);
   });

@@ -46,7 +46,7 @@ class Sfc32 implements Random {
 
   below(n: number): number {
     if (!Number.isInteger(n) || n < 1 || n > WORD_VALUES)
-      throw new RangeError(`below(${n}): give an integer from 1 to 2^32`);
+      throw new RangeError(`below(${n}): the argument must be an integer from 1 to 2^32`);
     // Reject words above the last full multiple of n, which would bias the result toward small values.
     const fair = WORD_VALUES - (WORD_VALUES % n);
     for (;;) {
@@ -60,7 +60,7 @@ class Sfc32 implements Random {
   }
 
   pick<T>(items: readonly T[]): T {
-    if (items.length === 0) throw new RangeError("pick: there is nothing to pick from");
+    if (items.length === 0) throw new RangeError("pick: the list is empty");
     return items[this.below(items.length)] as T;
   }
 

@@ -52,9 +52,9 @@ export function readPlan(file: string): KeptPlan {
     if (kept?.seed !== undefined && kept.plan !== undefined)
       return { seed: kept.seed, plan: inNewestEdition(kept.plan) };
   } catch (error) {
-    throw new OptionError(`There is no plan in "${file}": ${(error as Error).message}`);
+    throw new OptionError(`Could not read a plan from "${file}": ${(error as Error).message}`);
   }
-  throw new OptionError(`There is no plan in "${file}": it takes a "seed" and a "plan"`);
+  throw new OptionError(`Could not read a plan from "${file}": the fields "seed" and "plan" are required`);
 }
 
 async function showShrunk(seed: string, plan: Plan, failure: Error): Promise<void> {
@@ -67,7 +67,7 @@ async function showShrunk(seed: string, plan: Plan, failure: Error): Promise<voi
     },
   });
   const lines = describePlan(small);
-  console.log(`\nThe smallest plan that fails likewise, ${lines.length} events:`);
+  console.log(`\nSmallest plan that fails in the same way (${lines.length} events):`);
   for (const line of lines) console.log(line);
   console.log(`\n${JSON.stringify({ seed, plan: small })}`);
 }

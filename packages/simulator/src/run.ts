@@ -146,7 +146,8 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     if (world.failure !== undefined) return;
     // Retries behind a lock that is held for weeks can exhaust the budget. Liveness is then left unchecked.
     if (world.scheduler.events > EVENTS_TOTAL_MAX) return;
-    if (end === "events") throw new Error(`INV-1: ${EVENTS_MAX} events went by within ${lookMs} ms`);
+    if (end === "events")
+      throw new Error(`INV-1: the limit of ${EVENTS_MAX} events was reached within ${lookMs} ms`);
     const tables = world.engine?.engine?.tables;
     if (tables === undefined) continue;
     const unfinished = unfinishedIn(tables);
@@ -174,8 +175,8 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     }
   }
   const tables = world.engine?.engine?.tables;
-  const left = tables === undefined ? "no engine" : describeUnfinished(tables);
-  throw new Error(`INV-1: months after everything was healed there is ${left}`);
+  const left = tables === undefined ? "the engine is not running" : describeUnfinished(tables);
+  throw new Error(`INV-1: work has not finished months after all faults were removed: ${left}`);
 }
 
 /**
@@ -191,7 +192,7 @@ function requireNoStuckAttempt(world: World, attemptsMax: number): void {
   for (const [id, row] of rows) {
     const silentMs = now - Math.max(row.modifiedAt, row.lastEntryAt);
     if (row.status === "running" && silentMs > stuckMs)
-      throw new Error(`INV-9: attempt ${row.attempt} of ${id} has done nothing for ${silentMs} ms`);
+      throw new Error(`INV-9: attempt ${row.attempt} of ${id} has made no progress for ${silentMs} ms`);
   }
 }
 
@@ -203,7 +204,7 @@ function requireNoCutOff(event: WorldEvent, healedMs: number): void {
   if (event.kind !== "appended" || healedMs < STUCK_MS) return;
   for (const { body } of event.records) {
     if (body.kind === "attempt-lost" && body.code === "abort-timeout")
-      throw new Error(`INV-9: attempt ${body.attempt} of ${body.id} came to a standstill: ${body.message}`);
+      throw new Error(`INV-9: attempt ${body.attempt} of ${body.id} stalled: ${body.message}`);
   }
 }
 
@@ -215,7 +216,9 @@ function requireNoLostSession(world: World): void {
   const processes = [...world.handlers(1), ...world.handlers(2)];
   const open = processes.reduce((sum, { sessionCount }) => sum + sessionCount, 0);
   if (open > runningAttempts)
-    throw new Error(`SDK-3: ${runningAttempts} attempts are under way, and handlers are still at ${open}`);
+    throw new Error(
+      `SDK-3: ${runningAttempts} attempts are running, but the handlers have ${open} open sessions`,
+    );
 }
 
 type Unfinished = {
@@ -249,5 +252,5 @@ function describeUnfinished(tables: Tables): string {
   const unfinished: string[] = [];
   for (const [id, row] of tables.invocations.all())
     if (row.status !== "completed") unfinished.push(`${id} ${row.status}: ${row.lastFailure?.message ?? ""}`);
-  return `${unfinished.length} unfinished: ${unfinished.slice(0, 5).join("; ")}`;
+  return `${unfinished.length} invocations in flight: ${unfinished.slice(0, 5).join("; ")}`;
 }

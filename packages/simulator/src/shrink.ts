@@ -87,7 +87,7 @@ export function describePlan(plan: Plan): string[] {
   const lines = [
     ...plan.faults.map((fault) => ({ at: fault.at, text: `fault      ${describe(fault)}` })),
     ...plan.operations.map((operation) => ({ at: operation.at, text: `operation  ${describe(operation)}` })),
-    { at: plan.healAt, text: "everything is healed" },
+    { at: plan.healAt, text: "all faults are removed" },
   ];
   return lines
     .sort((a, b) => a.at - b.at)

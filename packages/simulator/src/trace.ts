@@ -40,18 +40,18 @@ export class Trace implements Observer {
 function factsOf(event: WorldEvent): string {
   switch (event.kind) {
     case "appended":
-      return `life ${event.life} position ${event.position} ${event.hash.slice(0, 8)} ${event.records.map(({ body }) => ("id" in body ? `${body.kind} ${body.id}` : body.kind)).join(", ")}`;
+      return `incarnation ${event.life} position ${event.position} ${event.hash.slice(0, 8)} ${event.records.map(({ body }) => ("id" in body ? `${body.kind} ${body.id}` : body.kind)).join(", ")}`;
     case "durable":
     case "checkpointed":
-      return `life ${event.life} position ${event.position}`;
+      return `incarnation ${event.life} position ${event.position}`;
     case "trimmed":
-      return `life ${event.life} up to ${event.upTo}`;
+      return `incarnation ${event.life} up to ${event.upTo}`;
     case "recovered":
-      return `life ${event.life} epoch ${event.epoch} checkpoint ${event.checkpointPosition} batches ${event.batches[0]?.position ?? 0}..${event.batches.at(-1)?.position ?? 0}`;
+      return `incarnation ${event.life} epoch ${event.epoch} checkpoint ${event.checkpointPosition} batches ${event.batches[0]?.position ?? 0}..${event.batches.at(-1)?.position ?? 0}`;
     case "crashed":
-      return `life ${event.life} by ${event.how}`;
+      return `incarnation ${event.life} by ${event.how}`;
     case "attempt-started":
-      return `${event.invocation}#${event.attempt} on ${event.deployment} knowing ${event.knownEntries}`;
+      return `${event.invocation}#${event.attempt} on ${event.deployment} with ${event.knownEntries} entries`;
     case "delivered":
       return `${event.invocation}#${event.attempt} type ${event.entry.type.toString(16)}`;
     case "run-acked":

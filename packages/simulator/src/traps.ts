@@ -80,6 +80,6 @@ function formatStack(error: unknown, frames: readonly { toString(): string }[]):
 
 function spring(name: string): never {
   throw new TrapError(
-    `${name} was used in a simulation: take it from the clock or the randomness that was given`,
+    `${name} was used in a simulation: use the injected clock or random number generator instead`,
   );
 }

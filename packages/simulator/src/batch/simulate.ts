@@ -48,7 +48,7 @@ export async function simulate(options: SimulateOptions): Promise<number> {
       jobs,
       failuresMax: FAILURES_MAX,
       onFailure: ({ seed, message }) => {
-        console.log(`FAILED ${message}\n  again: npm run sim -- --seed ${seed}`);
+        console.log(`FAILED ${message}\n  to reproduce: npm run sim -- --seed ${seed}`);
       },
     });
   const isOfOneKind = base.startsWith(CLUSTER) || themeOf(`${base}-`) !== undefined;

@@ -24,17 +24,17 @@ export function summaryOf(report: BatchReport, base: string): Summary {
   const speed = `${Math.round(speedOf(report))} hours per CPU hour`;
   const busySpeed = report.cpuMs === 0 ? 0 : Math.round(report.busyMs / report.cpuMs);
   return [
-    ["seeds", `${report.seeds} of base ${base}, ${report.repeated} of them run twice`],
+    ["seeds", `${report.seeds} with base ${base}, ${report.repeated} of them run twice`],
     ["simulated", `${hours(report.virtualMs)} hours in ${hours(report.cpuMs)} CPU hours: ${speed}`],
     ["until recovery", `${hours(report.busyMs)} of these hours: ${busySpeed} per CPU hour`],
     ["events", `${report.events}, ${Math.round(report.events / (report.cpuMs / 1_000))} per CPU second`],
     ["faults", `${faults}: ${counts(report.faults)}`],
-    ["checks", `${checks} of ${Object.keys(report.checks).length} invariants`],
+    ["checks", `${checks} across ${Object.keys(report.checks).length} invariants`],
     ["markers", `${MARKERS.length - unreached.length} of ${MARKERS.length} reached`],
     ...(unreached.length === 0 ? [] : [["not reached", unreached.join("; ")] as const]),
     ["verbs", `${coverage.verbsSeen} of ${verbs}`],
     ["pairs", pairs],
-    ...(report.seeds < SEEDS_FOR_COVERAGE ? [["not judged", unjudged(report)] as const] : []),
+    ...(report.seeds < SEEDS_FOR_COVERAGE ? [["not checked", unjudged(report)] as const] : []),
     ["violations", String(report.failures.length)],
   ];
 }
@@ -44,7 +44,9 @@ export function problemsOf(report: BatchReport): string[] {
   const problems = report.failures.map(({ seed, message }) => `seed ${seed}: ${message}`);
   if (report.seeds === 0) problems.push("no seed was run");
   if (speedOf(report) < SPEED_MIN)
-    problems.push(`${Math.round(speedOf(report))} simulated hours per CPU hour are less than ${SPEED_MIN}`);
+    problems.push(
+      `the speed of ${Math.round(speedOf(report))} simulated hours per CPU hour is below the minimum of ${SPEED_MIN}`,
+    );
   const coverage = report.coverage.report();
   if (report.seeds >= SEEDS_FOR_VERBS && coverage.verbsMissing.length > 0)
     problems.push(`verbs never used: ${coverage.verbsMissing.join(", ")}`);
@@ -55,14 +57,14 @@ export function problemsOf(report: BatchReport): string[] {
   if (unchecked.length > 0)
     problems.push(`invariants that were never checked: ${unchecked.map(([id]) => id).join(", ")}`);
   if (coverage.percent < PAIR_PERCENT_MIN)
-    problems.push(`only ${coverage.percent.toFixed(1)} % of the pairs of verbs were covered`);
+    problems.push(`only ${coverage.percent.toFixed(1)} % of verb pairs were covered`);
   if (coverage.messagesMissing.length > 0)
     problems.push(`journal messages never recorded: ${coverage.messagesMissing.join(", ")}`);
   return problems;
 }
 
 function unjudged({ seeds }: BatchReport): string {
-  return `markers and pairs, because ${seeds} seeds are less than ${SEEDS_FOR_COVERAGE}`;
+  return `marker and pair coverage, which requires at least ${SEEDS_FOR_COVERAGE} seeds (${seeds} were run)`;
 }
 
 function missing({ markers }: BatchReport): string[] {

@@ -73,7 +73,7 @@ async function repeat(
   report.repeated += 1;
   const second = await runTrapped(first.seed);
   if (second.traceHash === first.traceHash) return;
-  const what = `LOG-5: two runs of one seed differ: ${first.traceHash} and ${second.traceHash}`;
+  const what = `LOG-5: two runs of the same seed have different traces: ${first.traceHash} and ${second.traceHash}`;
   const found = failureOf(first.seed, new Error(what));
   report.failures.push(found);
   onFailure(found);

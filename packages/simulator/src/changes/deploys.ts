@@ -178,7 +178,7 @@ export class Deploys extends PlainHost {
     const [executions, progress] = [this.executions, this.#engine.progress];
     await checkInvocations(this.#engine, code, { onVerdict: ({ id, verdict }) => verdicts.set(id, verdict) });
     if (executions !== this.executions || progress !== this.#engine.progress)
-      throw new Error("The check has changed something");
+      throw new Error("The replay check executed a step or changed the engine's state");
 
     this.#stops.clear();
     await this.#takeOver(
@@ -188,7 +188,7 @@ export class Deploys extends PlainHost {
     return [...changes].flatMap(([id, each]) => {
       const { change, before, after, checked } = each;
       const [verdict, row] = [verdicts.get(id), this.#engine.tables.invocations.get(id)];
-      if (verdict === undefined) throw new Error(`${id} was not judged`);
+      if (verdict === undefined) throw new Error(`The replay check returned no verdict for ${id}`);
       if (row?.attempt === checked.attempt) return [];
       const stop = this.#stops.get(id) ?? (row && this.#stopOf(row, each));
       // Adopt the new code only if the invocation survived it. Otherwise the next change is applied to its old code.

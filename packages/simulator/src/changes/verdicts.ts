@@ -67,9 +67,9 @@ export function problemsOf(tally: Tally): readonly string[] {
   const needless = totalOf(tally, 'needless "incompatible"');
   const stops = needless + totalOf(tally, "incompatible");
   return [
-    ...tally.wrong.slice(0, WRONG_SHOWN).map((text) => `FAILED: a wrong "compatible" in ${text}`),
+    ...tally.wrong.slice(0, WRONG_SHOWN).map((text) => `FAILED: wrong "compatible" verdict in ${text}`),
     ...(needless > stops * NEEDLESS_MAX
-      ? [`FAILED: ${needless} of ${stops} verdicts "incompatible" are needless`]
+      ? [`FAILED: ${needless} of ${stops} "incompatible" verdicts are needless`]
       : []),
   ];
 }

@@ -104,7 +104,8 @@ export class ActMonitor implements Monitor {
     this.#judge.holds(
       "LOG-9",
       life === this.#log.life,
-      () => `${kind} of ${invocation} by life ${life}, and life ${this.#log.life} has begun`,
+      () =>
+        `incarnation ${life} emitted ${kind} for ${invocation} after incarnation ${this.#log.life} started`,
     );
   }
 
@@ -120,7 +121,8 @@ export class ActMonitor implements Monitor {
     this.#judge.holds(
       "CFG-1",
       start.deployment === deployment,
-      () => `attempt ${attempt} of ${invocation} went to ${deployment}, and the log says ${start.deployment}`,
+      () =>
+        `attempt ${attempt} of ${invocation} was sent to ${deployment}, but the log specifies ${start.deployment}`,
     );
     if (allowance !== undefined) allowance.start = undefined;
     this.#allowances.delete(`${invocation}#${attempt - 1}`);
@@ -129,11 +131,11 @@ export class ActMonitor implements Monitor {
   #checkTold({ invocation, attempt }: EventOf<"delivered" | "run-acked">, told: Told): void {
     const ahead = this.#allowances.get(`${invocation}#${attempt}`)?.ahead ?? [];
     const place = ahead.findIndex((each) => isSameTold(each, told));
-    const what = (): string => `attempt ${attempt} of ${invocation} was told ${describeTold(told)}`;
+    const what = (): string => `attempt ${attempt} of ${invocation} received ${describeTold(told)}`;
     this.#judge.holds(
       "LOG-4",
       place >= 0,
-      () => `${what()}, which no durable record asks for (durable up to ${this.#log.durableTo})`,
+      () => `${what()}, which no durable record produces (durable up to ${this.#log.durableTo})`,
     );
     this.#judge.holds(
       "INV-10",
@@ -153,7 +155,7 @@ export class ActMonitor implements Monitor {
         "LOG-4",
         account !== undefined,
         () =>
-          `operation ${operation} (${verb}) was told ${status}, and no durable record creates ${invocation}`,
+          `operation ${operation} (${verb}) received status ${status}, but no durable record creates ${invocation}`,
       );
     }
     if (RESULT_VERBS.has(verb)) {
@@ -161,7 +163,7 @@ export class ActMonitor implements Monitor {
         "LOG-4",
         account?.outcome !== undefined,
         () =>
-          `operation ${operation} (${verb}) was told the outcome of ${invocation}, which no durable record holds`,
+          `operation ${operation} (${verb}) received the outcome of ${invocation}, but no durable record contains it`,
       );
     }
   }

@@ -62,7 +62,8 @@ export class AgreementMonitor implements Monitor {
     this.#judge.holds(
       "SDK-1",
       this.#accidents.test(end.message),
-      () => `attempt ${body.attempt} of ${body.id} failed with what its program never says: ${end.message}`,
+      () =>
+        `attempt ${body.attempt} of ${body.id} failed with an error that its program never throws: ${end.message}`,
     );
   }
 
@@ -88,7 +89,7 @@ export class AgreementMonitor implements Monitor {
     const metadata = result.kind === "failure" ? result.failure.metadata : undefined;
     const left = metadata?.find(([name]) => name === NOT_UNDONE)?.[1].split("\n") ?? [];
     for (const line of left)
-      this.#judge.holds("SDK-2", line.includes(IRREVERSIBLE), () => `${id} left a step as it was: ${line}`);
+      this.#judge.holds("SDK-2", line.includes(IRREVERSIBLE), () => `${id} did not undo a step: ${line}`);
   }
 
   #note(undoing: Undoing, name: string): void {
@@ -101,7 +102,7 @@ export class AgreementMonitor implements Monitor {
     this.#judge.holds(
       "SDK-2",
       step < last,
-      () => `${account.id} takes back "${name}", which it had started after the one that it took back before`,
+      () => `${account.id} ran "${name}" out of order: its step started after the previously undone step`,
     );
     undoing.last = step;
   }

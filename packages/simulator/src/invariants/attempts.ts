@@ -52,7 +52,7 @@ export class AttemptMonitor implements Monitor {
     this.#judge.holds(
       "INV-7",
       !entries.some(({ type, attempt }) => attempt === body.attempt && isCommandType(type)),
-      () => `attempt ${body.attempt} of ${id} did not match the journal, and recorded a command`,
+      () => `attempt ${body.attempt} of ${id} recorded a command despite a journal mismatch`,
     );
   }
 
@@ -66,7 +66,7 @@ export class AttemptMonitor implements Monitor {
         "INV-8",
         failures > before,
         () =>
-          `attempt ${attempt} of ${id} says that step ${completionId} failed ${failures} times, and it had failed ${before} times before`,
+          `attempt ${attempt} of ${id} reports failure ${failures} of step ${completionId}, but the step had already failed ${before} times`,
       );
       this.#failures.set(account, steps.set(completionId, failures));
     }
@@ -98,7 +98,7 @@ export class AttemptMonitor implements Monitor {
       "INV-10",
       told.every((name, index) => replayed[index] === name),
       () =>
-        `attempt ${before.attempt} of ${invocation} was told ${told.join(", ")}, and attempt ${attempt} is told ${replayed.join(", ")}`,
+        `attempt ${before.attempt} of ${invocation} received ${told.join(", ")}, but attempt ${attempt} replays ${replayed.join(", ")}`,
     );
   }
 

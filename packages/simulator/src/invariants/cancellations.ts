@@ -43,7 +43,7 @@ export class CancellationMonitor implements Monitor {
     this.#judge.holds(
       "CAN-4",
       end.relatedCommandType === MessageType.Run || isBlocked,
-      () => `${body.id} was cancelled, and attempt ${body.attempt} is retried after: ${end.message}`,
+      () => `${body.id} was cancelled, but attempt ${body.attempt} is retried after: ${end.message}`,
     );
   }
 
@@ -77,7 +77,7 @@ export class CancellationMonitor implements Monitor {
       this.#judge.holds(
         "CAN-4",
         undone.has(name),
-        () => `${id} ended as cancelled without the undo of "${name}"`,
+        () => `${id} ended as cancelled without undoing "${name}"`,
       );
   }
 }

@@ -124,7 +124,7 @@ export class ExecutionMonitor implements Monitor {
     this.#judge.holds(
       "SDK-6",
       !this.#stopping.has(begun.process),
-      () => `a process that stops began ${describe(begun)}`,
+      () => `a process that is shutting down started ${describe(begun)}`,
     );
     this.#checkBeside(execution, { elapsed: begun.elapsed, at });
     if (last !== undefined && last.account === account) this.#checkReason(execution, last);
@@ -145,7 +145,7 @@ export class ExecutionMonitor implements Monitor {
       this.#isDivided ||
       this.#unreachable.has(elsewhere) ||
       hasHadItsTime(elsewhere, now);
-    this.#judge.holds("INV-5", isExcused, () => `in another process ${together(begun, elsewhere)}`);
+    this.#judge.holds("INV-5", isExcused, () => `across processes, ${together(begun, elsewhere)}`);
     const beside = [...this.#open].filter((other) => other.begun.process === begun.process);
     const own = beside.filter((other) => other.account === account);
     const repeated = own.find((other) => other.begun.key === begun.key && !hasHadItsTime(other, now));
@@ -192,7 +192,7 @@ export class ExecutionMonitor implements Monitor {
       "EXT-1",
       isOwn || isLost,
       () =>
-        `${describe(execution.begun)} began, and ${describe(begun, stopped)} was ${end}; no attempt was lost in between`,
+        `${describe(execution.begun)} repeats ${describe(begun, stopped)} (state: ${end}), but no attempt was lost in between`,
     );
   }
 
@@ -228,11 +228,11 @@ function hasHadItsTime({ begun, stopped }: Execution, { elapsed, at }: Moment): 
 
 function together(begun: EventOf<"step-began">, other: Execution | undefined): string {
   if (other === undefined) return "";
-  return `${describe(begun)} began while ${describe(other.begun, other.stopped)} was going on`;
+  return `${describe(begun)} started while ${describe(other.begun, other.stopped)} was still running`;
 }
 
 function describe(begun: EventOf<"step-began">, stopped?: EventOf<"step-stopped">): string {
   const { execution, invocation, attempt, name, elapsed } = begun;
-  const stop = stopped === undefined ? "" : `, stopped at ${stopped.elapsed} for "${stopped.reason}"`;
-  return `execution ${execution} of "${name}" in attempt ${attempt} of ${invocation}, begun at ${elapsed}${stop}`;
+  const stop = stopped === undefined ? "" : `, stopped at ${stopped.elapsed} with reason "${stopped.reason}"`;
+  return `execution ${execution} of "${name}" in attempt ${attempt} of ${invocation} (started at ${elapsed}${stop})`;
 }

@@ -51,7 +51,7 @@ export class LogMonitor implements Monitor {
     if (life !== shadow.life || epoch !== shadow.epoch) {
       this.#judge.breaks(
         "LOG-9",
-        `life ${life} appended position ${position} with epoch ${epoch}, while life ${shadow.life} writes with epoch ${shadow.epoch}`,
+        `incarnation ${life} appended position ${position} with epoch ${epoch} while incarnation ${shadow.life} was writing with epoch ${shadow.epoch}`,
       );
     }
     for (const { body } of records) {
@@ -59,7 +59,7 @@ export class LogMonitor implements Monitor {
       this.#judge.holds(
         "LOG-9",
         body.epoch === epoch,
-        () => `position ${position} starts epoch ${body.epoch} and was written with epoch ${epoch}`,
+        () => `position ${position} starts epoch ${body.epoch} but was written with epoch ${epoch}`,
       );
     }
     const known = shadow.at(position);
@@ -69,13 +69,13 @@ export class LogMonitor implements Monitor {
         "LOG-11",
         known.hash === hash,
         () =>
-          `position ${position} was handed over as ${known.hash} (${kindsOf(known.records)}), its end is not known, and now it is ${hash} (${kindsOf(records)})`,
+          `position ${position} was appended as ${known.hash} (${kindsOf(known.records)}) with an unknown outcome, and then again as ${hash} (${kindsOf(records)})`,
       );
       return;
     }
     const goesOn = position === shadow.tail + 1;
     const what = (): string =>
-      `life ${life} appended position ${position}, and the log ends with ${shadow.tail}`;
+      `incarnation ${life} appended position ${position}, but the log ends at ${shadow.tail}`;
     // Recovery has either found or lost every append with an unknown outcome. A new incarnation continues after what it
     // found.
     if (this.#appending !== life) this.#judge.holds("LOG-11", goesOn, what);
@@ -89,11 +89,11 @@ export class LogMonitor implements Monitor {
     if (life !== shadow.life) {
       this.#judge.breaks(
         "LOG-9",
-        `the log accepted position ${position} of life ${life}, and life ${shadow.life} has begun`,
+        `the log acknowledged position ${position} from incarnation ${life} after incarnation ${shadow.life} started`,
       );
     }
     if (shadow.at(position) === undefined) {
-      this.#judge.breaks("LOG-1", `the log accepted position ${position}, which nobody appended`);
+      this.#judge.breaks("LOG-1", `the log acknowledged position ${position}, which was never appended`);
     }
     shadow.markDurable(position);
   }
@@ -104,7 +104,7 @@ export class LogMonitor implements Monitor {
       "LOG-9",
       event.life > shadow.life && (event.epoch > shadow.epoch || shadow.life === 0),
       () =>
-        `life ${event.life} opened the log with epoch ${event.epoch}, and life ${shadow.life} had epoch ${shadow.epoch}`,
+        `incarnation ${event.life} opened the log with epoch ${event.epoch}, but incarnation ${shadow.life} had epoch ${shadow.epoch}`,
     );
     this.#checkContiguous(event);
     for (const batch of event.batches) this.#checkFound(batch);
@@ -113,7 +113,7 @@ export class LogMonitor implements Monitor {
       "LOG-7",
       event.checkpointPosition >= Math.max(this.#checkpointed, this.#trimmed),
       () =>
-        `recovery began at checkpoint ${event.checkpointPosition}; there was one at ${this.#checkpointed}, and the log is trimmed up to ${this.#trimmed}`,
+        `recovery started from checkpoint ${event.checkpointPosition}, but the newest checkpoint is at ${this.#checkpointed} and the log is trimmed up to ${this.#trimmed}`,
     );
     this.#checkpointed = event.checkpointPosition;
     shadow.recover(event);
@@ -125,14 +125,14 @@ export class LogMonitor implements Monitor {
       "LOG-2",
       batches.length === 0 || batches[0]?.position === last + 1,
       () =>
-        `life ${life} has a checkpoint of ${checkpointPosition} and a log that begins with ${batches[0]?.position}`,
+        `incarnation ${life} has a checkpoint at ${checkpointPosition}, but its log starts at ${batches[0]?.position}`,
     );
     for (const { position } of batches) {
       const before = last;
       this.#judge.holds(
         "LOG-2",
         position === before + 1,
-        () => `life ${life} found position ${position} behind ${before}`,
+        () => `incarnation ${life} found position ${position} directly after ${before}`,
       );
       last = position;
     }
@@ -150,13 +150,13 @@ export class LogMonitor implements Monitor {
         "LOG-3",
         isKnown || back === undefined || !shadow.hasAcknowledgedSince(back.missedBy),
         () =>
-          `position ${position} (${kindsOf(records)}) is back: life ${back?.missedBy} did not find it, and what was written since was accepted`,
+          `position ${position} (${kindsOf(records)}) reappeared, although incarnation ${back?.missedBy} did not find it and later writes were acknowledged`,
       );
     }
     this.#judge.holds(
       "LOG-8",
       isKnown || back !== undefined,
-      () => `position ${position} was read as ${hash} (${kindsOf(records)}), and ${known?.hash} was written`,
+      () => `position ${position} was read as ${hash} (${kindsOf(records)}) but written as ${known?.hash}`,
     );
   }
 
@@ -170,7 +170,7 @@ export class LogMonitor implements Monitor {
         "LOG-1",
         found.has(position),
         () =>
-          `position ${position} (${kindsOf(batch.records)}) was durable in life ${batch.life}, and life ${life} did not find it`,
+          `position ${position} (${kindsOf(batch.records)}) was durable in incarnation ${batch.life}, but incarnation ${life} did not find it`,
       );
     }
   }
@@ -180,7 +180,7 @@ export class LogMonitor implements Monitor {
       "LOG-7",
       position <= this.shadow.durableTo && position >= this.#checkpointed,
       () =>
-        `life ${life} made a checkpoint of position ${position}; the log is durable up to ${this.shadow.durableTo}, and there was one of ${this.#checkpointed}`,
+        `incarnation ${life} created a checkpoint at position ${position}; the log is durable up to ${this.shadow.durableTo}, and the previous checkpoint is at ${this.#checkpointed}`,
     );
     this.#checkpointed = position;
   }
@@ -190,7 +190,7 @@ export class LogMonitor implements Monitor {
       "LOG-7",
       upTo <= this.#checkpointed && head <= this.#checkpointed + 1,
       () =>
-        `life ${life} trimmed the log up to ${upTo}, it begins with ${head} now, and the newest checkpoint is of ${this.#checkpointed}`,
+        `incarnation ${life} trimmed the log up to ${upTo} and the log now starts at ${head}, but the newest checkpoint is at ${this.#checkpointed}`,
     );
     this.#trimmed = Math.max(this.#trimmed, upTo);
   }

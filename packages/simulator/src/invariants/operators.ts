@@ -50,7 +50,7 @@ export class OperatorMonitor implements Monitor {
       this.#judge.holds(
         "OPS-2",
         kept.filter(isOf).length <= Math.max(0, steps.filter(isOf).length - undone),
-        () => `${body.newId} keeps a result of ${body.id} for which it ran "${name}"`,
+        () => `${body.newId} keeps a step result that ${body.id} undid with "${name}"`,
       );
     }
   }
@@ -67,7 +67,7 @@ export class OperatorMonitor implements Monitor {
       this.#judge.holds(
         "OPS-4",
         !["cancelled", "killed"].includes(ending),
-        () => `${id} was ${ending}, and restarted with many`,
+        () => `${id} was ${ending}, but a bulk restart included it`,
       );
       const caller = source?.kind === "invocation" && target?.kind !== "run" ? source.id : undefined;
       this.#judge.holds(

@@ -69,7 +69,7 @@ export class OutcomeMonitor implements Monitor {
     this.#judge.holds(
       "INV-3",
       known === undefined || known.isRemoved || known === account,
-      () => `the idempotency key ${key} stands for ${known?.id}, and created ${id}`,
+      () => `the idempotency key ${key} belongs to ${known?.id}, but it also created ${id}`,
     );
     this.#byKey.set(key, account);
   }
@@ -83,7 +83,7 @@ export class OutcomeMonitor implements Monitor {
     this.#judge.holds(
       "INV-3",
       isSameBytes(inputOf(first.body), inputOf(body.input)),
-      () => `the idempotency key of ${id} was used with another input, and accepted`,
+      () => `a request that reused the idempotency key of ${id} with a different input was accepted`,
     );
   }
 
@@ -101,7 +101,7 @@ export class OutcomeMonitor implements Monitor {
 
   #hearAnswer({ outcome, status, body }: EventOf<"client-told">, verb: string, id: string): void {
     const untrue = (): string =>
-      `the ${verb} of ${id} was answered with ${status} ${body}, which is not true`;
+      `the ${verb} request for ${id} received an incorrect response: ${status} ${body}`;
     if (verb === "kill" && outcome === "ok") this.#judge.holds("CAN-3", this.#killed.has(id), untrue);
     if ((verb === "kill" || verb === "cancel") && outcome === "refused" && status === HAS_COMPLETED)
       this.#judge.holds("CAN-3", this.#ended.has(id), untrue);
@@ -125,7 +125,8 @@ export class OutcomeMonitor implements Monitor {
     this.#judge.holds(
       "INV-3",
       known === undefined || known.isRemoved || known === account,
-      () => `clients were told that the idempotency key ${key} stands for ${known?.id} and for ${account.id}`,
+      () =>
+        `clients received two invocation ids for the idempotency key ${key}: ${known?.id} and ${account.id}`,
     );
     this.#toldByKey.set(key, account);
   }
@@ -139,14 +140,14 @@ export class OutcomeMonitor implements Monitor {
       "INV-2",
       isFailure === (outcome === "failed"),
       () =>
-        `a client was told that ${account.id} is ${outcome}: ${body}, and its outcome is ${describeResult(recorded)}`,
+        `a client received "${outcome}" (${body}) for ${account.id}, but the recorded outcome is ${describeResult(recorded)}`,
     );
     if (recorded.kind === "value") {
       const value = new TextDecoder().decode(recorded.value);
       this.#judge.holds(
         "INV-2",
         value === body,
-        () => `a client was told ${body} of ${account.id}, whose outcome is ${value}`,
+        () => `a client received ${body} for ${account.id}, but the recorded outcome is ${value}`,
       );
     }
     const first = this.#told.get(account.id);
@@ -157,7 +158,7 @@ export class OutcomeMonitor implements Monitor {
     this.#judge.holds(
       "INV-2",
       first.body === body,
-      () => `one client was told ${first.body} of ${account.id}, and another ${body}`,
+      () => `clients received different outcomes for ${account.id}: ${first.body} and ${body}`,
     );
   }
 
@@ -169,7 +170,7 @@ export class OutcomeMonitor implements Monitor {
       this.#judge.holds(
         "INV-11",
         row.nextRemovalAt === 0 || row.nextRemovalAt + facts.retentionSlackMs >= facts.now,
-        () => `${id} was to be removed at ${row.nextRemovalAt}, and is there at ${facts.now}`,
+        () => `${id} was due for removal at ${row.nextRemovalAt}, but still exists at ${facts.now}`,
       );
     }
   }
@@ -188,7 +189,7 @@ export class OutcomeMonitor implements Monitor {
           row.status !== "running" &&
           (row.status !== "completed" || row.result !== undefined)),
       () =>
-        `${id} was accepted, nothing goes on any more, and it is ${row === undefined ? "gone" : row.status} without an outcome`,
+        `${id} was accepted, but is ${row === undefined ? "missing" : row.status} and has no outcome at the end of the run`,
     );
   }
 }

@@ -98,13 +98,13 @@ export class OutsideMonitor implements Monitor {
       "EXT-2",
       // An outcome can also have status 404, if the handler requested something that does not exist.
       outcome !== "refused" || status !== 404,
-      () => `${account.id} was acknowledged, and whoever asks for its ${verb} is told that there is none`,
+      () => `${account.id} was acknowledged, but a later ${verb} request returned 404`,
     );
     const isUnfinished = (verb === "status" && body !== "completed") || (verb === "output" && status === 470);
     this.#judge.holds(
       "EXT-2",
       !ended || !isUnfinished,
-      () => `a client was told of the end of ${account.id}, and the next that it is ${body}`,
+      () => `a client saw ${account.id} as completed, but a later request returned ${body}`,
     );
   }
 
@@ -133,7 +133,7 @@ export class OutsideMonitor implements Monitor {
         ({ op, called, returned, result }) =>
           `${called}-${returned} ${JSON.stringify(op)} → ${result ?? "?"}`,
       );
-      return `no order explains what clients saw of ${object}: ${shown.join("; ")}`;
+      return `the history of ${object} is not linearizable: ${shown.join("; ")}`;
     });
   }
 }
@@ -149,7 +149,7 @@ function listIn<Value>(lists: Map<string, Value[]>, name: string): Value[] {
 /** An operation without a successful response may have taken effect at any later time, or never. */
 function operationOf({ sent, told, returned }: Answered): Operation<ObjectOperation> {
   const op = parseObjectOperation(sent.event.detail);
-  if (op === undefined) throw new Error(`no operation on an object: ${sent.event.detail}`);
+  if (op === undefined) throw new Error(`not an object operation: ${sent.event.detail}`);
   const isAnswer = told?.outcome === "ok" && sent.event.verb === "call";
   return {
     op,

@@ -37,13 +37,13 @@ export class RecoveryMonitor implements Monitor {
     if (event.kind !== "recovered") return;
     const { checkpointPosition, tables, life } = event;
     const id = checkpointPosition === 0 ? "LOG-5" : "LOG-6";
-    this.#checkSame(id, tables, `life ${life}, recovered from checkpoint ${checkpointPosition},`);
+    this.#checkSame(id, tables, `incarnation ${life}, recovered from checkpoint ${checkpointPosition},`);
     if (this.#recoveries % CHECK_EVERY === 0) this.#checkConsistent(tables);
     this.#recoveries += 1;
   }
 
   atRest({ tables }: RestFacts): void {
-    this.#checkSame("LOG-5", tables, "the engine at rest");
+    this.#checkSame("LOG-5", tables, "the engine at the end of the run");
     this.#checkConsistent(tables);
   }
 

@@ -48,7 +48,7 @@ export class StateReadMonitor implements Monitor {
       "KEY-3",
       isSameValue(state.get(key), value),
       () =>
-        `${account.id} read ${describeValue(value)} as ${key} of ${objectName(account.target)}, which is ${describeValue(state.get(key))}`,
+        `${account.id} read ${describeValue(value)} from key ${key} of ${objectName(account.target)}, expected ${describeValue(state.get(key))}`,
     );
   }
 }

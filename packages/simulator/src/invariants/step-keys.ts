@@ -73,7 +73,7 @@ export class StepKeyMonitor implements Monitor {
     this.#judge.holds(
       "EXT-1",
       known === undefined || known === key,
-      () => `step ${step} had the key ${known}, and now ${key}`,
+      () => `the idempotency key of step ${step} changed from ${known} to ${key}`,
     );
     this.#given.set(account, given.set(step, key));
     const owner = this.#owners.get(key) ?? account;
@@ -84,7 +84,7 @@ export class StepKeyMonitor implements Monitor {
         this.#heirs.has(account) ||
         (owner.id === account.id && account.idempotencyKey !== undefined),
       () =>
-        `the key ${key} was given to a step of ${owner.id}, and now to one of the later invocation ${account.id}`,
+        `the idempotency key ${key} of a step of ${owner.id} was reused by the later invocation ${account.id}`,
     );
     const owed = this.#owed.get(account);
     const wanted = known === undefined ? owed?.get(name) : undefined;
@@ -92,7 +92,8 @@ export class StepKeyMonitor implements Monitor {
     this.#judge.holds(
       "OPS-3",
       wanted === undefined || wanted === key,
-      () => `step "${name}" had the key ${wanted}, and has ${key} in the restart ${account.id}`,
+      () =>
+        `the idempotency key of step "${name}" changed from ${wanted} to ${key} in the restart ${account.id}`,
     );
   }
 }

@@ -60,7 +60,7 @@ export class StepMonitor implements Monitor {
       "INV-4",
       !places.has(completionId),
       () =>
-        `${account.id} has completion ${completionId} at entry ${places.get(completionId)} and at ${place}`,
+        `${account.id} has completion ${completionId} twice, at entries ${places.get(completionId)} and ${place}`,
     );
     places.set(completionId, place);
     // Entries of attempt 0 were copied from another invocation's journal. An operator may also supply the result of any
@@ -116,7 +116,7 @@ export class StepMonitor implements Monitor {
       "INV-4",
       differsAt < 0 && journal.length === knownEntries,
       () =>
-        `attempt ${attempt} of ${invocation} got ${journal.length} of ${knownEntries} entries, which differ from what is recorded at ${differsAt}: ${notificationNames(journal).join(", ")} instead of ${notificationNames(recorded).join(", ")}`,
+        `attempt ${attempt} of ${invocation} received ${journal.length} of ${knownEntries} entries, which differ from the recorded journal at index ${differsAt}: ${notificationNames(journal).join(", ")} instead of ${notificationNames(recorded).join(", ")}`,
     );
   }
 
@@ -126,7 +126,7 @@ export class StepMonitor implements Monitor {
     this.#judge.holds(
       "EXT-1",
       known === undefined || known === owner,
-      () => `the key ${key} was given to step ${known}, and now to ${owner}`,
+      () => `the key ${key} was assigned to both step ${known} and step ${owner}`,
     );
     this.#owners.set(key, owner);
     this.#checkNotRecorded(invocation, attempt, key);
@@ -142,7 +142,7 @@ export class StepMonitor implements Monitor {
       "INV-4",
       place === undefined || place >= known,
       () =>
-        `attempt ${attempt} of ${invocation} executes step ${completionId}, whose result is entry ${place} of the ${known} that it began with`,
+        `attempt ${attempt} of ${invocation} executed step ${completionId}, although its result is entry ${place} of the ${known} entries that the attempt started with`,
     );
   }
 
@@ -165,7 +165,7 @@ export class StepMonitor implements Monitor {
           "EXT-1",
           used <= count,
           () =>
-            `step ${JSON.stringify(name)} of ${account.id} is recorded ${count} times and was given ${used} keys`,
+            `step ${JSON.stringify(name)} of ${account.id} is recorded ${count} times but used ${used} keys`,
         );
       }
     }

@@ -21,14 +21,15 @@ export class TimerMonitor implements Monitor {
     this.#judge.holds(
       "TIM-1",
       at >= this.#lastAt,
-      () => `the time of position ${position} is ${at}, and that of the record before it ${this.#lastAt}`,
+      () =>
+        `a record at position ${position} has timestamp ${at}, but the previous record has ${this.#lastAt}`,
     );
     this.#lastAt = at;
     if (body.kind !== "timers-fired") return;
     this.#judge.holds(
       "TIM-3",
       body.keys.every((key, index) => key > (body.keys[index - 1] ?? "")),
-      () => `position ${position} fires timers in the order ${body.keys.join(", ")}`,
+      () => `position ${position} fires timers out of order: ${body.keys.join(", ")}`,
     );
   }
 
@@ -37,7 +38,7 @@ export class TimerMonitor implements Monitor {
     this.#judge.holds(
       "TIM-2",
       overdue === undefined,
-      () => `the timer ${overdue?.[0]} has not fired at ${now}`,
+      () => `the timer ${overdue?.[0]} is overdue and has not fired by ${now}`,
     );
   }
 }

@@ -32,6 +32,6 @@ export class TokenOrder {
     own.least = Math.min(own.least, fencingToken);
     own.greatest = Math.max(own.greatest, fencingToken);
     if (fencingToken > before && fencingToken < after) return undefined;
-    return `step "${name}" in attempt ${attempt} of ${invocation} got the token ${fencingToken}; for ${row} there were ${before} before it and ${after} after it`;
+    return `step "${name}" in attempt ${attempt} of ${invocation} received fencing token ${fencingToken} for ${row}, expected a token between ${before} and ${after}`;
   }
 }

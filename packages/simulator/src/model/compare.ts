@@ -28,7 +28,7 @@ export type Difference = {
 };
 
 export function describeDifference({ of, field, model, product }: Difference): string {
-  return `${of}, ${field}: the model has ${model}, the product ${product}`;
+  return `${of}, ${field}: the model has ${model}, but the product has ${product}`;
 }
 
 const NOTHING: Fields = new Map();

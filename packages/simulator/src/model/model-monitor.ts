@@ -35,7 +35,7 @@ export class ModelMonitor implements Monitor {
    * of the run.
    */
   observe({ kind }: WorldEvent): void {
-    if (kind === "recovered") this.#mustAgree(this.#differential.compareAll(this.#tables), "a start");
+    if (kind === "recovered") this.#mustAgree(this.#differential.compareAll(this.#tables), "startup");
   }
 
   follow({ record, outcome, effects }: Step): void {
@@ -43,7 +43,7 @@ export class ModelMonitor implements Monitor {
   }
 
   atRest({ tables }: RestFacts): void {
-    this.#mustAgree(this.#differential.compareAll(tables), "rest");
+    this.#mustAgree(this.#differential.compareAll(tables), "the end of the run");
   }
 
   #mustAgree(differences: readonly Difference[], where: string): void {

@@ -31,6 +31,6 @@ function textOf(source: unknown): string {
 export function mutate(source: string, { name, file, find, replace }: Mutant): string {
   const places = source.split(find).length - 1;
   if (places !== 1)
-    throw new Error(`Mutant "${name}" belongs to one place of ${file}, and there are ${places} like it`);
+    throw new Error(`Mutant "${name}" must match exactly one location in ${file}, but it matches ${places}`);
   return source.replace(find, () => replace);
 }

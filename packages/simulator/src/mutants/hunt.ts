@@ -47,7 +47,7 @@ export type Found = {
 
 export async function huntMutants({ only = "", write = false }: HuntOptions): Promise<number> {
   const chosen = mutants.filter(({ name }) => name.includes(only));
-  if (chosen.length === 0) throw new OptionError(`No mutant's name contains "${only}"`);
+  if (chosen.length === 0) throw new OptionError(`No mutant has a name that contains "${only}"`);
   let count = 0;
   for (const mutant of chosen) {
     const found = await hunt(mutant);
@@ -76,7 +76,7 @@ async function byPlan({ name }: Mutant): Promise<Found | undefined> {
   const file = fileURLToPath(new URL(`${name}.json`, REGRESSIONS));
   if (!existsSync(file)) return undefined;
   const message = await failureWith(name, ["--plan", file, "--trace"]);
-  return message === undefined ? undefined : { number: undefined, text: `its plan: ${message}` };
+  return message === undefined ? undefined : { number: undefined, text: `regression plan: ${message}` };
 }
 
 async function byHistories({ name, file, theme }: Mutant): Promise<Found | undefined> {

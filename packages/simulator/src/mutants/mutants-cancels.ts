@@ -25,7 +25,7 @@ export const cancelMutants: readonly Mutant[] = [
   {
     name: "unreached-undo-dropped",
     theme: "cancels",
-    breaks: "A cancelled invocation ends without the undo of a step that its replay did not reach.",
+    breaks: "A cancelled invocation completes without undoing a step that its replay did not reach.",
     file: CANCELLATIONS,
     find: "type === MessageType.Run && hasNoUndo !== true",
     replace: "false",
@@ -42,7 +42,7 @@ export const cancelMutants: readonly Mutant[] = [
   {
     name: "pending-cancellation-rejects-undo",
     theme: "cancels",
-    breaks: "A cancellation that found no wait rejects the first undo step.",
+    breaks: "A cancellation that arrives while the handler is not waiting rejects the first undo step.",
     file: CANCELLATIONS,
     find: "if (wasRejected) return lastId;\n    this.#receipt = undefined;",
     replace: "if (wasRejected) return lastId;",

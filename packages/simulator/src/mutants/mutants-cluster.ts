@@ -11,7 +11,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "leads-without-having-read",
     breaks:
-      "A server that was too slow to lead goes on behind the newest entry without reading those before it.",
+      "A server that loses the race for leadership continues after the newest entry without reading the earlier ones.",
     file: LOG,
     find: `      if (outcome === "refused") await this.#requireTail();`,
     replace: `      if (outcome === "refused") {
@@ -22,7 +22,7 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "retried-with-other-bytes",
-    breaks: "An entry that is sent again is not the same to the last bit.",
+    breaks: "A retried append does not send identical bytes.",
     file: LOG,
     find: "        outcome = await this.#store.put(append.position, append.bytes);",
     replace: `        const again = { ...decodeEntry(append.bytes, append.position), writer: "again 10.0.0.9:1" };
@@ -30,49 +30,49 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "late-answer-believed",
-    breaks: "A leader that was frozen acts on the answer that it finds, although another one leads by then.",
+    breaks: "A leader that was frozen acts on a late response, although another server has become leader.",
     file: LOG,
     find: `    if (outcome === "stored" && !isLate(LATE_MS) && !wasSilent) return "ok";`,
     replace: `    if (outcome === "stored" && !wasSilent) return "ok";`,
   },
   {
     name: "unknown-taken-for-stored",
-    breaks: "An append whose answer was lost counts as stored.",
+    breaks: "An append whose response was lost counts as stored.",
     file: LOG,
     find: `.catch(() => "unknown" as const);`,
     replace: `.catch(() => "stored" as const);`,
   },
   {
     name: "ended-session-believed",
-    breaks: "An entry counts as stored although its session was ended while it waited for the standby.",
+    breaks: "An entry counts as stored although its session was terminated while it waited for the standby.",
     file: "packages/storage/src/shared/memory-entries.ts",
     find: "      if (memory.isStandbyAway) memory.doubtful = copy;",
     replace: `      if (memory.isStandbyAway) return ((memory.doubtful = copy), "stored");`,
   },
   {
     name: "successor-not-noticed",
-    breaks: "A leader takes the entries of its successor for its own.",
+    breaks: "A leader mistakes its successor's entries for its own.",
     file: LOG,
     find: `    const isLed = newest?.epoch === end.epoch && newest.kind !== "end";`,
     replace: "    const isLed = newest !== undefined;",
   },
   {
     name: "chain-not-verified",
-    breaks: "Nobody looks whether an entry continues the one before.",
+    breaks: "An entry's link to the previous entry is not verified.",
     file: LOG,
     find: "    if (previous !== undefined && entry.previous !== previous)",
     replace: "    if (previous !== undefined && entry.previous === undefined)",
   },
   {
     name: "lost-end-not-noticed",
-    breaks: "A server whose log has become shorter waits for entries that will not come.",
+    breaks: "A server whose log has lost its newest entries waits for entries that never arrive.",
     file: LOG,
     find: "    if (last < this.tail()) throw damaged(this.tail(), `it now ends at ${last}`);",
     replace: "    if (last < 0) throw damaged(this.tail(), `it now ends at ${last}`);",
   },
   {
     name: "store-of-another-history",
-    breaks: "A server goes on from its own checkpoint, although the log has another history.",
+    breaks: "A server resumes from its own checkpoint, although the log has a different history.",
     file: LOG,
     find: `    if ((entry?.previous ?? this.#end.mark) !== mark)
       throw damaged(position, "its history does not match the checkpoint");
@@ -81,63 +81,66 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "trimmed-beyond-checkpoints",
-    breaks: "The log is trimmed behind the leader's own checkpoint, which nobody else has.",
+    breaks: "The log is trimmed up to the leader's local checkpoint, which no other server has.",
     file: LOG,
     find: "    const last = Math.min(upTo, this.#options.trimMax?.() ?? upTo, this.tail() - 1);",
     replace: "    const last = Math.min(upTo, this.tail() - 1);",
   },
   {
     name: "trimmed-behind-one-checkpoint",
-    breaks: "The log is trimmed behind the newest checkpoint, so that a damaged one cannot be replaced.",
+    breaks:
+      "The log is trimmed up to the newest checkpoint, so there is no fallback if that checkpoint is corrupt.",
     file: CHECKPOINTS,
     find: "    return this.#positions.length < KEPT ? 0 : (this.#positions[0] ?? 0);",
     replace: "    return this.newest;",
   },
   {
     name: "not-ready-from-the-tables",
-    breaks: "A leader says that there is no outcome yet, although another one may have led to it.",
+    breaks:
+      "A replaced leader reports that an outcome is not ready, although the new leader may have recorded it.",
     file: "packages/server/src/ingress/attach.ts",
     find: "  context.engine.whenLeading(() => refuse(notReady), refuse);",
     replace: "  refuse(notReady);",
   },
   {
     name: "attempt-after-a-freeze",
-    breaks: "A leader that was frozen and replaced starts attempts that had waited for a free place.",
+    breaks: "A leader that was frozen and replaced starts attempts that were waiting for a free slot.",
     file: "packages/server/src/invoker/invoker.ts",
     find: "    if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());",
     replace: "    this.#startWaiting();",
   },
   {
     name: "connected-after-a-freeze",
-    breaks: "A leader that was frozen and replaced sends attempts that had waited for their connection.",
+    breaks: "A leader that was frozen and replaced sends attempts that were waiting for a connection.",
     file: "packages/server/src/invoker/native-wire.ts",
     find: "    if (whenLeading === undefined || this.#pending.size === 0) this.#placePending();",
     replace: "    if (this.#pending.size >= 0) this.#placePending();",
   },
   {
     name: "leads-with-a-full-disk",
-    breaks: "A leader whose disk is full goes on leading, although another server could.",
+    breaks: "A leader whose disk is full keeps leadership, although another server could take over.",
     file: FITNESS,
     find: "    if ((freeBytes() ?? FREE_BYTES_MIN) < FREE_BYTES_MIN)",
     replace: "    if ((freeBytes() ?? FREE_BYTES_MIN) < 0)",
   },
   {
     name: "leads-slowly",
-    breaks: "A leader that stands still most of the time goes on leading, although another server could.",
+    breaks:
+      "A leader that is stalled most of the time keeps leadership, although another server could take over.",
     file: FITNESS,
     find: "      if (this.#stoodMs === limitMs) this.#slowUntil = clock.elapsed() + SLOW_MS;",
     replace: "",
   },
   {
     name: "leads-with-another-secret",
-    breaks: "A server joins whose secret of ids is not that of the log.",
+    breaks: "A server joins the cluster although its id secret does not match the log's.",
     file: "packages/server/src/partition/id-secret.ts",
     find: "    if (stored === undefined || stored === this.#mark || stored === this.#formerMark) return;",
     replace: '    if (stored !== "") return;',
   },
   {
     name: "time-of-the-last-start",
-    breaks: "A server that takes over goes by its own clock, although the last leader's was ahead.",
+    breaks: "A server that takes over uses its own clock, although the previous leader's clock was ahead.",
     file: "packages/server/src/partition/processor.ts",
     find: `    this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);`,
@@ -145,14 +148,14 @@ export const clusterMutants: readonly Mutant[] = [
   },
   {
     name: "follows-another-history",
-    breaks: "A leader that was replaced follows a log that lacks what it had written.",
+    breaks: "A replaced leader follows a log that is missing entries that it wrote.",
     file: MEMBER,
     find: '    if (known !== undefined) await log.continues(known.position, Buffer.from(known.mark, "latin1"));',
     replace: "",
   },
   {
     name: "newest-entries-not-applied",
-    breaks: "A server leads before it has applied the last entries that it read.",
+    breaks: "A server becomes leader before it has applied the last entries that it read.",
     file: MEMBER,
     find: "          standby.follow(batch);",
     replace: "          if (index < APPLIED_PER_TURN) standby.follow(batch);",

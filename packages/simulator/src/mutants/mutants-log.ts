@@ -24,7 +24,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "failed-sync-repeated",
-    breaks: "A failed sync is repeated, and counts as done if the second try succeeds.",
+    breaks: "A failed sync is retried, and counts as successful if the retry succeeds.",
     file: WRITER,
     find: SYNC_OF_APPEND,
     replace: `try { active.file.datasync(); } catch { this.#run("sync", () => active.file.datasync()); }
@@ -55,7 +55,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "reused-file-keeps-old-name",
-    breaks: "The file of a trimmed segment is written to before it has durably lost the segment's name.",
+    breaks: "The file of a trimmed segment is reused before its rename is durable.",
     file: WRITER,
     find: 'this.#run("trim", () => disk.syncDirectory(directory));',
     replace: "",
@@ -63,7 +63,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "segment-header-not-durable",
     breaks:
-      "A segment gets its name before its header is durable: a reused file then has that of the segment before.",
+      "A segment is renamed before its header is durable, so a reused file can keep the old segment's header.",
     file: `${LOG}spare-segment.ts`,
     find: `this.#file.datasync();
 
@@ -79,7 +79,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "unproven-batches-trusted",
-    breaks: "Recovery takes every readable batch for durable without proof, and does not write it again.",
+    breaks: "Recovery assumes that every readable batch is durable, and does not rewrite it.",
     file: RECOVER,
     find: "const durable = Math.max(last.header.durable, last.scan.durable, minimumTail ?? 0);",
     replace: "const durable = tail;",
@@ -93,7 +93,8 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "damage-taken-for-torn-tail",
-    breaks: "An unreadable batch ends the log, although a later frame proves that it had been durable.",
+    breaks:
+      "An unreadable batch is treated as the end of the log, although a later frame proves that it was durable.",
     file: RECOVER,
     find: "if (laterFrame !== undefined && laterFrame.durable > lastPosition) {",
     replace: "if (laterFrame !== undefined && laterFrame.durable > lastPosition + 1_000) {",
@@ -122,14 +123,14 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "failed-commit-taken-for-done",
-    breaks: "A failed commit is reported but not repeated, and the log is trimmed anyway.",
+    breaks: "A failed commit is reported but not retried, and the log is trimmed anyway.",
     file: CHECKPOINTER,
     find: "this.#deps.onCommitFailed(error);",
     replace: "this.#deps.onCommitFailed(error);\n        return true;",
   },
   {
     name: "changed-row-let-go",
-    breaks: "A row that changes during a checkpoint is dropped from memory with the others.",
+    breaks: "A row that changes during a checkpoint is evicted from memory with the unchanged rows.",
     file: TABLE,
     find: "if (slot.generation !== 0) continue;\n      if (slot.row !== undefined && isPinned",
     replace: "if (slot.row !== undefined && isPinned",
@@ -137,7 +138,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "sealed-row-taken-from-checkpoint",
     breaks:
-      "A row at rest that changes during a checkpoint is dropped from the blocks that are being written.",
+      "A sealed row that changes during a checkpoint is dropped from the blocks that are being written.",
     file: TABLE,
     find: "if (slot.generation === this.#generation) this.#writes.drop(slot.sealed);",
     replace: "this.#writesWith(slot).drop(slot.sealed);",

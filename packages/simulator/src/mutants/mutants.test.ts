@@ -17,7 +17,7 @@ describe("the seeded bugs", () => {
 
   it("are rejected if they match no location or more than one", () => {
     const mutant = { name: "m", breaks: "", file: "f", find: "x", replace: "y" };
-    assert.throws(() => mutate("no place", mutant), /belongs to one place/);
-    assert.throws(() => mutate("x and x", mutant), /there are 2/);
+    assert.throws(() => mutate("no place", mutant), /must match exactly one location/);
+    assert.throws(() => mutate("x and x", mutant), /it matches 2/);
   });
 });

@@ -15,11 +15,11 @@ type Unreachable = {
 /** The pairs that no program can produce, with the reason for each. All other pairs count toward coverage. */
 export const UNREACHABLE_PAIRS: readonly Unreachable[] = [
   {
-    reason: "Steps are undone after the handler has ended: only undoing others can follow.",
+    reason: "Steps are undone after the handler has finished, so only another undo can follow.",
     covers: ({ first, second }) => first === "undo" && second !== "undo",
   },
   {
-    reason: "A call that waits for its own lock is made by an object, and objects have no named promises.",
+    reason: "Only an object can make a call that waits for its own lock, and objects have no named promises.",
     covers: ({ first, second }) =>
       (first === "call-deadlock" && isOfWorkflow(second)) ||
       (second === "call-deadlock" && isOfWorkflow(first)),

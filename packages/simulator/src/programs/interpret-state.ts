@@ -38,7 +38,10 @@ async function read<Value>(scope: Scope, key: string): Promise<Value | undefined
   const own = scope.writes?.read(key);
   const value = await needed(scope, "view").get<Value>(key);
   if (own !== undefined && own.json !== JSON.stringify(value))
-    report(scope, `State ${key} is ${JSON.stringify(value)} to the handler that made it ${own.json}`);
+    report(
+      scope,
+      `The handler read ${JSON.stringify(value)} from state key ${key} after setting it to ${own.json}`,
+    );
   return value;
 }
 

@@ -137,7 +137,11 @@ export async function interpretSignalRace(
 function checkOrder({ ctx, host }: Scope, values: readonly unknown[]): void {
   const seen = values.filter((value) => value !== TIMED_OUT);
   if (seen.some((value, index) => value !== index))
-    host.violated("SIG-3", ctx.invocationId, `signals 0, 1, 2 … were seen as ${seen.join(", ")}`);
+    host.violated(
+      "SIG-3",
+      ctx.invocationId,
+      `signals were sent in the order 0, 1, 2 … but received as ${seen.join(", ")}`,
+    );
 }
 
 async function haveSent(

@@ -38,7 +38,7 @@ export class OwnWrites {
       const missing = present.filter((key) => !keys.includes(key));
       const left = keys.filter((key) => absent.includes(key) || (isComplete && !present.includes(key)));
       if (missing.length === 0 && left.length === 0) return undefined;
-      return `The state has the keys [${keys.join()}]: [${missing.join()}] were set, [${left.join()}] were cleared`;
+      return `The state keys are [${keys.join()}]. Set but missing: [${missing.join()}]. Cleared but present: [${left.join()}]`;
     };
   }
 }

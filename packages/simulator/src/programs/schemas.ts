@@ -47,7 +47,7 @@ async function tell(scope: Scope, name: string, value: string): Promise<void> {
   const work = (): void => {
     const first = host.firstTold(ctx.invocationId, name, value);
     if (first !== value)
-      host.violated("SDK-1", ctx.invocationId, `${name} was ${first}, and is ${value} now`);
+      host.violated("SDK-1", ctx.invocationId, `${name} changed from ${first} to ${value}`);
   };
   await ctx.run(name, ledgerStep(scope, name, work));
 }

@@ -39,7 +39,7 @@ export function needed<Part extends "view" | "state" | "promise">(
 ): NonNullable<Scope[Part]> {
   const found = scope[part];
   if (found === undefined)
-    throw new TypeError(`This kind of handler has no ${part}: the program does not fit it`);
+    throw new TypeError(`The program requires ${part}, which this kind of handler does not have`);
   return found;
 }
 

@@ -137,7 +137,7 @@ export class EngineSurroundings {
         if (begun.includes("\r\n\r\n"))
           this.#options.defect(
             new Error(
-              "A request of the simulated client is not plain: " +
+              "The simulated client sent a request that PlainConnection cannot handle: " +
                 JSON.stringify(begun.toString().slice(0, 400)),
             ),
           );

@@ -1,19 +1,19 @@
 /** The markers that only the simulated world can observe, from outside the product. */
 export const WORLD_MARKERS = [
-  "log: the machine stopped inside a change of the disk",
-  "log: a failed sync ended the process",
-  "log: damage was found and stopped the start",
-  "log: a torn tail was cut off",
-  "log: batches that nothing vouched for were written again",
-  "log: too little room to start",
+  "log: the machine stopped during a disk operation",
+  "log: a failed sync terminated the process",
+  "log: corruption was detected and prevented startup",
+  "log: a torn tail was truncated",
+  "log: batches not proven durable were rewritten",
+  "log: not enough disk space to start",
   "store: a checkpoint was lost in a crash",
-  "cluster: a replaced leader still told a handler something",
-  "cluster: a server learned that it leads when another one did",
-  "cluster: a server went on from a checkpoint of another one",
-  "cluster: a failover lost the entry of a session that was ended",
-  "cluster: a server noticed that the log had forgotten entries",
-  "cluster: a leader that could not lead well gave way",
-  "cluster: a server with another secret did not start",
+  "cluster: a replaced leader sent a message to a handler",
+  "cluster: a server started to lead after it had been replaced",
+  "cluster: a server resumed from another server's checkpoint",
+  "cluster: a failover lost the entry of a terminated session",
+  "cluster: a server detected that the log had lost entries",
+  "cluster: an unhealthy leader handed over leadership",
+  "cluster: a server with a different secret did not start",
 ] as const;
 
 export type WorldMarker = (typeof WORLD_MARKERS)[number];

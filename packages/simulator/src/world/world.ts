@@ -171,9 +171,8 @@ export class World {
     const process = new EngineProcess(this.#machine(), this.#lives, {
       emit: (event) => this.emit(event),
       opened: (report) => {
-        if (report.tornTail !== undefined) this.seen.add("log: a torn tail was cut off");
-        if (report.rewrittenBatches > 0)
-          this.seen.add("log: batches that nothing vouched for were written again");
+        if (report.tornTail !== undefined) this.seen.add("log: a torn tail was truncated");
+        if (report.rewrittenBatches > 0) this.seen.add("log: batches not proven durable were rewritten");
       },
       recovered: () => this.#repairQuietRot(),
       ended: (ended, reason) => this.#engineEnded(ended, reason),
@@ -219,10 +218,10 @@ export class World {
       this.crashEngine("kill", START_AGAIN_MS);
     } else if (reason instanceof LogCorruptError) {
       if (this.#rot.length === 0) {
-        this.fail(new Error(`LOG-8: nothing is rotten, and yet: ${reason.message}`));
+        this.fail(new Error(`LOG-8: the log reported corruption, but none was injected: ${reason.message}`));
         return;
       }
-      this.seen.add("log: damage was found and stopped the start");
+      this.seen.add("log: corruption was detected and prevented startup");
       this.#restoreRotten();
       this.crashEngine("kill", START_AGAIN_MS);
     } else if (this.#isExpected(reason)) {
@@ -231,7 +230,11 @@ export class World {
       const couldStart = process.engine !== undefined;
       this.crashEngine(how, couldStart ? this.downMs : Math.max(START_AGAIN_MS, this.downMs));
     } else {
-      this.fail(new Error(`The engine of life ${process.life} ended: ${reason.message}`, { cause: reason }));
+      this.fail(
+        new Error(`Engine incarnation ${process.life} exited unexpectedly: ${reason.message}`, {
+          cause: reason,
+        }),
+      );
     }
   }
 
@@ -246,11 +249,11 @@ export class World {
   }
 
   #noteEnd({ message }: Error, process: EngineProcess): void {
-    if (message.includes("STOPPED")) this.seen.add("log: the machine stopped inside a change of the disk");
+    if (message.includes("STOPPED")) this.seen.add("log: the machine stopped during a disk operation");
     if (message.includes("EIO") && process.engine !== undefined)
-      this.seen.add("log: a failed sync ended the process");
+      this.seen.add("log: a failed sync terminated the process");
     if (/ENOSPC|disk is full/.test(message) && process.engine === undefined)
-      this.seen.add("log: too little room to start");
+      this.seen.add("log: not enough disk space to start");
   }
 
   /** Crashes the engine process, if there is one, and starts a new one after `downMs`. */

@@ -110,7 +110,9 @@ export class Ailments {
     const isDue = (isSlow || this.disk === "full") && now - this.#gaveWayAt >= AGAIN_MS;
     if (!isDue || !isAble || !couldHandOver()) this.#excusedAt = now;
     else if (now - this.#excusedAt > HAND_OVER_MS)
-      fail(`goes on leading, although ${isSlow ? "it is slow" : "its disk is full"} and another one could`);
+      fail(
+        `is still the leader, although ${isSlow ? "it is slow" : "its disk is full"} and another server could take over`,
+      );
     scheduler.after(LOOK_MS, () => this.#look());
   }
 }

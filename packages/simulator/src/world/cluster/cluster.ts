@@ -123,15 +123,16 @@ export class Cluster {
           if (!this.hasForgotten) this.#history.acts(life, `a journal of ${invocation} was sent`);
         },
         gaveWay: () => {
-          seen("cluster: a leader that could not lead well gave way");
+          seen("cluster: an unhealthy leader handed over leadership");
           server.ailments.gaveWay();
         },
         led: (epoch, tables) => {
           if (this.hasForgotten) return;
-          if (idSecret !== "") fail(new Error(`INV-3: server ${number} leads with another secret of ids`));
+          if (idSecret !== "")
+            fail(new Error(`INV-3: server ${number} became leader with a different id secret`));
           this.#history.led(epoch, tables);
         },
-        foundElsewhere: () => seen("cluster: a server went on from a checkpoint of another one"),
+        foundElsewhere: () => seen("cluster: a server resumed from another server's checkpoint"),
         ended: (reason) => this.#ended(server, reason),
         defect: fail,
       },
@@ -143,13 +144,13 @@ export class Cluster {
   /** Handles a process that exited on its own. This is valid only if the log lost entries or the server has the wrong secret. */
   #ended(server: Server, reason: Error): void {
     if (this.hasForgotten && (reason.cause ?? reason) instanceof LogCorruptError) {
-      this.#options.seen("cluster: a server noticed that the log had forgotten entries");
+      this.#options.seen("cluster: a server detected that the log had lost entries");
       this.#end(server, false);
     } else if (reason.message.includes("without ids.secret")) {
-      this.#options.seen("cluster: a server with another secret did not start");
+      this.#options.seen("cluster: a server with a different secret did not start");
       this.#restart(server, "");
     } else {
-      const what = `LOG-1: server ${server.number} cannot go on: ${reason.name}: ${reason.message}`;
+      const what = `LOG-1: server ${server.number} exited unexpectedly: ${reason.name}: ${reason.message}`;
       this.#options.fail(new Error(what, { cause: reason }));
     }
   }
@@ -223,7 +224,7 @@ export class Cluster {
         memory.isStandbyAway = true;
         return this.#for(fault.ms, () => {
           if (memory.doubtful !== undefined && fault.standby === "is promoted")
-            this.#options.seen("cluster: a failover lost the entry of a session that was ended");
+            this.#options.seen("cluster: a failover lost the entry of a terminated session");
           system.standbyReturns(fault.standby);
         });
       case "log-full":
@@ -298,7 +299,7 @@ export class Cluster {
     const { leading } = this;
     if (leading === undefined || leading.epoch !== this.#history.epoch)
       throw new Error(
-        `INV-1: everything was healed half a minute ago, and the server of epoch ${this.#history.epoch} does not lead`,
+        `INV-1: the server of epoch ${this.#history.epoch} is not the leader 30 seconds after all faults were removed`,
       );
     for (const server of this.#servers) if (server.process !== leading) this.#end(server, false);
     this.#isCalm = true;
@@ -351,7 +352,7 @@ export class Cluster {
       const missed = process === undefined ? undefined : forgotten.missedBy(process, disk);
       if (missed !== undefined)
         throw new Error(
-          `LOG-1: the log has forgotten position ${missed}, which server ${number} knew, and it goes on`,
+          `LOG-1: the log has lost position ${missed}, which server ${number} had seen, but the server is still running`,
         );
     }
   }

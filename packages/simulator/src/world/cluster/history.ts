@@ -98,7 +98,7 @@ export class SharedHistory {
   led(epoch: number, tables: Tables): void {
     // Another server has already taken over, so all appends of this one will be rejected.
     if (epoch !== this.#epoch) {
-      this.#options.seen("cluster: a server learned that it leads when another one did");
+      this.#options.seen("cluster: a server started to lead after it had been replaced");
       return;
     }
     this.#life = epoch;
@@ -116,7 +116,7 @@ export class SharedHistory {
     if (effect.kind !== "received")
       this.acts(effect.life, `${effect.kind} of ${effect.invocation}#${effect.attempt}`);
     if (effect.life === this.#life) emit(effect);
-    else if (effect.kind !== "received") seen("cluster: a replaced leader still told a handler something");
+    else if (effect.kind !== "received") seen("cluster: a replaced leader sent a message to a handler");
   }
 
   /** Called when the leader of an epoch does something that is visible to handlers. Fails if it was replaced too long ago. */
