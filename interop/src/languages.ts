@@ -46,7 +46,7 @@ function onJvm(folder: string, main: string): Omit<Language, "name" | "sdk"> {
   const product = join(built, "program.jar");
   const classPath = product + delimiter + join(built, "lib", "*");
   return {
-    tool: "Maven and a JDK of 17 or newer",
+    tool: "Maven and JDK 17 or newer",
     folder: join(FOLDER, folder),
     // Always clean first. A library left from an earlier build could hide a missing dependency.
     build: [["mvn", "--batch-mode", "--quiet", "clean", "package"]],
@@ -133,7 +133,7 @@ export const TYPESCRIPT_HARNESS: Program = {
 
 export function languageNamed(name: string): Language {
   const language = LANGUAGES.find((one) => one.name === name);
-  if (language === undefined) throw new Error(`There is no program in ${name}.`);
+  if (language === undefined) throw new Error(`There is no test program for ${name}.`);
   return language;
 }
 

@@ -5,6 +5,6 @@ export type Mode = { readonly name: string; readonly inactivityTimeoutMs: number
 /** Longer than any wait in a test, so that a slow machine cannot cause a suspension. */
 const HOUR_MS = 3_600_000;
 
-export const OPEN: Mode = { name: "with both directions open", inactivityTimeoutMs: HOUR_MS };
+export const OPEN: Mode = { name: "with bidirectional streaming", inactivityTimeoutMs: HOUR_MS };
 export const SUSPENDED: Mode = { name: "suspended at every wait", inactivityTimeoutMs: 0 };
 export const MODES: readonly Mode[] = [OPEN, SUSPENDED];

@@ -73,7 +73,7 @@ export class Harness implements AsyncDisposable {
     const ended = new AbortController();
     const overdue = async (): Promise<never> => {
       await setTimeout(PART_MAX_MS, undefined, { signal: ended.signal });
-      return assert.fail(`${name}: did not end within ${PART_MAX_MS / 1_000} s\n${await this.#state()}`);
+      return assert.fail(`${name}: did not finish within ${PART_MAX_MS / 1_000} s\n${await this.#state()}`);
     };
     try {
       return await Promise.race([what(), overdue()]);

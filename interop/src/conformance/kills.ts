@@ -42,7 +42,10 @@ export async function killInSteps(harness: Harness): Promise<void> {
   const killIn = async (step: string, victim: Victim): Promise<void> => {
     await tester.until(step, async () => executions().includes(step));
     await harness.killAndRestart(victim);
-    await tester.until(`${step} again`, async () => executions().filter((one) => one === step).length > 1);
+    await tester.until(
+      `${step} to run again`,
+      async () => executions().filter((one) => one === step).length > 1,
+    );
     program.openGate(step);
   };
   program.openGate(first);
@@ -83,7 +86,7 @@ export async function killAtMessages(
   const messages = await harness.part("without a kill", () =>
     harness.count(() => one.run(harness.tester(false))),
   );
-  assert.ok(messages > 0, "the handlers said nothing");
+  assert.ok(messages > 0, "the handlers sent no messages");
   for (const kill of kills) await strike(harness, one, blowAt(kill, messages));
 }
 

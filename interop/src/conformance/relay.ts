@@ -61,7 +61,7 @@ export class Relay {
 
   /** Describes the connections, for the error message of a test that timed out. */
   get state(): string {
-    return `${this.#pairs.size} connections, to port ${this.#port()}, ${this.#messages} messages`;
+    return `${this.#pairs.size} connections to port ${this.#port()}, ${this.#messages} messages`;
   }
 
   /** Resets the message count. If `strike` is given, kills at the message that it specifies. */

@@ -39,7 +39,7 @@ export class ServedProgram {
   /** Waits until `isReady` returns true. Fails immediately if the program exits first. */
   async whenReady(isReady: () => Promise<boolean>): Promise<void> {
     const look = async (): Promise<boolean> => {
-      if (this.#process?.exit !== undefined) throw new Error(`The program ended: ${this.output}`);
+      if (this.#process?.exit !== undefined) throw new Error(`The program exited: ${this.output}`);
       return isReady();
     };
     await until(look, () => `the program is not ready: ${this.output}`, { pauseMs: 50 });

@@ -85,7 +85,7 @@ export class Tester {
   async until(what: string, holds: () => Promise<boolean>): Promise<void> {
     const deadline = performance.now() + PATIENCE_MS;
     while (!(await this.insist(holds))) {
-      if (performance.now() > deadline) assert.fail(`${what}: did not come about`);
+      if (performance.now() > deadline) assert.fail(`timed out waiting for ${what}`);
       await setTimeout(LOOK_AGAIN_MS);
     }
   }
@@ -118,7 +118,10 @@ export class Tester {
   /** Waits until all invocations for a key have completed, so that a later check cannot miss their effects. */
   async settled(key: string): Promise<void> {
     const query = `SELECT id FROM sys_invocation WHERE target_service_key = '${key}' AND status <> 'completed'`;
-    await this.until(`the end of all of ${key}`, async () => (await this.query(query)).length === 0);
+    await this.until(
+      `all invocations of ${key} to complete`,
+      async () => (await this.query(query)).length === 0,
+    );
   }
 
   /** Sends a GET request to the ingress. Retries network failures. */
@@ -128,7 +131,7 @@ export class Tester {
 
   /** Cancels or kills an invocation, and repeats the request until the invocation has completed, as an operator would. */
   async end(invocationId: string, how: "cancel" | "kill"): Promise<void> {
-    await this.until(`the ${how} of ${invocationId}`, async () => {
+    await this.until(`${invocationId} to complete after a ${how} request`, async () => {
       const { status, text } = await this.#askAdmin("PATCH", `/invocations/${invocationId}/${how}`);
       // The server rejects the request if the invocation has already completed.
       assert.ok(status < 300 || status === 404 || status === 409, `${status}: ${text}`);
@@ -177,12 +180,15 @@ export class Tester {
 
   /** Waits until the invocation has the given status. */
   async becomes(invocationId: string, status: string): Promise<void> {
-    await this.until(`${invocationId} ${status}`, async () => (await this.status(invocationId)) === status);
+    await this.until(
+      `${invocationId} to be ${status}`,
+      async () => (await this.status(invocationId)) === status,
+    );
   }
 
   /** Waits until an invocation has started, so that its handler receives the signals that are sent next. */
   async begun(invocationId: string): Promise<void> {
-    await this.until(`the beginning of ${invocationId}`, async () => {
+    await this.until(`${invocationId} to start`, async () => {
       const status = await this.status(invocationId);
       return status !== undefined && !NOT_BEGUN.has(status);
     });

@@ -82,8 +82,11 @@ export class DockerEngine {
       const match = method === req.method ? pattern.exec(path) : null;
       if (match !== null) return answer(match[1] ?? "", req);
     }
-    this.#output += `not in this stand-in: ${req.method} ${path}\n`;
-    return { status: 501, body: { message: `${req.method} ${path} is not in this stand-in` } };
+    this.#output += `not implemented by the Docker stand-in: ${req.method} ${path}\n`;
+    return {
+      status: 501,
+      body: { message: `${req.method} ${path} is not implemented by the Docker stand-in` },
+    };
   }
 
   #inspectImage(name: string): Answer {

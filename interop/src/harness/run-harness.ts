@@ -36,9 +36,12 @@ export async function runHarness([command, ...args]: readonly [string, ...string
     const run = await promisify(execFile)(command, args, { env, timeout: TIMEOUT_MS, killSignal: "SIGKILL" });
     return JSON.parse(run.stdout);
   } catch (error) {
-    throw new Error(`The program failed. The engine and its containers said:\n${engine.output}`, {
-      cause: error,
-    });
+    throw new Error(
+      `The program failed. Output of the Docker stand-in and its containers:\n${engine.output}`,
+      {
+        cause: error,
+      },
+    );
   } finally {
     await engine.close();
   }

@@ -135,7 +135,7 @@ export class World {
 
   row(id: string): Readonly<Invocation> {
     const row = this.engine.tables.invocations.get(id);
-    assert.ok(row, `${id} is gone`);
+    assert.ok(row, `invocation ${id} does not exist`);
     return row;
   }
 

@@ -138,7 +138,7 @@ export const INGRESS_CASES: readonly ConformanceCase[] = [
     await counter.add(1, tester.once());
     const bytes = [...new TextEncoder().encode("41")];
     // The server rejects a state change while the object is locked, and a retried handler may still hold the lock.
-    await tester.until("the change", async () =>
+    await tester.until("the state change to be accepted", async () =>
       tester.accepts("POST", "/services/Counter/state", { object_key: key, new_state: { counter: bytes } }),
     );
     assert.deepEqual(await counter.add(1, tester.once()), { oldValue: 41, newValue: 42 });

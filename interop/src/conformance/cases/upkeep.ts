@@ -26,7 +26,7 @@ async function mendedLater(tester: Tester): Promise<{ id: string; first: string 
 
 /** Resumes the invocation repeatedly until it completes. It may be paused again if its handler is unreachable. */
 async function endWell(tester: Tester, id: string, deployment = "keep"): Promise<void> {
-  await tester.until(`the end of ${id}`, async () => {
+  await tester.until(`${id} to complete`, async () => {
     if ((await tester.status(id)) === "paused")
       await tester.accepts("PATCH", `/invocations/${id}/resume?deployment=${deployment}`);
     return tester.hasEnded(id);

@@ -114,7 +114,7 @@ export const WAIT_CASES: readonly ConformanceCase[] = [
     const begun = Date.now();
     const command = { type: "awaitOne", command: sleep(NAP_MS) } as const;
     assert.equal(await interpret(tester, tester.key("sleeper"), command), "sleep");
-    assert.ok(Date.now() - begun >= NAP_MS, "it slept too little");
+    assert.ok(Date.now() - begun >= NAP_MS, "the sleep ended early");
   }),
 
   conformanceCase("Sleep.manySleeps", async (tester) => {

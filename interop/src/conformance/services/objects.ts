@@ -77,7 +77,7 @@ export const AwakeableHolder = restate.object({
     hasAwakeable: async (ctx: restate.ObjectContext) => (await ctx.get<string>(ID)) !== null,
     unlock: async (ctx: restate.ObjectContext, payload: string) => {
       const id = await ctx.get<string>(ID);
-      if (id === null) throw new restate.TerminalError("Nobody holds an awakeable here.");
+      if (id === null) throw new restate.TerminalError("This object does not hold an awakeable.");
       ctx.resolveAwakeable(id, payload);
     },
   },

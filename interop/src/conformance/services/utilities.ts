@@ -65,7 +65,7 @@ export const BlockAndWaitWorkflow = restate.workflow({
       ctx.set(STATE, input);
       const value = await ctx.promise<string>(PROMISE);
       if ((await ctx.promise<string>(PROMISE).peek()) === undefined)
-        throw new restate.TerminalError("The promise was kept, and is not.");
+        throw new restate.TerminalError("The promise was resolved, but peek() returned no value.");
       return value;
     },
     unblock: restate.createWorkflowSharedHandler(
