@@ -45,7 +45,7 @@ func (awaitable awaitable) start(ctx restate.ObjectContext) (started, error) {
 		})
 		return started{step, step.Result}, nil
 	}
-	return started{}, restate.TerminalErrorf("%s is nothing to wait for", awaitable.Type)
+	return started{}, restate.TerminalErrorf("unknown awaitable type %s", awaitable.Type)
 }
 
 // The operations that one command started, in the command's order.

@@ -113,7 +113,7 @@ func block(ctx restate.ObjectContext, operation string) (restate.Void, error) {
 	case "AWAKEABLE":
 		return restate.Awakeable[restate.Void](ctx).Result()
 	}
-	return restate.Void{}, restate.TerminalErrorf("%s is no operation", operation)
+	return restate.Void{}, restate.TerminalErrorf("unknown operation %s", operation)
 }
 
 func callBlock(ctx restate.ObjectContext, operation string) (restate.Void, error) {

@@ -96,7 +96,7 @@ func (command command) execute(ctx restate.ObjectContext) (string, error) {
 			return os.Getenv(command.EnvName), nil
 		})
 	}
-	return "", restate.TerminalErrorf("%s is no command", command.Type)
+	return "", restate.TerminalErrorf("unknown command %s", command.Type)
 }
 
 func (command command) awaitAwakeable(ctx restate.ObjectContext) (string, error) {

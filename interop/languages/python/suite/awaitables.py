@@ -30,7 +30,7 @@ def start(ctx, command):
         case "runThrowTerminalException":
             return ctx.run_typed("throws", fail, restate.RunOptions(), command["reason"])
         case unknown:
-            raise TerminalError(f"{unknown} is nothing to wait for")
+            raise TerminalError(f"unknown awaitable type {unknown}")
 
 
 def fail(reason) -> str:

@@ -73,7 +73,7 @@ async def block(ctx: ObjectContext, operation: str) -> None:
             _, never = ctx.awakeable()
             await never
         case _:
-            raise TerminalError(f"{operation} is no operation")
+            raise TerminalError(f"unknown operation {operation}")
 
 
 @blocking_service.handler("isUnlocked")

@@ -51,7 +51,7 @@ async def execute(ctx, command):
         case "getEnvVariable":
             return await ctx.run_typed("read", lambda: os.environ.get(command["envName"], ""))
         case unknown:
-            raise TerminalError(f"{unknown} is no command")
+            raise TerminalError(f"unknown command {unknown}")
 
 
 async def await_awakeable(ctx, command):
