@@ -49,8 +49,8 @@ function run(input: Uint8Array): void {
   const first = refusedOr([UnstorableValueError], () => encodeValue(decoded.value));
   if (first === undefined) return;
   const second = encodeValue(decodeValue(first));
-  require(Buffer.compare(first, second) ===
-    0, "the encoding of a value changed after decoding and encoding again", text(first), text(second));
+  const isStable = Buffer.compare(first, second) === 0;
+  require(isStable, "the encoding of a value changed after a round trip", text(first), text(second));
 }
 
 /** Checks that base64 and base64url are canonical: each byte sequence has exactly one accepted encoding. */

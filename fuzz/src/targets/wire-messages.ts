@@ -66,14 +66,14 @@ function checkStream(cut: number, stream: Uint8Array): void {
     // An error discards the other frames in its chunk, so fewer frames are lost when the chunks are small.
     const expected =
       whole.mistake === undefined ? whole.frames : inPieces.frames.slice(0, whole.frames.length);
-    require(whole.mistake ===
-      inPieces.mistake, "the error differs when the stream is split into chunks", whole.mistake, inPieces.mistake);
+    const isSameError = whole.mistake === inPieces.mistake;
+    require(isSameError, "the error differs when the stream is split into chunks", whole.mistake, inPieces.mistake);
     require(isDeepStrictEqual(
       whole.mistake === undefined ? inPieces.frames : expected,
       expected,
     ), "the frames differ when the stream is split into chunks", whole.frames, inPieces.frames);
-    require(whole.isBetweenFrames ===
-      inPieces.isBetweenFrames, "the final decoder state differs when the stream is split into chunks");
+    const isSameState = whole.isBetweenFrames === inPieces.isBetweenFrames;
+    require(isSameState, "the final decoder state differs when the stream is split into chunks");
     if (tooLarge === "throw") for (const { type, body } of whole.frames) checkBody(type, body);
   }
 }

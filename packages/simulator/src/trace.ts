@@ -49,7 +49,7 @@ function factsOf(event: WorldEvent): string {
     case "recovered":
       return `incarnation ${event.life} epoch ${event.epoch} checkpoint ${event.checkpointPosition} batches ${event.batches[0]?.position ?? 0}..${event.batches.at(-1)?.position ?? 0}`;
     case "crashed":
-      return `incarnation ${event.life} by ${event.how}`;
+      return `incarnation ${event.life} cause ${event.how}`;
     case "attempt-started":
       return `${event.invocation}#${event.attempt} on ${event.deployment} with ${event.knownEntries} entries`;
     case "delivered":
