@@ -16,6 +16,7 @@ export const stocks = service("stocks", {
         throw new OutOfStockError(`${item} is out of stock`, { code: "out-of-stock", status: 409 });
       if (response.status === 429) throw new RetryableError("the warehouse is busy", { retryAfter });
       if (response.status === 401) throw new PauseError("the API token has expired");
+      if (!response.ok) throw new Error(`the warehouse responded with status ${response.status}`);
       return response.text();
     }),
 });

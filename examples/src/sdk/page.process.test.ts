@@ -267,6 +267,10 @@ test("errors", async (t) => {
   const { invocationId } = await engine.send(stocks.take, "socks");
   await engine.advance("1h");
   assert.equal(engine.engine.tables.invocations.get(invocationId)?.status, "paused");
+  responses.push(new Response("oops", { status: 500 }), new Response("shelf 8"));
+  const retried = await engine.send(stocks.take, "lamp");
+  await engine.advance("1s");
+  assert.equal(await retried.attach(), "shelf 8");
   replace(t, warehouse, { take: () => new Promise(() => {}) });
   const cancelled = await engine.send(baskets.takeFirstAvailable, ["lamp"]);
   await engine.settle();
