@@ -1,12 +1,13 @@
 /** Helpers shared by the commands for durable promises. */
 import { isDeepStrictEqual } from "node:util";
 
-import type { PromisePeek, PromiseSettled } from "@holdfast/client";
+import type { AdminClient, PromisePeek, PromiseSettled } from "@holdfast/client";
 import {
   encodeValue,
   errorCatalogue,
   parseAwakeableId,
   shownLine,
+  type FlowControl,
   type PromiseInfo,
 } from "@holdfast/protocol";
 
@@ -102,6 +103,24 @@ export function reportSettled(
   const text = first ? textOf(outcome) : `already ${textOf(outcome)}`;
   out.result({ settled: first ? "now" : "already", ...present }, () => out.print(shownLine(text)));
   return ExitCode.ok;
+}
+
+/** Warns if a settled promise belongs to a workflow that has not been started, because the key may be mistyped. */
+export async function warnIfNotStarted(
+  admin: Pick<AdminClient, "promise">,
+  { service, key, name }: PromiseAddress,
+  flow: FlowControl,
+  out: Output,
+): Promise<void> {
+  if (out.isJson) return;
+  // The promise is already settled, so a failed lookup must not fail the command.
+  const promise = await admin.promise(service, key, name, flow).catch(() => undefined);
+  if (promise?.unclaimedUntil === undefined) return;
+  const outcome = promise.status === "rejected" ? "rejection" : "value";
+  out.warnings([
+    shownLine(`Workflow "${service}" has not been started for key "${key}". `) +
+      `The ${outcome} applies only if the workflow starts before ${promise.unclaimedUntil}.`,
+  ]);
 }
 
 /** Returns the state of a promise as JSON, with values in their stored form. */

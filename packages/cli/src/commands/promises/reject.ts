@@ -9,6 +9,7 @@ import {
   reportAwakeable,
   reportSettled,
   settledArgs,
+  warnIfNotStarted,
 } from "../../shared/promise-address.ts";
 
 /** The code that the ingress assigns to a rejection that specifies none. */
@@ -36,11 +37,13 @@ export const reject: Command = defineCommand({
     const settled = await admin
       .settlePromise(address.service, address.key, address.name, readFlow(options))
       .reject(message);
-    return reportSettled(
+    const exitCode = reportSettled(
       address,
       settled,
       { ok: false, reason: "rejected", code: REJECTION_CODE, message },
       out,
     );
+    await warnIfNotStarted(admin, address, readFlow(options), out);
+    return exitCode;
   },
 });

@@ -9,6 +9,7 @@ import {
   reportAwakeable,
   reportSettled,
   settledArgs,
+  warnIfNotStarted,
 } from "../../shared/promise-address.ts";
 
 export const resolve: Command = defineCommand({
@@ -36,6 +37,8 @@ export const resolve: Command = defineCommand({
     const settled = await admin
       .settlePromise(address.service, address.key, address.name, readFlow(options))
       .resolve(value);
-    return reportSettled(address, settled, { ok: true, value }, out);
+    const exitCode = reportSettled(address, settled, { ok: true, value }, out);
+    await warnIfNotStarted(admin, address, readFlow(options), out);
+    return exitCode;
   },
 });
