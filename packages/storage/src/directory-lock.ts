@@ -26,6 +26,8 @@ const SQLITE_NOT_A_DATABASE = 26;
 export class DirectoryLockedError extends Error {
   override readonly name = "DirectoryLockedError";
   readonly directory: string;
+  /** Describes the process that holds the lock, for messages. */
+  readonly holder: string;
   /** The id of the process that holds the lock, if known. */
   readonly pid: number | undefined;
 
@@ -40,6 +42,7 @@ export class DirectoryLockedError extends Error {
         : `The data directory ${directory} is in use by ${holder}. Stop that process, or choose another directory`,
     );
     this.directory = directory;
+    this.holder = holder;
     this.pid = owner?.pid;
   }
 }

@@ -144,10 +144,14 @@ async function sourceOf(
         hint: "Run holdfast doctor DIR for details. To preserve the directory in its current state, copy its files.",
       });
     if (!(error instanceof DirectoryLockedError)) throw error;
-    throw new CliError("directory-locked", error.message, {
-      exitCode: ExitCode.directoryLocked,
-      hint: "To back up a running server, omit --data. Use --admin-url if the server is not at the default address.",
-    });
+    throw new CliError(
+      "directory-locked",
+      `The data directory ${error.directory} is in use by ${error.holder}`,
+      {
+        exitCode: ExitCode.directoryLocked,
+        hint: "To back up a running server, omit --data. Use --admin-url if the server is not at the default address.",
+      },
+    );
   }
 }
 

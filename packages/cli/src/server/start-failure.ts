@@ -137,10 +137,10 @@ function isDamage(cause: Error): boolean {
   return cause instanceof LogCorruptError || cause instanceof StoreCorruptError || isDamagedDatabase(cause);
 }
 
-function locked({ message, pid }: DirectoryLockedError): CliError {
-  return new CliError("directory-locked", message, {
+function locked({ directory, holder, pid }: DirectoryLockedError): CliError {
+  return new CliError("directory-locked", `The data directory ${directory} is in use by ${holder}`, {
     exitCode: ExitCode.directoryLocked,
-    hint: "Only one process can use a data directory. Stop the other one, or choose another directory with --data.",
+    hint: "Stop that process, or choose another directory with --data.",
     ...(pid === undefined ? {} : { details: { pid } }),
   });
 }
