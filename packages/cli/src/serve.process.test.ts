@@ -48,6 +48,27 @@ test("serve prints its addresses, registers the given services and stops on requ
   assert.equal(stderr, "");
 });
 
+test("the banner shows the authentication and whether the data directory is new", async () => {
+  using directory = new TemporaryDirectory();
+  const banner = async (...words: string[]) => {
+    await using server = serveIn(directory.path, ...words);
+    return (await server.says(/^ +Authentication +(.+)\n +Data +(.+)\n/m)).slice(1);
+  };
+  assert.deepEqual(await banner(), [
+    "ingress: none, admin API: none",
+    `${directory.path} (new, empty data directory)`,
+  ]);
+  const settings = [
+    `admin.token=${"a".repeat(32)}`,
+    "ingress.auth=token",
+    `ingress.tokens=shop=${"0".repeat(64)}`,
+  ];
+  assert.deepEqual(await banner(...settings.flatMap((setting) => ["--set", setting])), [
+    "ingress: token, admin API: token",
+    directory.path,
+  ]);
+});
+
 test("services may start after the server", async () => {
   using directory = new TemporaryDirectory();
   const port = await freePort();
@@ -154,6 +175,8 @@ test("a directory in use results in exit code 11, for a second server and for do
   const failure = JSON.parse(second.stderr);
   assert.equal(failure.error, "directory-locked");
   assert.equal(failure.details.pid, server.pid);
+  assert.doesNotMatch(failure.message, /Stop that process/);
+  assert.match(failure.hint, /^Stop that process/);
   const doctor = await run("doctor", directory.path);
   assert.equal(doctor.code, 11);
   assert.match(doctor.stdout, new RegExp(`In use by process ${server.pid}\\.`));

@@ -1,3 +1,6 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
 import { connect, type RegisterDeploymentRequest } from "@holdfast/client";
 import { shownLine } from "@holdfast/protocol";
 import { startServer, type ClusterPart, type LoadedConfig, type RunningServer } from "@holdfast/server";
@@ -50,6 +53,7 @@ export const serve: Command = defineCommand({
       if (isWatched) out.note("Stopping. Press Ctrl-C again to stop immediately.");
     });
     const log = logSink(config.values["logging.format"], { out, environment });
+    const isNew = startsEmpty(config);
     const server = await startServer({
       config,
       onFailed: (reason) => {
@@ -61,7 +65,7 @@ export const serve: Command = defineCommand({
       log.release();
       throw startFailure(error, config.values.data);
     });
-    announce(server, out);
+    announce(server, config, isNew, out);
     log.release();
     const { force, breaking, release } = options;
     const registered = options["service-url"].map((url) =>
@@ -82,7 +86,20 @@ export const serve: Command = defineCommand({
   },
 });
 
-function announce(server: RunningServer, out: Output): void {
+/** Returns true if the server has no data to start from. With a shared log, the data directory is only a copy. */
+function startsEmpty({ values }: LoadedConfig): boolean {
+  return (
+    values["log.url"] === "" && !["log", "checkpoint.db"].some((name) => existsSync(join(values.data, name)))
+  );
+}
+
+function authenticationText({ values }: LoadedConfig): string {
+  const ingress = { off: "none", token: "token", jwt: "JWT" }[values["ingress.auth"]];
+  const admin = values["admin.token"] === "" && values["admin.tokens"].length === 0 ? "none" : "token";
+  return `ingress: ${ingress}, admin API: ${admin}`;
+}
+
+function announce(server: RunningServer, config: LoadedConfig, isNew: boolean, out: Output): void {
   const { ingressUrl, adminUrl, data, cluster, engine } = server;
   const { records, continued } = engine.recovery;
   if (out.isJson) {
@@ -95,7 +112,8 @@ function announce(server: RunningServer, out: Output): void {
     ["  Ingress", ingressUrl],
     ["  Admin", adminUrl],
     ["  Console", "open the admin URL in a browser"],
-    ["  Data", data],
+    ["  Authentication", authenticationText(config)],
+    ["  Data", isNew ? `${data} (new, empty data directory)` : data],
     ["  Shared log", cluster === undefined ? undefined : partIn(cluster)],
     [
       "  Resumed",

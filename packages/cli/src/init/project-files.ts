@@ -12,8 +12,8 @@ export function sourceFiles(extension: string): Readonly<Record<string, string>>
   };
 }
 
-/** The .gitignore entries: installed packages and the data of `holdfast dev`. */
-export const IGNORED = ["node_modules/", ".holdfast/"] as const;
+/** The .gitignore entries: installed packages, and the default data directories of `holdfast dev` and `holdfast serve`. */
+export const IGNORED = ["node_modules/", ".holdfast/", "holdfast-data/"] as const;
 
 const SERVICES = `import { workflow } from "holdfast";
 

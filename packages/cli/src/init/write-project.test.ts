@@ -64,7 +64,7 @@ test("a CommonJS project keeps its module type, its scripts and its formatting",
     name: "shop",
     scripts: { dev: "vite", test: "node --test" },
   });
-  assert.equal(read(".gitignore"), "/node_modules\r\ndist\n.holdfast/\n");
+  assert.equal(read(".gitignore"), "/node_modules\r\ndist\n.holdfast/\nholdfast-data/\n");
   assert.match(read("src/services.test.mts"), /from "\.\/services\.mts"/);
 });
 
