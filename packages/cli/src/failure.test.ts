@@ -3,8 +3,10 @@ import { test } from "node:test";
 
 import { HoldfastClientError } from "@holdfast/client";
 
+import { QueryHarness } from "../../server/src/query/testing/query-harness.ts";
 import { usageError } from "./cli-error.ts";
 import { failureLines, failureOf } from "./failure.ts";
+import { runHere } from "./testing/run-here.ts";
 
 function answered(status: number, source: HoldfastClientError["source"]): HoldfastClientError {
   return new HoldfastClientError("It did not work", { code: "some-code", status, hint: "Do this.", source });
@@ -29,15 +31,32 @@ test("a handler failure has exit code 1 regardless of its status", () => {
   for (const status of [404, 409, 500]) assert.equal(failureOf(answered(status, "invocation")).exitCode, 1);
 });
 
-test("the hint for a missing token names the environment variable to set", () => {
-  for (const [source, variable] of [
-    ["admin", "HOLDFAST_TOKEN"],
-    ["ingress", "HOLDFAST_CALLER_TOKEN"],
+test("the hint for a 401 response names the rejected token, or the variables to set", () => {
+  const own = { HOLDFAST_ADMIN_TOKEN: "own" };
+  for (const [source, variables, expected] of [
+    ["admin", { HOLDFAST_TOKEN: " " }, /Set HOLDFAST_TOKEN or HOLDFAST_ADMIN_TOKEN\./],
+    ["admin", own, /rejected the token in HOLDFAST_ADMIN_TOKEN\./],
+    ["admin", { ...own, HOLDFAST_TOKEN: "given" }, /rejected the token in HOLDFAST_TOKEN\./],
+    [
+      "admin",
+      { ...own, HOLDFAST_ADMIN_URL: "https://admin.example.com" },
+      /does not use HOLDFAST_ADMIN_TOKEN/,
+    ],
+    ["ingress", own, /requires a token\. Set HOLDFAST_CALLER_TOKEN /],
+    ["ingress", { HOLDFAST_CALLER_TOKEN: "given" }, /rejected the token in HOLDFAST_CALLER_TOKEN\./],
   ] as const) {
     const options = { code: "unauthorized", status: 401, hint: "Send a header.", source };
-    const { hint = "" } = failureOf(new HoldfastClientError("No token", options));
-    assert.ok(hint.includes(` ${variable} `), hint);
+    const error = new HoldfastClientError("No token", options);
+    assert.match(failureOf(error, { variables, hasAdminUrl: false }).hint, expected);
   }
+});
+
+test("with --admin-url, the hint for a 401 response says that HOLDFAST_ADMIN_TOKEN is not used", async (t) => {
+  const token = "a".repeat(32);
+  const { server } = await QueryHarness.start(t, [], { "admin.token": token });
+  const variables = { HOLDFAST_ADMIN_TOKEN: token };
+  const { stderr } = await runHere(["services", "list", "--admin-url", server.adminUrl], { variables });
+  assert.match(stderr, /Set HOLDFAST_TOKEN\. The CLI does not use HOLDFAST_ADMIN_TOKEN/);
 });
 
 test("only a bug in the CLI shows a stack trace", () => {

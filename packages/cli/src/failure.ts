@@ -15,6 +15,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
+import type { Environment } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
 import { plain, type Paint } from "./output/paint.ts";
 
@@ -30,12 +31,22 @@ export type Failure = {
   readonly exitCode: ExitCode;
 };
 
+/** The inputs that determine which token a command sends. See `adminTokenFor`. */
+type TokenSources = {
+  readonly variables: Environment["variables"];
+  /** True if an option specifies the address of the admin API. */
+  readonly hasAdminUrl: boolean;
+};
+
 /**
  * Converts an error to a `Failure` and redacts any URLs in it. Many messages quote an argument, which may be a URL that
  * contains a password.
  */
-export function failureOf(error: unknown): Failure {
-  const failure = ofAnything(error);
+export function failureOf(
+  error: unknown,
+  tokens: TokenSources = { variables: {}, hasAdminUrl: false },
+): Failure {
+  const failure = ofAnything(error, tokens);
   const { message, hint } = failure;
   return {
     ...failure,
@@ -44,9 +55,9 @@ export function failureOf(error: unknown): Failure {
   };
 }
 
-function ofAnything(error: unknown): Failure {
+function ofAnything(error: unknown, tokens: TokenSources): Failure {
   if (error instanceof CliError) return ofCommandLine(error);
-  if (error instanceof HoldfastClientError) return ofServer(error);
+  if (error instanceof HoldfastClientError) return ofServer(error, tokens);
   if (error instanceof HoldfastError) {
     const { code, message, hint, details } = error;
     const exitCode = code === "config-invalid" ? ExitCode.usage : exitCodeFor(error);
@@ -96,19 +107,26 @@ function suggestion(meant: CliError["options"]["meant"]): string | undefined {
   return closest === undefined ? undefined : `Did you mean "${closest}"?`;
 }
 
-/** The environment variable for each API's token. The server's own hint refers to headers, which CLI users do not set. */
-const TOKEN_VARIABLES: Readonly<Record<string, string>> = {
-  admin: "HOLDFAST_TOKEN",
-  ingress: "HOLDFAST_CALLER_TOKEN",
-};
+/** Returns the hint for a 401 response. The server's own hint refers to headers, which CLI users do not set. */
+function tokenHint(source: string, { variables, hasAdminUrl }: TokenSources): string | undefined {
+  const isSet = (name: string): boolean => (variables[name]?.trim() ?? "") !== "";
+  const rejected = (name: string): string =>
+    `The server rejected the token in ${name}. Set ${name} to a valid token for this server.`;
+  if (source === "ingress") {
+    if (isSet("HOLDFAST_CALLER_TOKEN")) return rejected("HOLDFAST_CALLER_TOKEN");
+    return "The ingress requires a token. Set HOLDFAST_CALLER_TOKEN to a caller's token.";
+  }
+  if (source !== "admin") return undefined;
+  if (isSet("HOLDFAST_TOKEN")) return rejected("HOLDFAST_TOKEN");
+  if (hasAdminUrl || isSet("HOLDFAST_ADMIN_URL"))
+    return "The admin API requires a token. Set HOLDFAST_TOKEN. The CLI does not use HOLDFAST_ADMIN_TOKEN if you specify an admin URL.";
+  if (isSet("HOLDFAST_ADMIN_TOKEN")) return rejected("HOLDFAST_ADMIN_TOKEN");
+  return "The admin API requires a token. Set HOLDFAST_TOKEN or HOLDFAST_ADMIN_TOKEN.";
+}
 
-function ofServer(error: HoldfastClientError): Failure {
+function ofServer(error: HoldfastClientError, tokens: TokenSources): Failure {
   const { code, message, details, invocationId } = error;
-  const variable = code === "unauthorized" ? TOKEN_VARIABLES[error.source] : undefined;
-  const hint =
-    variable === undefined
-      ? error.hint
-      : `Set the environment variable ${variable} to a valid token for this server.`;
+  const hint = (code === "unauthorized" ? tokenHint(error.source, tokens) : undefined) ?? error.hint;
   return {
     error: code,
     message: code === "unreachable" ? `${message}${shownCause(error.cause)}` : message,

@@ -18,7 +18,8 @@ export async function runCommandLine(words: readonly string[], environment: Envi
     return await dispatch(words, environment, out);
   } catch (error) {
     const { failureLines, failureOf } = await import("./failure.ts");
-    const failure = failureOf(error);
+    const hasAdminUrl = early.some((word) => /^--(admin-url|against)(=|$)/.test(word));
+    const failure = failureOf(error, { variables: environment.variables, hasAdminUrl });
     out.error(out.isJson ? [JSON.stringify(failure)] : failureLines(failure, out.paintNote));
     return failure.exitCode;
   }
