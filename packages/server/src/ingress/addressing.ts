@@ -1,7 +1,10 @@
 /** Resolves the path of a call to a handler, using the newest revision of its service. */
 
 import type { ServiceRow, Tables } from "@holdfast/engine";
-import { closestName, HoldfastError, type HandlerManifest } from "@holdfast/protocol";
+import { closestName, HoldfastError, shortText, type HandlerManifest } from "@holdfast/protocol";
+
+/** The maximum length of a key that is quoted in a hint. */
+const SHOWN_KEY_LENGTH_MAX = 200;
 
 export type CallAddress = {
   readonly service: string;
@@ -26,6 +29,12 @@ export function addressOfPath(
   if (segments.length < 2 || segments.length > 4) throw badPath(segments);
   const row = findService(tables, service, hidesPrivate);
   const length = row.manifest.kind === "service" ? 2 : 3;
+  // If the object or workflow has no handler named "send", the path is a send that lacks the key or the handler.
+  const endsWithSend = length === 3 && segments.length === 3 && segments[2] === "send";
+  if (endsWithSend && visibleHandler(row, "send", hidesPrivate) === undefined) {
+    const details = { service, handler: "send", handlers: visibleHandlerNames(row, hidesPrivate) };
+    throw new HoldfastError("handler-not-found", details, incompleteTargetText(row, segments[1] ?? ""));
+  }
   const isSend = segments.length === length + 1 && segments[length] === "send";
   return resolve(row, isSend ? segments.slice(0, -1) : segments, isSend ? "send" : "call", hidesPrivate);
 }
@@ -57,9 +66,9 @@ export function findService(tables: Tables, service: string, hidesPrivate = fals
 }
 
 export function findHandler(row: ServiceRow, handler: string, hidesPrivate = false): HandlerManifest {
-  const manifest = row.handlers.get(handler);
-  if (manifest !== undefined && !(hidesPrivate && !isPublic(row, manifest))) return manifest;
-  const handlers = hidesPrivate ? publicHandlers(row) : [...row.handlers.keys()];
+  const manifest = visibleHandler(row, handler, hidesPrivate);
+  if (manifest !== undefined) return manifest;
+  const handlers = visibleHandlerNames(row, hidesPrivate);
   const meant = closestName(handler, handlers);
   const others = `Available handlers: ${handlers.join(", ")}. If you just added one, register its deployment again.`;
   throw new HoldfastError(
@@ -80,8 +89,15 @@ export function hasPublicHandler(row: ServiceRow | undefined): boolean {
   return false;
 }
 
-function publicHandlers(row: ServiceRow): readonly string[] {
-  return [...row.handlers.values()].filter((handler) => isPublic(row, handler)).map(({ name }) => name);
+function visibleHandler(row: ServiceRow, name: string, hidesPrivate: boolean): HandlerManifest | undefined {
+  const handler = row.handlers.get(name);
+  return handler !== undefined && hidesPrivate && !isPublic(row, handler) ? undefined : handler;
+}
+
+function visibleHandlerNames(row: ServiceRow, hidesPrivate: boolean): readonly string[] {
+  return [...row.handlers.values()]
+    .filter((handler) => !hidesPrivate || isPublic(row, handler))
+    .map(({ name }) => name);
 }
 
 /** Throws `service-private` if the handler is private, that is, callable only by other handlers. */
@@ -112,17 +128,36 @@ function resolve(
     if (parts.length !== 2) throw keyNotTaken(row, parts, hidesPrivate);
     return { service, row, handler: findHandler(row, parts[1] ?? "", hidesPrivate), key: "", mode };
   }
-  if (parts.length === 2) throw new HoldfastError("key-missing", { service });
+  if (parts.length === 2)
+    throw new HoldfastError("key-missing", { service }, incompleteTargetText(row, parts[1] ?? ""));
   const [, key = "", handler = ""] = parts;
   if (parts.length !== 3) throw badPath(parts);
   return { service, row, handler: findHandler(row, handler, hidesPrivate), key, mode };
 }
 
+/**
+ * Returns the error text for a call to an object or workflow that has only one segment, `given`, after the service name.
+ * The hint names only public handlers, because the ingress rejects calls to the others.
+ */
+function incompleteTargetText(
+  row: ServiceRow,
+  given: string,
+): { readonly message: string; readonly hint: string } {
+  const { name: service, kind } = row.manifest;
+  const message = `A call to the ${kind} "${service}" needs a key and a handler`;
+  const handlers = visibleHandlerNames(row, true);
+  if (handlers.includes(given)) return { message, hint: `Add the key: ${service}/KEY/${given}.` };
+  const start = `${service}/${shortText(given, SHOWN_KEY_LENGTH_MAX) || "KEY"}`;
+  const main = handlers.find((name) => row.handlers.get(name)?.kind === "run");
+  if (main !== undefined) return { message, hint: `To start the workflow, use ${start}/${main}.` };
+  const available = handlers.join(", ") || "none";
+  return { message, hint: `Add the handler: ${start}/HANDLER. Available handlers: ${available}.` };
+}
+
 function keyNotTaken(row: ServiceRow, parts: readonly string[], hidesPrivate: boolean): HoldfastError {
   // If the path ends with a known handler, report the extra segment. "No such handler" would be misleading for a segment
   // that the caller meant as a key.
-  const last = row.handlers.get(parts.at(-1) ?? "");
-  if (last === undefined || (hidesPrivate && !isPublic(row, last))) {
+  if (visibleHandler(row, parts.at(-1) ?? "", hidesPrivate) === undefined) {
     findHandler(row, parts[1] ?? "", hidesPrivate);
   }
   return new HoldfastError("key-invalid", {

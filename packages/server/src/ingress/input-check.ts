@@ -59,7 +59,7 @@ export function checkInput(
     return;
   }
   if (contentType !== undefined && !isJsonType(contentType)) {
-    throw new HoldfastError("content-type-mismatch", { ...input.what, contentType });
+    throw contentTypeMismatch(input, contentType);
   }
   const isJson = isCertainlyJson(body, depthMax);
   const schema = input.certain?.schema;
@@ -135,6 +135,18 @@ function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
   return telling
     .slice(0, PROBLEMS_MAX)
     .map(({ instanceLocation, error }) => ({ at: instanceLocation.replace(/^#/, ""), message: error }));
+}
+
+function contentTypeMismatch({ what }: CheckedInput, contentType: string): HoldfastError {
+  const { service, promise, awakeable } = what;
+  const details = { ...what, contentType };
+  if (promise === undefined && awakeable === undefined)
+    return new HoldfastError("content-type-mismatch", details);
+  const subject = awakeable === undefined ? `Promise "${promise}" of "${service}"` : `Awakeable ${awakeable}`;
+  return new HoldfastError("content-type-mismatch", details, {
+    message: `${subject} does not accept content type "${contentType}"`,
+    hint: "Send the value as JSON, with the header Content-Type: application/json.",
+  });
 }
 
 function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): HoldfastError {

@@ -183,6 +183,21 @@ describe("the ingress rejects invalid requests in one format", () => {
     assert.match(promise.json.hint, /Did you mean "approval"\?/);
   });
 
+  it("completes a target that lacks its key or its handler", async () => {
+    for (const [path, hint] of [
+      ["/Deploy/shop-46", /^To start the workflow, use Deploy\/shop-46\/run\.$/],
+      ["/Counter/visits", /^Add the handler: Counter\/visits\/HANDLER\. Available handlers: .*add/],
+      ["/Counter/add", /^Add the key: Counter\/KEY\/add\.$/],
+    ]) {
+      const call = assertProblem(await harness.request(path), 400, "key-missing");
+      const send = assertProblem(await harness.request(`${path}/send`), 404, "handler-not-found");
+      for (const problem of [call, send]) {
+        assert.match(problem.message, /needs a key and a handler$/);
+        assert.match(problem.hint, hint);
+      }
+    }
+  });
+
   it("names the requested target if the invocation does not exist", async () => {
     const rows = [
       ["workflow/Deploy/shop-42", 'Workflow "Deploy" has not been started for key "shop-42"'],
@@ -200,6 +215,13 @@ describe("the ingress rejects invalid requests in one format", () => {
   it("names the promise whose value does not match", async () => {
     const { json } = await harness.request("/restate/promises/Deploy/never/approval/resolve", { json: {} });
     assert.match(json.message, /^The value for promise "approval" of "Deploy" does not match/);
+  });
+
+  it("names the promise whose value has the wrong content type", async () => {
+    const init = { body: "true", headers: { "content-type": "text/plain" } };
+    const answer = await harness.request("/restate/promises/Deploy/never/approval/resolve", init);
+    const { message } = assertProblem(answer, 415, "content-type-mismatch");
+    assert.equal(message, 'Promise "approval" of "Deploy" does not accept content type "text/plain"');
   });
 
   it("lists every location where the input does not match", async () => {
