@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 
 import { connect } from "@holdfast/client";
 import { startServer, type RunningServer } from "@holdfast/server";
@@ -20,6 +20,9 @@ import { readPort } from "../shared/read-option.ts";
 
 /** The file extensions of the other languages for which Restate has SDKs. */
 const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
+
+/** The usual names of a services file. */
+const SERVICES_FILES = ["services.ts", "services.mts", "services.js", "services.mjs"];
 
 export const dev: Command = defineCommand({
   description:
@@ -47,7 +50,7 @@ export const dev: Command = defineCommand({
   ],
   async run({ args, options, out, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
-    if (!existsSync(file)) throw noFile(args[0] ?? "");
+    if (!existsSync(file)) throw noFile(args[0] ?? "", environment.directory);
     if (OTHER_LANGUAGE.test(file)) throw otherLanguage(args[0] ?? "");
     const servicePort = readPort(options["service-port"], "--service-port");
     const config = configOf(options, environment, { data: DEV_DIRECTORY });
@@ -96,10 +99,16 @@ function variablesFor({ variables, stdout }: Environment, out: Output): Environm
   return isColoured ? { FORCE_COLOR: "1", ...variables } : variables;
 }
 
-function noFile(file: string): CliError {
+function noFile(file: string, directory: string): CliError {
+  const existing = [basename(file), ...SERVICES_FILES]
+    .flatMap((name) => [`src/${name}`, name])
+    .find((path) => existsSync(resolve(directory, path)));
   return new CliError("file-not-found", `File not found: ${file}`, {
     exitCode: ExitCode.notFound,
-    hint: "Specify a file that exports services: holdfast dev services.ts",
+    hint:
+      existing === undefined
+        ? "Specify the file that exports your services. To create a sample project, run holdfast init."
+        : `Did you mean "${existing}"?`,
   });
 }
 
