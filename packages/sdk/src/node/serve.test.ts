@@ -71,6 +71,18 @@ test("serves discovery and health, and rejects other requests", async () => {
   assert.equal((await fetch(`${url}/other`)).status, 404);
   assert.equal((await fetch(`${new URL(url).origin}/discover`)).status, 404);
   assert.equal((await fetch(`${url}/discover`, { method: "POST" })).status, 405);
+  const call = await fetch(`${url}/tested/echo`, { method: "POST" });
+  assert.match((await call.json()).message, /Send calls to the server's ingress/);
+});
+
+test("the error for a port that is in use states the next action and keeps its code", async () => {
+  const { port } = await start();
+  await assert.rejects(start({ port }), {
+    code: "EADDRINUSE",
+    syscall: "listen",
+    port,
+    message: new RegExp(`port ${port} on 127.0.0.1 is already in use .* pass a different .port.`),
+  });
 });
 
 test("normalizes leading and trailing slashes in the base path", async () => {

@@ -116,9 +116,12 @@ class NodeEndpoint implements ServedEndpoint {
 
   listen(): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#server.once("error", reject);
-      this.#server.listen(this.#options.port ?? PORT, this.#options.host ?? HOST, () => {
-        this.#server.off("error", reject);
+      const port = this.#options.port ?? PORT;
+      const host = this.#options.host ?? HOST;
+      const fail = (error: Error): void => reject(listenError(error, host, port));
+      this.#server.once("error", fail);
+      this.#server.listen(port, host, () => {
+        this.#server.off("error", fail);
         resolve();
       });
     });
@@ -151,7 +154,9 @@ class NodeEndpoint implements ServedEndpoint {
     const path = pathOf(request, this.#options.basePath ?? "");
     if (request.method !== "GET" && request.method !== "HEAD") {
       sendJson(response, 405, "application/json", {
-        message: "this endpoint accepts only GET requests and upgrades to the native protocol",
+        message:
+          "This endpoint serves handlers to a Holdfast server and does not accept calls. " +
+          "Send calls to the server's ingress (port 8080 by default).",
       });
     } else if (path === "/discover") {
       const verdict = this.#identity?.verify(requestOf(request), signatureOf(request));
@@ -253,6 +258,15 @@ class NodeEndpoint implements ServedEndpoint {
     });
     if (head.length > 0) receive(head);
   }
+}
+
+/** Adds the next action to the error for a port that is in use. Keeps the properties of Node's error, such as `code`. */
+function listenError(error: Error, host: string, port: number): Error {
+  if (!("code" in error) || error.code !== "EADDRINUSE") return error;
+  const message =
+    `Cannot serve the handlers, because port ${port} on ${host} is already in use (EADDRINUSE). ` +
+    "Stop the program that uses the port, or pass a different `port` to serve().";
+  return Object.assign(new Error(message), error);
 }
 
 /** The engine at the other end of a connection. */
