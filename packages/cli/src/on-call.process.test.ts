@@ -115,10 +115,10 @@ test("an invocation killed in bulk or with its caller shows the reason, and no d
   const callee = await newest({ caller: caller.slice(0, -3), reason: ["timer"] });
   await text("invocations", "kill", "sheets/lock", "--yes", "--because", "nobody edits it");
   for (const id of [caller, callee]) {
-    assert.match(await text("audit", id), /kill many.*nobody edits it/);
+    assert.match(await text("audit", id), /killed invocations matching.*nobody edits it/);
     assert.match(
       await text("invocations", "describe", id),
-      /Operator +kill many by .*: nobody edits it[^]*no result/,
+      /Operator +\S+ killed invocations matching .*: nobody edits it[^]*no result/,
     );
   }
   assert.equal(await text("audit", await newest({ handler: "tick" })), "");

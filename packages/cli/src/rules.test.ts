@@ -73,7 +73,10 @@ test("a pause is reported everywhere, can reject callers, and preserves the exis
   await text("rules set blocked --concurrency 0");
   await text("services pause --scope blocked --because twice");
   assert.match(await text("services resume --scope blocked"), /^blocked remains paused/);
-  assert.match(await text("audit"), /resume calls[^]*pause calls|pause calls[^]*resume calls/);
+  assert.match(
+    await text("audit"),
+    /resumed calls to[^]*paused calls to|paused calls to[^]*resumed calls to/,
+  );
   const headers = { "x-holdfast-queue": "priority=high" };
   assert.equal((await fetch(`${server.ingressUrl}/mail/send`, { method: "POST", headers })).status, 400);
 });

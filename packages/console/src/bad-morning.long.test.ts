@@ -153,7 +153,10 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     async (you) => {
       await you.goTo("Audit log");
       const entry = you.page.getByRole("listitem").filter({ hasText: "night-shift" });
-      assert.match(await entry.innerText(), /set limit imports: concurrency 1\s+imports slowed the database/);
+      assert.match(
+        await entry.innerText(),
+        /set the limit for imports: concurrency 1\s+imports slowed the database/,
+      );
     },
   ],
   "Is the server itself well, and how long does its disk last?": [

@@ -386,6 +386,7 @@ export {
   usualDirection,
 } from "./invocation-filter.ts";
 export { REASON_HEADER, REASON_LENGTH_MAX, type AuditEntry, type AuditFilter } from "./audit.ts";
+export { auditActionText } from "./audit-text.ts";
 export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
 export { roundedInteger, roundedIntegerMessage } from "./rounded-integer.ts";
 export { invocationNote } from "./invocation-note.ts";

@@ -1,4 +1,4 @@
-import type { AuditEntry } from "@holdfast/protocol";
+import { auditActionText, type AuditEntry } from "@holdfast/protocol";
 
 import { connectionOptions, defineCommand, type Command } from "../command.ts";
 import { instantOf } from "../invocations/filter-options.ts";
@@ -22,7 +22,7 @@ export const audit: Command = defineCommand({
   ],
   options: {
     name: { type: "string", value: "NAME", help: "filter by token name" },
-    action: { type: "string", value: "ACTION", help: "filter by action, e.g. kill" },
+    action: { type: "string", value: "ACTION", help: "filter by action as shown by --json, e.g. kill" },
     after: {
       type: "string",
       value: "TIME",
@@ -74,7 +74,7 @@ function show(entries: readonly AuditEntry[], isFiltered: boolean, out: Output):
   const columns: ReadonlyArray<ItemColumn<AuditEntry>> = [
     ["TIME", ({ at }) => relativeTime(at, out.now)],
     ["ACTOR", ({ name, from }) => name ?? from ?? "the server"],
-    ["ACTION", ({ action }) => action],
+    ["ACTION", ({ action }) => auditActionText(action)],
     ["TARGET", ({ target }) => target, "shrinks"],
     [
       "DETAIL",

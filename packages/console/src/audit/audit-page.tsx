@@ -1,7 +1,7 @@
 /** The audit log page, which shows who changed what and why. Its filters are stored in the URL. */
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
-import { counted } from "@holdfast/protocol";
+import { auditActionText, counted } from "@holdfast/protocol";
 import { errorText, fieldOf, goTo, linkTo, Name, queryText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
@@ -9,7 +9,6 @@ import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Moment } from "../parts/names.tsx";
-import { actionText } from "./action-text.ts";
 import { auditWords, PERIODS, readAuditQuery, type AuditQuery } from "./audit-query.ts";
 
 const PATH = ["audit"];
@@ -132,7 +131,7 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
         <strong>
           {name === undefined ? from === undefined ? "The server" : "An anonymous user" : <Name>{name}</Name>}
         </strong>{" "}
-        {actionText(action)}{" "}
+        {auditActionText(action)}{" "}
         {link === undefined ? <Name>{target}</Name> : <a href={linkTo(link)}>{<Name>{target}</Name>}</a>}
         {(detail ?? value) !== undefined && (
           <Name>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</Name>

@@ -78,6 +78,27 @@ describe("the server log", () => {
     log.close();
   });
 
+  it("describes a request as rejected only after a client error", () => {
+    const log = logOf();
+    const messageFor = (did: object) => {
+      logOperator(log, { action: "POST /deployments", from: "127.0.0.1", outcome: "done", ...did });
+      return lines.at(-1)?.message;
+    };
+    assert.equal(
+      messageFor({ outcome: "unauthorized" }),
+      "The admin API rejected the request POST /deployments from 127.0.0.1 (unauthorized)",
+    );
+    assert.equal(
+      messageFor({ name: "ada", role: "admin", outcome: "outcome-unknown" }),
+      "The admin API returned an error for the request POST /deployments from ada (admin) at 127.0.0.1 (outcome-unknown)",
+    );
+    assert.equal(
+      messageFor({ action: "kill", target: "cart/ada/add", invocationId: "inv_1" }),
+      "An operator at 127.0.0.1 killed cart/ada/add (inv_1)",
+    );
+    log.close();
+  });
+
   it("stays short when every failure has a different reason", () => {
     const log = logOf();
     const letters = (i: number): string =>

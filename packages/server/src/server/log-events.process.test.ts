@@ -93,10 +93,20 @@ it("logs an operator's action, how many invocations it affected, and the client 
   await post(`${server.adminUrl}/invocations/bulk`, { action: "cancel", filter });
   const { fields, message } = await logged("operator", "cancel");
   assert.deepEqual([fields["done"], fields["refused"], fields["from"]], [3, 0, "127.0.0.1"]);
-  assert.match(message, /^An operator at 127\.0\.0\.1: bulk cancel: 3 changed/);
+  assert.match(
+    message,
+    /^An operator at 127\.0\.0\.1 ran a bulk cancel on invocations matching .*: 3 changed/,
+  );
   await post(`${server.adminUrl}/query`, { query: "SELECT 1" });
   await post(`${server.adminUrl}/invocations/inv_1nothing/cancel`, {});
   const refused = await logged("operator", "POST /invocations/inv_1nothing/cancel");
   assert.match(String(refused.fields["outcome"]), /invocation-(not-found|id-invalid)|request-invalid/);
+  assert.match(
+    refused.message,
+    /^The admin API rejected the request POST \S+ from 127\.0\.0\.1 \([a-z-]+\)$/,
+  );
   assert.equal(lines.filter(({ kind }) => kind === "operator").length, 2);
+  await (await fetch(`${server.adminUrl}/backup`)).arrayBuffer();
+  const backup = await logged("operator", "make backup");
+  assert.equal(backup.message, "An operator at 127.0.0.1 created a backup of all data");
 });

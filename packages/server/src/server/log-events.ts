@@ -1,6 +1,6 @@
 /** Writes the log lines for server lifecycle events and operator actions. */
 
-import { formatDuration } from "@holdfast/protocol";
+import { auditActionText, errorCatalogue, formatDuration, isErrorCode } from "@holdfast/protocol";
 
 import packageJson from "../../package.json" with { type: "json" };
 import type { OperatorAction } from "../admin/operator-actions.ts";
@@ -84,19 +84,28 @@ export function logProblem(log: ServerLog, problem: Problem, lastedMs: number | 
 }
 
 export function logOperator(log: ServerLog, did: OperatorAction): void {
-  const { name, role, from, action, target, invocationId, outcome, reason } = did;
-  const { filter, done, refused, leftOut } = did;
-  const person = name === undefined ? "An operator" : `${name} (${role})`;
-  const who = from === undefined ? "The server process" : `${person} at ${from}`;
-  const one = [action, target, invocationId === undefined ? undefined : `(${invocationId})`];
-  const what =
-    filter === undefined
-      ? one.filter((part) => part !== undefined).join(" ")
-      : `bulk ${action}: ${done} changed, ${refused} rejected, ${leftOut} skipped, selected by ${filter}`;
+  const { from, outcome, reason, filter } = did;
   const isDone = outcome === "done";
   // Suppress repeats of rejected actions, which any client can send at will. Log every completed action, because operators
   // need each ID.
   const group = isDone || filter !== undefined ? NO_REPEATS : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, reason: ${reason}`;
-  log.write("info", "operator", `${who}: ${what}${isDone ? "" : ` (${outcome})`}${why}`, did, group);
+  log.write("info", "operator", `${operatorText(did)}${isDone ? "" : ` (${outcome})`}${why}`, did, group);
+}
+
+function operatorText(did: OperatorAction): string {
+  const { name, role, from, action, target, invocationId, outcome, filter, done, refused, leftOut } = did;
+  const person = name === undefined ? undefined : `${name} (${role})`;
+  const who = from === undefined ? "The server process" : `${person ?? "An operator"} at ${from}`;
+  if (filter !== undefined)
+    return `${who} ran a bulk ${action} on invocations matching ${filter}: ${done} changed, ${refused} rejected, ${leftOut} skipped`;
+  if (!isErrorCode(outcome)) {
+    const parts = [who, auditActionText(action), target, invocationId && `(${invocationId})`];
+    return parts.filter((part) => part !== undefined).join(" ");
+  }
+  // After a server error such as `outcome-unknown`, the change may have been applied.
+  const verb = errorCatalogue[outcome].status < 500 ? "rejected" : "returned an error for";
+  // A client without a valid token is not an operator.
+  const client = person === undefined || from === undefined ? from : `${person} at ${from}`;
+  return `The admin API ${verb} the request ${action} from ${client ?? "the server process"}`;
 }

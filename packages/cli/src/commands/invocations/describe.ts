@@ -2,6 +2,7 @@ import { isUtf8 } from "node:buffer";
 
 import { HoldfastClientError, type Client } from "@holdfast/client";
 import {
+  auditActionText,
   executedTimes,
   formatDuration,
   shownLine,
@@ -121,10 +122,10 @@ function printPayload(bytes: Uint8Array, out: Output): void {
   out.printText(text);
 }
 
-function auditText({ action, detail, name, from, at, reason }: AuditEntry, now: number): string {
-  const what = detail === undefined ? action : `${action} (${detail})`;
+function auditText({ action, target, detail, name, from, at, reason }: AuditEntry, now: number): string {
+  const what = `${auditActionText(action)} ${target}${detail === undefined ? "" : ` (${detail})`}`;
   const why = reason === undefined ? "" : `: ${reason}`;
-  return shownLine(`${what} by ${name ?? from ?? "the server"}, ${relativeTime(at, now)}${why}`);
+  return shownLine(`${name ?? from ?? "the server"} ${what}, ${relativeTime(at, now)}${why}`);
 }
 
 function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Output): void {

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { auditActionText } from "./audit-text.ts";
+import { ACTION_NAMES } from "./invocation-actions.ts";
+
+test("an action is shown in the past tense", () => {
+  assert.equal(auditActionText("roll back"), "rolled back");
+  assert.equal(auditActionText("make backup"), "created a backup of");
+  assert.equal(auditActionText("resume many"), "resumed invocations matching");
+  assert.equal(auditActionText("stop kill many"), "stopped the bulk kill of invocations matching");
+});
+
+test("every invocation action has a phrase", () => {
+  for (const action of ACTION_NAMES) assert.notEqual(auditActionText(action), action);
+});
+
+test("an unknown action is shown unchanged", () => {
+  assert.equal(auditActionText("archive logs"), "archive logs");
+});

@@ -1,0 +1,60 @@
+/** Converts the stored name of an audited action, such as "make backup", to a phrase for the server log, CLI and console. */
+
+const PHRASES: ReadonlyMap<string, string> = new Map([
+  ["acknowledge incident", "acknowledged the incident"],
+  ["backfill schedule", "backfilled the schedule"],
+  ["cancel", "cancelled"],
+  ["change deployment", "changed the deployment"],
+  ["check journals", "checked journals against"],
+  ["clear state", "cleared the state of"],
+  ["complete-step", "set a step result for"],
+  ["configure service", "configured the service"],
+  ["create schedule", "created the schedule"],
+  ["delete schedule", "deleted the schedule"],
+  ["export journals", "exported the journals of"],
+  ["hand over", "handed over leadership from"],
+  ["kill", "killed"],
+  ["make backup", "created a backup of"],
+  ["move", "moved"],
+  ["pause", "paused"],
+  ["pause calls", "paused calls to"],
+  ["pause schedule", "paused the schedule"],
+  ["purge", "purged"],
+  ["purge journal", "purged the journal of"],
+  ["register deployment", "registered the deployment at"],
+  ["reject awakeable", "rejected an awakeable of"],
+  ["reject promise", "rejected the promise"],
+  ["remove deployment", "removed the deployment"],
+  ["remove deployment by force", "forcibly removed the deployment"],
+  ["remove limit", "removed the limit for"],
+  ["remove tags", "removed tags from"],
+  ["reschedule", "rescheduled"],
+  ["resolve awakeable", "resolved an awakeable of"],
+  ["resolve promise", "resolved the promise"],
+  ["restart", "restarted"],
+  ["resume", "resumed"],
+  ["resume calls", "resumed calls to"],
+  ["resume schedule", "resumed the schedule"],
+  ["roll back", "rolled back"],
+  ["run schedule", "ran the schedule"],
+  ["send", "sent a call to"],
+  ["set limit", "set the limit for"],
+  ["set state", "set the state of"],
+  ["set tags", "set tags for"],
+  ["test alerts", "sent a test alert to"],
+  ["unacknowledge incident", "removed the acknowledgement of the incident"],
+  ["unreadable", "wrote the unreadable entry"],
+  ["update schedule", "updated the schedule"],
+]);
+
+/**
+ * Returns the action in the past tense, worded to stand between the actor and the target. An unknown action is returned
+ * unchanged.
+ */
+export function auditActionText(action: string): string {
+  // The name of a bulk action ends with "many", and its target is a filter.
+  const [, stop, single] = /^(stop )?(.+) many$/.exec(action) ?? [];
+  if (single === undefined) return PHRASES.get(action) ?? action;
+  const phrase = stop === undefined ? (PHRASES.get(single) ?? single) : `stopped the bulk ${single} of`;
+  return `${phrase} invocations matching`;
+}
