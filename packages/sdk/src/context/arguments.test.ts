@@ -155,7 +155,7 @@ const SLIPS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknow
   [
     "a step without a name",
     (ctx) => ctx.run((() => 1) as never, undefined as never),
-    /name of ctx\.run requires a string, but got a function/,
+    /The name passed to ctx\.run must be a string, but got a function\. Use the form ctx\.run\("name", fn\)\./,
   ],
   [
     "a step that was called",
@@ -176,12 +176,12 @@ const SLIPS: ReadonlyArray<readonly [what: string, run: (ctx: Context) => unknow
   [
     "a send that was not awaited",
     (ctx) => ctx.attach(ctx.call(echo.back, 1) as never),
-    /ctx\.attach requires a string, but got a promise/,
+    /The invocation ID passed to ctx\.attach must be a string, but got a promise/,
   ],
   [
     "an awakeable without its id",
     (ctx) => ctx.resolveAwakeable(undefined as never),
-    /ctx\.resolveAwakeable requires a string/,
+    /The awakeable ID passed to ctx\.resolveAwakeable must be a string/,
   ],
   [
     "a method that was taken out of ctx",

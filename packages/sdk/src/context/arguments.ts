@@ -11,20 +11,21 @@ import { shown, TerminalError, UsageError } from "../errors.ts";
 
 /**
  * Converts a value to a string as it is stored. A lone surrogate, which results from cutting a string inside an emoji, has
- * no UTF-8 form and becomes U+FFFD.
+ * no UTF-8 form and becomes U+FFFD. `what` is the subject of the error message, and `usage` shows a correct call.
  */
-export function textFrom(value: unknown, what: string): string {
+export function textFrom(value: unknown, what: string, usage?: string): string {
   if (typeof value === "string") return value.toWellFormed();
   if (typeof value === "number" || typeof value === "bigint" || typeof value === "boolean") return `${value}`;
-  throw new UsageError(`${what} requires a string, but got ${shown(value)}.`);
+  const advice = usage === undefined ? "" : ` Use the form ${usage}.`;
+  throw new UsageError(`${what} must be a string, but got ${shown(value)}.${advice}`);
 }
 
-export function optionalText(value: unknown, what: string): string | undefined {
-  return value === undefined || value === null ? undefined : textFrom(value, what);
+export function optionalText(value: unknown, what: string, usage?: string): string | undefined {
+  return value === undefined || value === null ? undefined : textFrom(value, what, usage);
 }
 
 export function idempotencyKeyFrom(value: unknown, option: "id" | "idempotencyKey"): string | undefined {
-  const key = optionalText(value, option);
+  const key = optionalText(value, `The option ${option}`);
   if (key === "")
     throw new UsageError(`${option} is empty. Omit it, or pass a string that identifies this call.`);
   return key;
@@ -35,7 +36,7 @@ export function idempotencyKeyFrom(value: unknown, option: "id" | "idempotencyKe
  * input and can be invalid without a bug in the handler.
  */
 export function awakeableIdFrom(value: unknown, what: string): string {
-  const id = textFrom(value, what);
+  const id = textFrom(value, `The awakeable ID passed to ${what}`);
   if (parseAwakeableId(id) !== undefined) return id;
   throw new TerminalError(`${shown(id)} is not an awakeable id`, {
     status: 400,
@@ -54,7 +55,10 @@ export function headersFrom(headers: unknown): readonly Header[] {
   const pairs = Symbol.iterator in headers ? [...(headers as Iterable<Header>)] : Object.entries(headers);
   return pairs
     .filter(([, value]) => value !== undefined && value !== null)
-    .map(([name, value]) => [textFrom(name, "headers"), textFrom(value, `header ${JSON.stringify(name)}`)]);
+    .map(([name, value]) => [
+      textFrom(name, "A header name"),
+      textFrom(value, `The value of header ${JSON.stringify(name)}`),
+    ]);
 }
 
 const NO_HEADERS: readonly Header[] = [];

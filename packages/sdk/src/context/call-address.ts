@@ -38,7 +38,7 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
   const keyOf = handler.keyOf as ((input: unknown) => string) | undefined;
   if (kind === "plain" || keyOf !== undefined) {
     const [input, options] = args as readonly [unknown, Options?];
-    const key = keyOf === undefined ? "" : textFrom(keyOf(input), `the key of ${service}`);
+    const key = keyOf === undefined ? "" : textFrom(keyOf(input), `The key of ${service}`);
     return { service, handler: name, key, flow: flowOfCall(session, options), input, options };
   }
   const [key, input, options] = args as readonly [unknown, unknown, Options?];
@@ -68,8 +68,8 @@ function flowOfCall(
 
 /** Throws a UsageError if the scope or the limit key is invalid, because retrying the handler would not help. */
 export function requireFlow(options: FlowControl | undefined): FlowControl {
-  const scope = optionalText(options?.scope, "scope");
-  const limitKey = optionalText(options?.limitKey, "limitKey");
+  const scope = optionalText(options?.scope, "The option scope");
+  const limitKey = optionalText(options?.limitKey, "The option limitKey");
   if (scope === undefined && limitKey === undefined) return NO_FLOW;
   const flow = flowOf({ scope, limitKey });
   const problem = flowProblem(flow);

@@ -177,7 +177,7 @@ export class HandlerContext implements Context {
     options?: RunOptions<Output>,
   ): Promise<Output> {
     enter(this, "ctx.run");
-    const stepName = optionalText(name, "the name of ctx.run") ?? "";
+    const stepName = optionalText(name, "The name passed to ctx.run", 'ctx.run("name", fn)') ?? "";
     if (typeof step !== "function") refuseStep(stepName, step);
     const given = withRecordedDurations(this.#session, options as RunOptions<unknown> | undefined);
     const known = given === undefined ? undefined : stepOptionsFrom(given);
@@ -187,12 +187,13 @@ export class HandlerContext implements Context {
 
   sleep(duration: Duration, name?: string): Promise<void> {
     enter(this, "ctx.sleep");
-    return this.#waits.sleep(duration, optionalText(name, "the name of ctx.sleep"), this.sleep).promise;
+    return this.#waits.sleep(duration, optionalText(name, "The name passed to ctx.sleep"), this.sleep)
+      .promise;
   }
 
   sleepUntil(moment: Date | string | number, name?: string): Promise<void> {
     enter(this, "ctx.sleepUntil");
-    const shownName = optionalText(name, "the name of ctx.sleepUntil");
+    const shownName = optionalText(name, "The name passed to ctx.sleepUntil");
     return this.#waits.sleepUntil(moment, shownName, this.sleepUntil).promise;
   }
 
@@ -331,7 +332,10 @@ export class HandlerContext implements Context {
 
   cancel(invocationId: string): void {
     enter(this, "ctx.cancel");
-    this.#session.cancelInvocation(textFrom(invocationId, "ctx.cancel"), this.cancel);
+    this.#session.cancelInvocation(
+      textFrom(invocationId, "The invocation ID passed to ctx.cancel"),
+      this.cancel,
+    );
   }
 
   awakeable<Value = unknown>(schema?: StandardSchema): Awakeable<Value> {
@@ -369,7 +373,7 @@ export class HandlerContext implements Context {
     options?: { readonly schema?: StandardSchema; readonly timeout?: Duration },
   ): Promise<never> {
     enter(this, "ctx.signal");
-    const name = textFrom(given, "ctx.signal");
+    const name = textFrom(given, "The name passed to ctx.signal");
     const place = { kind: "signal", invocationId: this.invocationId, name } as const;
     const schema = options?.schema ?? undefined;
     const read =
@@ -383,8 +387,8 @@ export class HandlerContext implements Context {
 
   sendSignal(invocationId: string, name: string, value?: unknown): void {
     enter(this, "ctx.sendSignal");
-    const target = textFrom(invocationId, "ctx.sendSignal");
-    const signalName = textFrom(name, "the name of ctx.sendSignal");
+    const target = textFrom(invocationId, "The invocation ID passed to ctx.sendSignal");
+    const signalName = textFrom(name, "The name passed to ctx.sendSignal");
     const place = { kind: "signal", invocationId: target, name: signalName } as const;
     const bytes = this.#session.values.encode(value, signalOf(signalName), place);
     const result = { kind: "value", value: bytes } as const;
@@ -394,7 +398,7 @@ export class HandlerContext implements Context {
   since(name: string): boolean {
     const session = enter(this, "ctx.since");
     this.#since ??= new SinceAnswers(session, []);
-    return this.#since.answer(textFrom(name, "ctx.since"));
+    return this.#since.answer(textFrom(name, "The name passed to ctx.since"));
   }
 
   random(): number {
@@ -409,7 +413,7 @@ export class HandlerContext implements Context {
 
   promise(given: string): NamedPromise<never, never> {
     requireItself(this, "ctx.promise");
-    const name = textFrom(given, "ctx.promise");
+    const name = textFrom(given, "The name passed to ctx.promise");
     const { promises, service } = this.#handler;
     const schema = promises !== undefined && Object.hasOwn(promises, name) ? promises[name] : undefined;
     if (promises === undefined)
@@ -447,13 +451,16 @@ export class HandlerContext implements Context {
 
 function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
   if (typeof invocation !== "object" || invocation === null)
-    return { kind: "invocation", id: textFrom(invocation, what) };
+    return { kind: "invocation", id: textFrom(invocation, `The invocation ID passed to ${what}`) };
   if ("invocationId" in invocation)
-    return { kind: "invocation", id: textFrom(invocation.invocationId, what) };
+    return {
+      kind: "invocation",
+      id: textFrom(invocation.invocationId, `The invocation ID passed to ${what}`),
+    };
   const scope = scopeOf(requireFlow(scopeOf(invocation)));
   if ("workflow" in invocation) {
     requireReference(invocation.workflow, `workflow of ${what}`);
-    const key = textFrom(invocation.key, `key of ${what}`);
+    const key = textFrom(invocation.key, `The key passed to ${what}`);
     return { kind: "workflow", service: invocation.workflow.service, key, ...scope };
   }
   const { handler, key, idempotencyKey } = invocation;
@@ -462,8 +469,8 @@ function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
     kind: "idempotent",
     service: handler.service,
     handler: handler.handler,
-    key: optionalText(key, `key of ${what}`) ?? "",
-    idempotencyKey: textFrom(idempotencyKey, `idempotencyKey of ${what}`),
+    key: optionalText(key, `The key passed to ${what}`) ?? "",
+    idempotencyKey: textFrom(idempotencyKey, `The idempotency key passed to ${what}`),
     ...scope,
   };
 }

@@ -27,7 +27,7 @@ export class StateOfKey implements OpenState {
   get<Value = unknown>(name: string): Promise<Value | undefined> {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.get");
-    const key = textFrom(name, "ctx.state.get");
+    const key = textFrom(name, "The name passed to ctx.state.get");
     if (!this.#isEager(MessageType.GetEagerState, this.#known.has(key)))
       return this.#fetch(key) as Promise<Value | undefined>;
     const read = { type: MessageType.GetEagerState, key, value: this.#known.get(key) };
@@ -54,7 +54,7 @@ export class StateOfKey implements OpenState {
   set(name: string, value: unknown): void {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.set");
-    const key = textFrom(name, "ctx.state.set");
+    const key = textFrom(name, "The name passed to ctx.state.set");
     const bytes = session.values.encode(value, `state ${JSON.stringify(key)}`, session.values.state(key));
     const isReplay = session.peekRecorded() !== undefined;
     session.issue({ type: MessageType.SetState, key, value: bytes }, this.set);
@@ -66,7 +66,7 @@ export class StateOfKey implements OpenState {
   clear(name: string): void {
     const session = this.#session;
     session.assertOutsideStep("ctx.state.clear");
-    const key = textFrom(name, "ctx.state.clear");
+    const key = textFrom(name, "The name passed to ctx.state.clear");
     const isReplay = session.peekRecorded() !== undefined;
     session.issue({ type: MessageType.ClearState, key }, this.clear);
     if (!isReplay) this.#known.set(key, undefined);
