@@ -528,7 +528,7 @@ export const errorCatalogue = {
   "not-found": {
     status: 404,
     source: "admin",
-    message: 'There is nothing at "{path}"',
+    message: 'The path "{path}" was not found',
     hint: "See docs/reference/http-api.md for the paths of the ingress, and docs/reference/admin-api.md for the paths of the admin API.",
   },
   "request-invalid": {

@@ -9,7 +9,7 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, refuseSimplePost, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
-import { readPath } from "../http/request-path.ts";
+import { pathNotFound, readPath } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import { refusalOfPath, Router, type Found } from "../http/router.ts";
 import { actOnInvocation, getBulk, listBulk, startBulk, stopBulk } from "./actions/action-routes.ts";
@@ -238,10 +238,13 @@ function findRoute(method: string, segments: readonly string[]): FoundRoute {
   const restates = restateRoutes.peek(method, segments);
   if (restates !== undefined)
     return { ...restates, form: "restate", handler: asAdminRoute(restates.handler) };
-  throw refusalOfPath(method, segments, [
-    ...adminRoutes.methodsOf(segments),
-    ...restateRoutes.methodsOf(segments),
-  ]);
+  const allowed = [...adminRoutes.methodsOf(segments), ...restateRoutes.methodsOf(segments)];
+  if (allowed.length > 0) throw refusalOfPath(method, segments, allowed);
+  throw pathNotFound(segments, {
+    hint:
+      "This is the admin API. Send calls to the ingress (port 8080 by default). " +
+      "See docs/reference/admin-api.md for the paths of the admin API.",
+  });
 }
 
 function unknownVersion(version: string | undefined): RestateRefusal {

@@ -47,8 +47,11 @@ export function readPath(target: string): RequestPath {
   return { segments, query: mark === -1 ? "" : url.slice(mark + 1) };
 }
 
-export function pathNotFound(segments: readonly string[]): HoldfastError {
-  return new HoldfastError("not-found", { path: shown(`/${segments.join("/")}`) });
+export function pathNotFound(
+  segments: readonly string[],
+  options: { readonly hint?: string } = {},
+): HoldfastError {
+  return new HoldfastError("not-found", { path: shown(`/${segments.join("/")}`) }, options);
 }
 
 export function invalidPath(path: string, reason: string): HoldfastError {

@@ -69,8 +69,7 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
     metadata: record(text),
   });
   const address = readUrl(required(url, "url"));
-  if (label !== undefined && !isReleaseName(label))
-    throw invalid(`"release" is invalid: ${RELEASE_NAME_RULE}`, { field: "release" });
+  if (label !== undefined && !isReleaseName(label)) throw invalid(RELEASE_NAME_RULE, { field: "release" });
   return await register(exchange, address, { ...given, ...(label !== undefined && { release: { label } }) });
 }
 
@@ -308,19 +307,16 @@ function warningsOf(
  */
 export function readUrl(given: string, field = "url", isQueryAllowed = false): string {
   const url = URL.parse(given);
-  if (url === null) throw invalidUrl(field, given, "it must be a URL, such as http://localhost:9080");
+  if (url === null) throw invalidUrl(field, given, "must be a URL, such as http://localhost:9080");
   if (url.protocol !== "http:" && url.protocol !== "https:")
-    throw invalidUrl(field, given, "it must start with http:// or https://");
+    throw invalidUrl(field, given, "must start with http:// or https://");
   if (url.username !== "" || url.password !== "") {
-    const reason = "it contains a username or password; send credentials in an additional header instead";
+    const reason =
+      "must not contain a username or password; send credentials in an additional header instead";
     throw invalidUrl(field, url.origin, reason);
   }
   if (url.hash !== "" || (url.search !== "" && !isQueryAllowed))
-    throw invalidUrl(
-      field,
-      given,
-      `it must not contain a ${isQueryAllowed ? "" : "query string or "}fragment`,
-    );
+    throw invalidUrl(field, given, `must not contain a ${isQueryAllowed ? "" : "query string or "}fragment`);
   let end = url.pathname.length;
   // A regular expression would take quadratic time for many slashes.
   while (url.pathname[end - 1] === "/") end -= 1;
@@ -328,7 +324,7 @@ export function readUrl(given: string, field = "url", isQueryAllowed = false): s
 }
 
 function invalidUrl(field: string, url: string, reason: string): HoldfastError {
-  return invalid(`"${field}" is invalid: ${reason}`, {
+  return invalid(`"${field}" ${reason}`, {
     field,
     url: shownAddress(url.slice(0, 2_000)).slice(0, 200),
   });

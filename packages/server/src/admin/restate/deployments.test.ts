@@ -127,7 +127,7 @@ describe("a deployment registered by a Restate client", () => {
   type Row = readonly [what: string, body: unknown, status: number, code: string | null, message: RegExp];
   const refusals: readonly Row[] = [
     ["where nothing listens", { uri: "http://localhost:1" }, 500, "META0003", /cannot be reached/],
-    ["for an invalid address", { uri: "localhost" }, 422, null, /"uri" is invalid/],
+    ["for an invalid address", { uri: "localhost" }, 422, null, /"uri" must be a URL/],
     ["with a number as address", { uri: 7 }, 422, null, /"uri" must be a string/],
     ["with fields of another kind", { uri: "http://h", force: "yes" }, 422, null, /"force" must be true/],
     ["on Lambda", { arn: "arn:aws:lambda:eu-central-1:1:function:f:1" }, 501, null, /AWS Lambda/],

@@ -94,7 +94,9 @@ describe("paths", () => {
   });
 
   it("that neither API supports return a Holdfast error, with the allowed methods of both APIs", async () => {
-    assert.equal((await harness.get("/nonsense")).json.error, "not-found");
+    const { error, message, hint } = (await harness.get("/nonsense")).json;
+    assert.deepEqual([error, message], ["not-found", 'The path "/nonsense" was not found']);
+    assert.match(hint, /Send calls to the ingress/);
     const refused = await harness.send("PUT", "/services/Counter", {});
     assert.deepEqual([refused.status, refused.headers.get("allow")], [405, "GET, PATCH"]);
   });
