@@ -34,7 +34,7 @@ test("alerts test reaches a receiver of every format, resolves the PagerDuty ale
   );
   const { code, stdout } = await holdfast("alerts", "test", "--because", "new channel");
   assert.equal(code, 0, stdout);
-  assert.match(stdout, /^slack \(slack\): accepted\n {2}HTTP 200 ok$/m);
+  assert.match(stdout, /^Receiver "slack" accepted the test alert\.\n {2}HTTP 200 ok$/m);
   assert.match(stdout, /^ {2}trigger: HTTP 202 .*\n {2}resolve: HTTP 202 /m);
   for (const mock of mocks) assert.match(mock.accepted[0].text, /Test alert from Holdfast/);
   const pager = mocks[ALERT_FORMATS.indexOf("pagerduty")];
@@ -53,7 +53,7 @@ test("alerts test shows a rejection and exits with 1, and can test one receiver"
   assert.equal(code, 1);
   assert.match(
     stdout,
-    /^bad \(webhook\): failed\n {2}HTTP 404 .*no_service at \(secret\)\n {2}The configured URL was not found /m,
+    /^Receiver "bad" \(webhook\) did not accept the test alert\.\n {2}HTTP 404 .*no_service at \(secret\)\n {2}The configured URL was not found /m,
   );
   assert.ok(!stdout.includes("\u001b"));
   const one = await holdfast("alerts", "test", "good", "--json");

@@ -26,8 +26,9 @@ export const test: Command = defineCommand({
 });
 
 function show({ receiver, format, accepted, responses }: AlertTestResult, out: Output): void {
-  const verdict = accepted ? out.paint("green", "accepted") : out.paint("red", "failed");
-  out.print(`${receiver} (${format}): ${verdict}`);
+  const verdict = accepted ? out.paint("green", "accepted") : out.paint("red", "did not accept");
+  const formatNote = format === receiver ? "" : ` (${format})`;
+  out.print(`Receiver "${receiver}"${formatNote} ${verdict} the test alert.`);
   for (const { request, status, body = "", error } of responses) {
     const label = request === "message" ? "" : `${request}: `;
     const response = status === undefined ? "no response" : `HTTP ${status} ${body}`.trim();

@@ -145,5 +145,5 @@ function tornText(log: DataDirectoryReport["log"]): string | undefined {
 
 function countsText({ invocations, byStatus }: NonNullable<DataDirectoryReport["tables"]>): string {
   const parts = Object.entries(byStatus).map(([status, count]) => `${count} ${status}`);
-  return parts.length === 0 ? String(invocations) : `${invocations}: ${parts.join(", ")}`;
+  return parts.length === 0 ? String(invocations) : `${invocations} total (${parts.join(", ")})`;
 }

@@ -59,7 +59,7 @@ function show(info: HealthInfo, out: Output): void {
     ],
     ["Started", fullTime(startedAt, out.now)],
     ["Running attempts", String(runningAttempts)],
-    ["Deployments", `${deployments.total}, ${deployments.unreachable} unreachable`],
+    ["Deployments", `${deployments.total} registered, ${deployments.unreachable} unreachable`],
     ["Memory", shownBytes(memory.residentBytes)],
     [
       "Disk",
@@ -71,7 +71,7 @@ function show(info: HealthInfo, out: Output): void {
       ({ id, status: state, durablePosition, checkpointPosition }) =>
         [
           `Partition ${id}`,
-          `${state}, durable up to ${durablePosition}, checkpoint at ${checkpointPosition}`,
+          `${state}, durable up to log position ${durablePosition}, checkpoint at log position ${checkpointPosition}`,
         ] as const,
     ),
     ...Object.entries(invocations ?? {}).map(

@@ -10,3 +10,10 @@ it("rejects an integer that the command would round, and accepts the forms that 
   const exact = '["9007199254740993", {"$bigint":"9007199254740993"}]';
   assert.deepEqual(await readValue(exact, "input", {}), ["9007199254740993", 9007199254740993n]);
 });
+
+it("suggests a string and a boolean for a bare word", () => {
+  assert.throws(
+    () => parseJson("yes", "value"),
+    ({ options }) => /'"yes"'.* true or false/.test(options.hint),
+  );
+});

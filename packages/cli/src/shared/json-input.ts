@@ -70,7 +70,7 @@ function parseSyntax(text: string, what: string): unknown {
     const isWord = /^[^\s{}[\]"]+$/.test(text);
     throw usageError(`The ${what} is not valid JSON: ${messageOf(error)}`, {
       hint: isWord
-        ? `A JSON string must include its double quotes: '"${text}"'.`
+        ? `A JSON string must include its double quotes: '"${text}"'. For a boolean, use true or false.`
         : `Wrap the JSON in single quotes so that the shell keeps the double quotes: '{"name":"Ada"}'.`,
     });
   }
