@@ -65,7 +65,8 @@ it("the tutorial leads from an empty directory to a monitored server with a back
   const run = async (directory = project) => {
     const { code, stdout, stderr } = await start(directory).ended;
     assert.equal(code, 0, stdout + stderr);
-    if (blocks[0]?.language === "text") assert.ok(stdout.includes(next("text").trim()), stdout);
+    // Compare whole lines, because a substring would also match output that has quotes or other text around it.
+    if (blocks[0]?.language === "text") assert.ok(`\n${stdout}`.endsWith(`\n${next("text")}`), stdout);
     return stdout;
   };
   const write = () => {
@@ -112,8 +113,7 @@ it("the tutorial leads from an empty directory to a monitored server with a back
   await run();
   const firstServer = await startServer();
   write();
-  start();
-  await until(async () => (await statusOf(9080, "/")) !== undefined, "the handlers are listening");
+  await start().says(/The handlers are listening on http:/);
   // With an explicit HOLDFAST_ADMIN_URL, the CLI does not fall back to HOLDFAST_ADMIN_TOKEN.
   loaded = '. ./production.env; export HOLDFAST_TOKEN="$HOLDFAST_ADMIN_TOKEN"\n';
   await run();
