@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { commandTable, type CommandEntry } from "./command-table.ts";
@@ -55,6 +55,16 @@ test("help fits a terminal's width and describes every option", async () => {
     const [long] = lines.filter((line) => line.length > 100 && !line.startsWith("  holdfast"));
     assert.equal(long, undefined, `${nameOf(path)}: ${long}`);
   }
+});
+
+test("the documentation lists every error code of the CLI", () => {
+  const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
+  const [reference, catalog] = [read("../../../docs/reference/cli.md"), read("../../../docs/errors.md")];
+  const missing = globSync("**/*.ts", { cwd: import.meta.dirname })
+    .filter((path) => !path.endsWith(".test.ts"))
+    .flatMap((path) => Array.from(read(path).matchAll(/new CliError\(\s*"([^"]+)"/g), ([, code]) => code))
+    .filter((code) => !reference.includes(`\n| \`${code}\` |`) && !catalog.includes(`# ${code}\n`));
+  assert.deepEqual(missing, [], 'docs/reference/cli.md has no row for these codes under "Error codes"');
 });
 
 test("the documentation names every command and every exit code", () => {
