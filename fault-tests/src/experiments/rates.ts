@@ -39,7 +39,7 @@ type Size = (typeof SIZES)["long"];
 export const rates: Experiment = {
   name: "rates",
   tries:
-    "Queues 100,000 calls of 1,000 tenants under rate limits, concurrency limits and weights, and starts using kill -9 after one minute",
+    "Queues 100,000 calls from 1,000 tenants under rate limits, concurrency limits and weights, and after one minute repeatedly kills the server",
   minutes: 5,
   needs: [],
   run,
