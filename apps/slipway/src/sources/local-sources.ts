@@ -89,10 +89,10 @@ export class LocalSources implements Uploads {
       .executeTakeFirst();
     if (announced === undefined) return null;
     const step = { deployment, name: "upload", key: `upload:${deployment}` };
-    // Record an unreachable store as a failed attempt.
+    // If the store is unreachable, record the error as a failed attempt of the step.
     const isThere = await objects.has(upload).catch(async (error: unknown) => {
       await recorder.record(step, () => Promise.reject(error as Error));
-      return true; // No error means that an earlier attempt already stored the source.
+      return true; // `record` succeeds here only if an earlier attempt already stored the source.
     });
     if (!isThere) return null;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);

@@ -216,8 +216,8 @@ async function measure(repository: string, commit: string, budget: SourceBudget)
 }
 
 /**
- * Passes a pack through, and fails if the disk fills up. The failure is deferred to the end, because a client reads the
- * response only after it has sent everything.
+ * Yields the chunks of a pack, and fails if the disk fills up. The error is thrown only after the whole pack has been read,
+ * because a client reads the response only after it has sent everything.
  */
 async function* whileSpaceLasts(
   pack: AsyncIterable<Uint8Array>,

@@ -106,7 +106,7 @@ async function* tarOf(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGener
   let bytes = 0;
   try {
     for await (const piece of content as AsyncIterable<Uint8Array>) {
-      // Headers and data after the last entry count too, as they do in `packInto`.
+      // As in `packInto`, the size includes the headers and any data after the last entry.
       bytes += piece.length;
       if (bytes > TREE_BYTES_MAX) throw tooLarge("The unpacked source is too large");
       hash.update(piece);

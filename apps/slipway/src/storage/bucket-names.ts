@@ -11,7 +11,7 @@ const NAME = /^[0-9a-f]{16}$/;
 
 export interface BucketNames {
   readonly own: string;
-  /** The names of the data directories that this one was copied from. */
+  /** The bucket names of the data directories from which this data directory was copied. */
   readonly inherited: readonly string[];
   readonly isNew: boolean;
 }
@@ -40,8 +40,8 @@ export async function bucketNames(directory: string): Promise<BucketNames> {
 }
 
 /**
- * Returns true if a bucket has been used. Some blobs may then be unreachable, if Slipway now runs with a different bucket or
- * none.
+ * Returns true if this data directory has ever used a bucket. If so, some blobs may be unreachable when Slipway runs with a
+ * different bucket or without one.
  */
 export function hasUsedBucket(directory: string): boolean {
   return existsSync(join(directory, NAMES_FOLDER));

@@ -7,7 +7,10 @@ export interface BucketPlace {
   readonly bucket: S3Bucket;
   /** The key prefix, with a trailing slash. Slipway writes and deletes only under this prefix. */
   readonly own: string;
-  /** The key prefixes of the data directories that this one was copied from. They are read-only. */
+  /**
+   * The key prefixes of the data directories from which this data directory was copied. Slipway only reads under these
+   * prefixes.
+   */
   readonly inherited: readonly string[];
 }
 

@@ -15,7 +15,8 @@ import { packTree } from "./tar-writer.ts";
 const SHOWN_DIGITS = 12;
 
 /**
- * Stores trees as blobs, and tracks their holders in a directory:
+ * Stores trees as blobs. A directory tracks each tree's holders, which are the references that keep the tree from being
+ * deleted:
  *
  * - `incoming/`: trees that are being written. Leftovers from a crash are deleted at the next start.
  * - `trees/<hex>.tar`: the key of a complete tree.
@@ -41,7 +42,7 @@ export class DirectoryStore implements TreeStore {
     return store;
   }
 
-  /** Deletes the trees that have no holder, such as those released while Slipway was running without their bucket. */
+  /** Deletes the trees that have no holder, for example trees that were released while their bucket was not configured. */
   async deleteUnheld(blobs = this.#blobs): Promise<void> {
     for (const key of await blobs.list("trees/")) {
       const hex = /^trees\/([0-9a-f]{64})\.tar$/.exec(key)?.[1];

@@ -39,8 +39,8 @@ export class SourceBudget {
   }
 
   /**
-   * Checks the free disk space. Call this after counting entries and before writing them. The check runs once per megabyte,
-   * so it accounts for concurrent writers.
+   * Checks the free disk space. Call this after counting entries and before writing them. The check is repeated for every
+   * megabyte, so it also detects space that concurrent writers have used.
    *
    * @throws TerminalError "disk_full".
    */

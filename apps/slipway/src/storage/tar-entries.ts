@@ -25,9 +25,10 @@ export interface TarEntry {
 const OPTIONS = { allowUnknownFormat: true, highWaterMark: 1 };
 
 /**
- * Yields the entries in order. Errors of `pieces` are rethrown unchanged.
+ * Yields the entries in order. Errors thrown by `pieces` are rethrown unchanged.
  *
- * @throws TarError if the archive is damaged or truncated. Missing end blocks count as truncation unless `isEndOptional`.
+ * @throws TarError if the archive is damaged or truncated. Missing end blocks count as truncation unless `isEndOptional` is
+ * set.
  */
 export async function* tarEntries(
   pieces: AsyncIterable<Uint8Array>,

@@ -47,7 +47,7 @@ export async function unpackTree(
     if (type === "file") await writeContent(entry, path, mode | OWNER_READS, budget);
     else if (type === "directory") {
       const first = mkdirSync(path, { recursive: true }) ?? path;
-      // Parents that the archive does not list count as entries too.
+      // Parent directories that the archive does not list also count against the budget.
       budget?.count(Math.max(0, depthOf(path) - depthOf(first)), 0);
       folders.push({ path, mode: mode | OWNER_USES_FOLDER });
     } else if (type === "symlink") links.push({ name, path, target: entry.target });

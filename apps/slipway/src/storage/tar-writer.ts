@@ -116,8 +116,8 @@ async function* walk(root: string, folder: string, leaveOut: LeaveOut): AsyncGen
 }
 
 /**
- * Rejects a file name that is not valid UTF-8. A name that really contains the replacement character is accepted. The two
- * cases differ in whether the decoded path exists.
+ * Rejects a file name that is not valid UTF-8. A valid name that contains the replacement character is accepted. The decoded
+ * path exists on disk only if the name is valid.
  */
 async function refuseUndecoded(root: string, folder: string, path: string): Promise<void> {
   const isThere = await lstat(join(root, path)).then(

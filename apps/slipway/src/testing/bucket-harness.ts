@@ -16,7 +16,7 @@ export class BucketHarness {
   endpoint = "";
   /** If true, the proxy responds with 503. */
   isBusy = false;
-  /** Called for each request. The request is forwarded after the result settles. */
+  /** Called for each request. If it returns a promise, the proxy awaits the promise before forwarding the request. */
   onRequest: (request: IncomingMessage) => unknown = () => undefined;
   #places = 0;
 

@@ -22,8 +22,8 @@ export const LINE_FILE = "lifeline";
 
 export interface SupervisedProgram extends Omit<ProgramRun, "exitFile"> {
   /**
-   * How long the program keeps running without Slipway, in milliseconds. Unless this is 0, the supervisor restarts it if it
-   * exits during that time.
+   * How long the program keeps running while no Slipway process is connected, in milliseconds. If the program exits during
+   * that time, the supervisor restarts it. A value of 0 disables restarts.
    */
   readonly lingerMs: number;
   /**
@@ -100,8 +100,8 @@ export class SupervisedProcess {
   }
 
   /**
-   * Takes over the program that an earlier process started in this directory. Returns undefined if it has exited, in which
-   * case `readExit` may have the details.
+   * Takes over the program that an earlier Slipway process started in this directory. Returns undefined if the program has
+   * exited, in which case `readExit` may have the details.
    */
   static async takeOver(folder: string): Promise<SupervisedProcess | undefined> {
     const holder = await holdAgain(lineIn(folder));
@@ -110,7 +110,7 @@ export class SupervisedProcess {
       if (readExit(folder) === undefined) killLeftovers(folder);
       return undefined;
     }
-    // An idle supervisor means that the process which started it exited before sending the command.
+    // If the supervisor is idle, the Slipway process that started it exited before sending the command.
     const supervised = new SupervisedProcess(folder, holder, (idle) => idle.stop(0));
     await supervised.#begun;
     return supervised.#running === undefined ? undefined : supervised;
@@ -138,7 +138,10 @@ export class SupervisedProcess {
     return this.#running?.pid;
   }
 
-  /** Asks the program to stop, and has it killed after `graceMs`. `exited` resolves when it has exited. */
+  /**
+   * Asks the program to stop. The supervisor kills the program if it is still running after `graceMs`. Await `exited` for
+   * the exit.
+   */
   stop(graceMs: number): void {
     this.#say({ kind: "end", graceMs });
   }
@@ -153,7 +156,7 @@ export class SupervisedProcess {
     sendJson(this.#holder, message);
   }
 
-  /** Kills a program whose supervisor was killed and can no longer stop it or write its log. */
+  /** Kills the program after its supervisor was killed. Without a supervisor, nothing can stop the program or write its log. */
   #endOrphan(folder: string): ProgramExit {
     signalGroup(this.#running?.pid, "SIGKILL");
     killLeftovers(folder);

@@ -9,7 +9,7 @@ export interface ProgramRun extends Omit<ProgramOptions, "onOutput"> {
   readonly log: string;
   /** The file in which the program's exit is recorded. */
   readonly exitFile: string;
-  /** The grace period when the supervisor is abandoned, in milliseconds. */
+  /** The time that the program gets to exit when the supervisor stops it without a request from Slipway, in milliseconds. */
   readonly graceMs: number;
   /** Opaque data about the program for the next Slipway process. */
   readonly note: unknown;

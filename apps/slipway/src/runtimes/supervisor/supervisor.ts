@@ -69,7 +69,7 @@ function hold(holder: Socket): void {
 
 function obey(message: ToSupervisor): void {
   if (message.kind === "end") end(message.graceMs);
-  else if (state.kind === "idle" && !isEnding) void supervise(message.run); // It handles its own errors.
+  else if (state.kind === "idle" && !isEnding) void supervise(message.run); // `supervise` handles its own errors.
 }
 
 function end(withinMs: number): void {
@@ -85,7 +85,7 @@ async function supervise(run: ProgramRun): Promise<void> {
   for (let count = 1, pauseMs = 0; ; count++) {
     const begin = performance.now();
     const exit = await live(run, revivals);
-    // A program with a linger time of 0 is a command, which is expected to exit.
+    // A program with a linger time of 0 is a one-off command, which is expected to exit.
     if (isEnding || holders.size > 0 || lifeline?.lingerMs === 0) break;
     const wasShort = performance.now() - begin < BACKOFF_MS_MAX;
     pauseMs = wasShort ? Math.min(2 * pauseMs || BACKOFF_MS, BACKOFF_MS_MAX) : 0;
