@@ -32,8 +32,8 @@ export function readText(path: string): string | undefined {
 }
 
 /**
- * Reads a file whose lines are independent. Blanks the lines that cannot be decoded reliably, and reports the first one to
- * `onPassedOver`.
+ * Reads a file in which each line can be interpreted on its own. Replaces lines that cannot be decoded reliably with empty
+ * lines, and reports the first such line to `onPassedOver`.
  */
 export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
   const text = decodeFile(path);
@@ -43,7 +43,7 @@ export function readLines(path: string, onPassedOver: (warning: string) => void)
 }
 
 /**
- * Reads a file that is only searched for ASCII keywords, and never rejects it. Returns "" if the file is missing or too
+ * Reads a file for an ASCII keyword search, so decoding problems are ignored. Returns "" if the file is missing or too
  * large.
  */
 export function skimText(path: string): string {

@@ -5,8 +5,8 @@ import type { Procfile } from "./procfile.ts";
 
 const NO_WORKERS = new Set(["web", "release"]);
 /**
- * Procfile entries that are meant to be run manually. As workers they would, for example, seed the database every ten
- * seconds.
+ * Procfile entries that are meant to be run manually. If they ran as workers, they would be restarted after every exit. For
+ * example, `seed` would seed the database every ten seconds.
  */
 const BY_HAND = new Set([
   "console",
@@ -46,8 +46,9 @@ export function findWorkers(
 }
 
 /**
- * Rejects an application that has only workers. `web` is the auto-detected start command. If that command actually starts a
- * worker, the web process would run as a duplicate worker until the deployment failed its health check.
+ * Rejects an application that has workers but no web process. `web` is the auto-detected start command. It does not count as
+ * a web process if it starts a worker. Without this check, a duplicate of that worker would run until the deployment failed
+ * its health check.
  *
  * @throws TerminalError "build_detect_failed" if there are workers and no web process.
  */

@@ -6,7 +6,7 @@ import type { BuildRequest, Built } from "../model/interfaces/builder.ts";
 import type { TreeStore } from "../model/interfaces/tree-store.ts";
 import { cacheScope } from "./build-environment.ts";
 
-/** The cache version. Increment it when the same source would produce a different build. */
+/** The cache version. Increment it whenever a change to Slipway alters the build output for the same source. */
 const EDITION = 3;
 
 export interface EarlierBuild {
@@ -21,8 +21,8 @@ interface Entry {
 }
 
 /**
- * Maps build inputs to build results. An artifact stays in the store only while a deployment holds it, so an entry is used
- * only if its artifact still exists.
+ * Maps build inputs to build results. The store keeps an artifact only while a deployment references it, so a cache entry is
+ * used only if its artifact still exists.
  */
 export class BuildCache {
   readonly #directory: string;
@@ -36,7 +36,10 @@ export class BuildCache {
     this.#store = store;
   }
 
-  /** Finds an earlier build with the same input, ignoring links. Holds its artifact for the request's deployment. */
+  /**
+   * Finds an earlier build with the same input, ignoring links to other projects. Retains that build's artifact for the
+   * request's deployment.
+   */
   async find(request: BuildRequest): Promise<EarlierBuild | undefined> {
     const path = this.#pathOf(request);
     const entry = await readEntry(path);

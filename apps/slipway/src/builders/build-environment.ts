@@ -9,8 +9,8 @@ import { OWNER_VARIABLE } from "../processes/leftovers.ts";
 export const BUILD_VARIABLE = "SLIPWAY_BUILD";
 
 /**
- * The variables of Slipway's environment that only builds inherit. They configure registry access for package managers and
- * compilers.
+ * Matches the environment variables that Slipway passes on to builds but not to applications. They configure registry access
+ * for package managers and compilers.
  */
 const TOOL_SETTINGS = new RegExp(
   `^(${[

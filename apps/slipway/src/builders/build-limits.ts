@@ -27,7 +27,10 @@ export interface BuildLimits {
   readonly diskBytes: number;
   /** The maximum combined memory of a build's processes. Linux only. */
   readonly memoryBytes: number;
-  /** The maximum number of concurrent builds, not counting other projects' builds that have run longer than `turnMs`. */
+  /**
+   * The maximum number of concurrent builds. A build that has run longer than `turnMs` no longer counts toward this limit
+   * for other projects.
+   */
   readonly atOnce: number;
   /** The maximum total number of concurrent builds. */
   readonly atMost: number;

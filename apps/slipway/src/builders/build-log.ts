@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 
 const LINE_CHARACTERS_MAX = 4_000;
-/** The number of final lines kept for a truncated log, and how many of them the failure message shows. */
+/** How many trailing lines are kept when the log is truncated, and how many of those appear in the failure message. */
 const LAST_LINES = 200;
 const SHOWN_LAST_LINES = 20;
 /** The number of lines shown starting at the first error. */
@@ -104,7 +104,10 @@ export class BuildLog {
     this.#leaveOut(lines.slice(fitting));
   }
 
-  /** Drops lines from a full log. A build can print faster than lines can be processed, so only the last ones are processed. */
+  /**
+   * Discards lines once the log has reached its size limit. Only the last lines are sanitized and remembered, because a
+   * build can print lines faster than they can be sanitized.
+   */
   #leaveOut(lines: readonly string[]): void {
     this.#leftOut += lines.length;
     this.#remember(lines.slice(-LAST_LINES).map(shownLine));

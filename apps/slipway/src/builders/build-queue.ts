@@ -4,8 +4,8 @@ import type { BuildRequest, QueuePlace } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";
 
 /**
- * The interval between queue checks while builds wait. Running builds may have exceeded `turnMs` or freed memory in the
- * meantime.
+ * The interval between queue checks while builds are waiting. Between checks, a running build can exceed `turnMs` or free
+ * memory.
  */
 const LOOK_MS = 1_000;
 
@@ -22,7 +22,7 @@ interface Waiting extends Wanted {
   readonly superseded: AbortController;
   /** The waiting build that takes over this build's slot when this build ends. */
   successor?: Waiting | undefined;
-  /** True if this build's `supersede` returned false, so the build waits for a free slot. */
+  /** True if this build's `supersede` returned false, in which case the build has to wait for a free slot. */
   hasDeclined?: boolean;
 }
 
@@ -105,8 +105,9 @@ export class BuildQueue {
   }
 
   /**
-   * Stops the newest running build of the entry's environment if every build that blocks the entry has exceeded `turnMs`.
-   * Older builds keep running, so that some build finishes even when deployments arrive frequently.
+   * Frees a slot for `entry` by stopping the newest running build of the same environment. Does so only if every build that
+   * blocks `entry` has exceeded `turnMs`. Older builds keep running, so that at least one finishes even when deployments
+   * arrive frequently.
    */
   async #takeOver(entry: Waiting): Promise<void> {
     const { succession } = entry;

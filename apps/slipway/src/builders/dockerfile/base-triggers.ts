@@ -12,8 +12,8 @@ const WARNINGS_MAX = 20;
 
 export interface BaseTriggers {
   /**
-   * False if a base image has or may have triggers. The layer cache is then unsafe, because triggers run before the cache
-   * key that covers the image's configuration takes effect.
+   * False if a base image has or might have triggers. The layer cache is unsafe in that case: the cache key includes the
+   * image's configuration, but the triggers run before that key takes effect.
    */
   readonly allowsCache: boolean;
   /** Values for `--build-arg`. */

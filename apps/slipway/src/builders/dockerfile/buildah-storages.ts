@@ -53,8 +53,8 @@ export class BuildahStorages {
   }
 
   /**
-   * Removes containers left by stopped or killed builds. Once an hour, also deletes expired storages, and the oldest ones if
-   * the total is too large.
+   * Removes containers left by stopped or killed builds. Once an hour, also deletes expired storage directories. If the
+   * total size exceeds the limit, deletes the least recently used ones as well.
    */
   async #tidy(used: string): Promise<void> {
     const isFree = (name: string): boolean => (this.#users.get(name) ?? 0) === 0;

@@ -36,7 +36,7 @@ export class PathPattern {
   /** Whether the pattern matches the path or one of its parent directories. */
   covers(path: string): boolean {
     const characters = Array.from(path);
-    // Ascending offsets in the path at which the tokens so far can end.
+    // The offsets in the path, in ascending order, at which a match of the preceding tokens can end.
     let ends = [0];
     for (const token of this.#tokens) {
       if (ends.length === 0) return false;
@@ -109,7 +109,7 @@ export class DockerIgnore {
     return this.#rules.findLast(({ pattern }) => pattern.covers(path))?.isException === false;
   }
 
-  /** Returns whether the path and everything below it is ignored. Returns false if an exception could match below it. */
+  /** Returns whether the path and all of its descendants are ignored. Returns false if a `!` rule could match a descendant. */
   ignoresAll(path: string): boolean {
     const mayReachBelow = (text: string): boolean => /[*?[\\]/.test(text) || text.startsWith(`${path}/`);
     return (

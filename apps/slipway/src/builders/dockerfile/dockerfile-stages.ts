@@ -37,7 +37,10 @@ export interface Stages {
   readonly used: ReadonlySet<Stage>;
 }
 
-/** Every stage gets a copy of the ARGs that it inherits, so their total can grow with the square of the file's size. */
+/**
+ * Limits the total size of inherited ARGs. Every stage gets its own copy of them, so the total can grow quadratically with
+ * the file size.
+ */
 const INHERITED_CHARACTERS_MAX = 1_000_000;
 
 /**

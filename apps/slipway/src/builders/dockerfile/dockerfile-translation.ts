@@ -42,7 +42,7 @@ export interface TranslationInput {
   readonly plain: readonly string[];
   /** The JSON configurations of the base images that have been pulled, by their names in FROM. */
   readonly configs?: ReadonlyMap<string, string | undefined>;
-  /** The values of USER that buildah could not resolve at a WORKDIR in an earlier attempt. */
+  /** The USER values that buildah failed to resolve when it ran a WORKDIR instruction in an earlier build attempt. */
   readonly unknownUsers?: ReadonlySet<string>;
 }
 
@@ -391,7 +391,7 @@ function mountFlag(mount: ReadonlyMap<string, string>): Flag {
   return { name: "mount", value: fields.join(",") };
 }
 
-/** Replaces the locks of a RUN's cache mounts with one lock on the last of them. */
+/** If any cache mount of a RUN is locked, locks only the last cache mount and makes the others shared. */
 function withOneLock(flags: readonly Flag[]): readonly Flag[] {
   const mounts = flags.map(({ name, value = "" }) => mountOptions(name === "mount" ? value : ""));
   const caches = mounts.filter((mount) => mount.get("type") === "cache");

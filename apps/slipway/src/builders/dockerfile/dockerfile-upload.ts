@@ -8,7 +8,10 @@ import { contextPathsOf, declareArgs, resolveStages } from "./dockerfile-stages.
 import { expand, parseDockerfile } from "./dockerfile-syntax.ts";
 
 const PATHS_SHOWN = 10;
-/** These files usually hold the secrets of a developer's machine. Only `.slipwayignore` can add them. */
+/**
+ * Matches `.env` files, which usually contain a developer's local secrets. They are uploaded only if `.slipwayignore`
+ * explicitly includes them.
+ */
 const ENV_FILE = /(^|\/)\.env(\.[^/]*)?$/;
 
 /**
