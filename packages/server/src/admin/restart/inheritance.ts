@@ -57,7 +57,7 @@ type Cut = {
   readonly depth: number;
   /** Counts the inherited keys and calls, including those of callees. */
   readonly budget: { used: number };
-  /** If true, later steps also get the keys that they would have had in the original invocation. */
+  /** If true, steps after the cut also get the idempotency keys that they would have had in the original invocation. */
   readonly isSeamless?: boolean;
   /** The edit to the input of the outermost invocation. With an edit, any nested call may have a different input. */
   readonly edit: InputEdit | undefined;
@@ -116,7 +116,8 @@ function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: 
     refuseSecondRun(tables, cut.edit, call, history);
     refuseMixedUp(cut, work, () => true);
     refuseRenamed(tables, cut.edit, effects, () => false);
-    // The keys of future steps, and of steps whose journal is gone, can be derived only from their positions.
+    // A step that has not run yet, or whose journal was deleted, has no recorded name. Its key can be derived only from its
+    // position.
     const isSeamless = row.status !== "completed" || row.journalLength === 0;
     keys = keysOf(history, { ...inner, isSeamless }, () => false, effects);
   }
@@ -253,8 +254,8 @@ function orderedIn({ cause, work }: Diagnosis): (step: Step) => boolean {
 }
 
 /**
- * Rejects the restart if one step could get another step's key, or if a call could not be matched because its input may
- * contain the time or an edit.
+ * Rejects the restart if one step could get another step's idempotency key. Also rejects it if a call cannot be matched by
+ * its input, because that input may contain the current time or an edited value.
  */
 function refuseAmbiguous(
   tail: readonly Step[],

@@ -40,7 +40,10 @@ export class InputEdit {
   readonly changes: InputChange[] = [];
   /** The old values that have changed, and the objects and lists that contained them. */
   readonly #outdated: Value[] = [];
-  /** The old strings and numbers that have changed, keyed by their lowercase words joined with spaces. */
+  /**
+   * The strings and numbers of the old input that the edit changed. Each map key is the value split into lowercase words and
+   * joined with spaces.
+   */
   readonly #gone = new Map<string, string>();
   #wordsMax = 0;
   /**
@@ -116,8 +119,8 @@ export class InputEdit {
   }
 
   /**
-   * Returns the edited old value, if any, that is part of a step's name, or of a call's key, idempotency key or scope. That
-   * name would differ in the restart.
+   * Returns an old input value that the edit changed and that appears in the step's name, or in the call's key, idempotency
+   * key or scope. The restart would use a different name. Returns undefined if there is no such value.
    */
   oldValueInNameOf({ command }: Step): string | undefined {
     const names =
@@ -136,9 +139,9 @@ export class InputEdit {
   }
 
   /**
-   * Returns true if the command contains an edited old value, so the handler would now issue a different command. This
-   * misses values that the handler derives from the old one. The replay then detects the difference, and pauses before it
-   * executes anything.
+   * Returns true if the command contains an old input value that the edit changed, so the handler would now issue a
+   * different command. This check misses values that the handler derives from the old value. In that case, the replay
+   * detects the mismatch and pauses the invocation before anything is executed.
    */
   isPassedOnBy(step: Step): boolean {
     const { command, index } = step;

@@ -15,7 +15,7 @@ import { undoneBy } from "./taken-back.ts";
 
 const SHOWN_MAX = 100;
 
-/** The command types that users recognize as part of the work. */
+/** The command types that a plan shows, because users recognize them as work that their handler does. */
 const SHOWN: ReadonlySet<string> = new Set([
   "Run",
   "Call",

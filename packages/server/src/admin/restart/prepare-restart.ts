@@ -62,8 +62,8 @@ function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name:
 }
 
 /**
- * Returns an "unchanged" response if an earlier restart is in flight or has succeeded. Throws if that restart lacks the
- * requested edit, which would otherwise be lost.
+ * Returns an "unchanged" response if an earlier restart is in flight or has succeeded. Throws if the request edits the input
+ * and the earlier restart has a different input, because the edit would be silently lost.
  */
 export function restartedBefore(
   engine: EngineAccess,

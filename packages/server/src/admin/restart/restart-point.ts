@@ -43,7 +43,10 @@ export type RestartPoint = {
   readonly reason: string;
 };
 
-/** Throws UnsafeRestart. */
+/**
+ * Determines why the invocation failed and which of its steps were undone. Throws UnsafeRestart if the outcome of an undo
+ * step is unknown.
+ */
 export function diagnose(history: History, takesAll: boolean): Diagnosis {
   const { work, undone, unsure } = withoutUndo(history.steps);
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
@@ -116,9 +119,9 @@ export function restartPointOf(
 }
 
 /**
- * Returns the signals that the restart drops: signals after its last kept command, and signals that may be responses to an
- * undone step. Throws if a dropped signal may have been requested by a step that keeps its result or its key. The signal
- * would then never be requested again.
+ * Returns the signals that the restart drops: signals after the last kept command, and signals that may be responses to an
+ * undone step. Throws if a dropped signal may have been requested by a step that keeps its result or its key, because the
+ * restart would wait for that signal without requesting it again.
  */
 function staleSignals({ history, work, takenBack }: Diagnosis, before: number): readonly number[] {
   const from = [...takenBack].reduce(
@@ -176,7 +179,7 @@ function isLost(
   if (row === undefined) return false;
   if (!calls.has(step)) return again.has(step);
   const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
-  // A callee that is restarted now would run while its caller is still waiting for the lock on its key.
+  // If the callee were restarted now, it would run while its caller is still waiting for the object's lock.
   const isQueued =
     caller.target.kind === "exclusive" &&
     tables.objects.get(objectKeyOf(caller.target))?.holder !== undefined;

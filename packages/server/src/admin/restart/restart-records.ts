@@ -15,7 +15,7 @@ export type Restart = {
   readonly record: RestartRecord;
   /** The records to propose first, in this order. */
   readonly callees: readonly RestartRecord[];
-  /** The reason for the restart point. */
+  /** An explanation of why this restart point was chosen. */
   readonly reason?: string;
   readonly changes?: readonly InputChange[];
 };
@@ -52,7 +52,8 @@ export function restartFrom(
     fromCommand,
     ...(result === undefined ? {} : { result }),
   };
-  // The state machine reports why such an invocation cannot be restarted.
+  // An invocation that is in flight or has no journal cannot be restarted. The state machine rejects the record and reports
+  // the reason.
   if (row.status !== "completed" || row.journalLength === 0) return { record, callees: [] };
   const history = readHistory(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
@@ -101,7 +102,10 @@ export function restartFromFailure(
   }
 }
 
-/** `restarted` collects the records of callees by id, innermost first. */
+/**
+ * Builds the record that restarts `row` from its failed step. Adds the records of restarted callees to `plan.restarted`,
+ * keyed by id, innermost first.
+ */
 function continuationOf(
   engine: Engine,
   row: Readonly<Invocation>,

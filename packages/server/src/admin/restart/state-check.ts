@@ -1,6 +1,6 @@
 /**
- * A restart replays the state that the old invocation read, and repeats the writes that followed the kept commands. This
- * class detects where that would produce values that the handler does not expect.
+ * Detects state that a restart cannot safely reuse. A restart replays the state values that the old invocation read, and
+ * repeats the writes that followed the kept commands. Either can produce values that the handler does not expect.
  */
 import { objectKeyOf, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";

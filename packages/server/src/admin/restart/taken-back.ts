@@ -37,7 +37,10 @@ export function withoutUndo(steps: readonly Step[]): Undone {
   return { work, undone, unsure };
 }
 
-/** The SDK does not undo a failed step, unless it timed out. */
+/**
+ * Returns true if `step` has this name and the SDK would undo it. The SDK does not undo a failed step, unless the step timed
+ * out.
+ */
 function isUndoable(step: Step | undefined, name: string | undefined): boolean {
   if (step === undefined || (step.command.name ?? "") !== name || step.command.type !== MessageType.Run)
     return false;

@@ -33,7 +33,7 @@ export async function updateDeployment(exchange: RestateExchange): Promise<Resta
   return { body: { ...restateDeployment(shown), services: servicesOf(tables, shown) } };
 }
 
-/** Returns the updated deployment or, in a dry run, the deployment as it would be. */
+/** Updates the deployment and returns the new row. A dry run returns the row without storing it. */
 export async function changeDeployment(
   { engine, deployments }: Pick<AdminExchange, "engine" | "deployments">,
   idOrPrefix: string,

@@ -75,7 +75,8 @@ export async function registerDeployment(exchange: RestateExchange): Promise<Res
     ...protocolVersions(manifest),
     sdk_version: manifest.sdk,
   };
-  // A dry run uses the same status. Restate's CLI starts with a dry run, and treats 200 as "nothing to register".
+  // A dry run returns the same status as a real registration. Restate's CLI starts with a dry run, and treats 200 as
+  // "nothing to register".
   const status = outcome.detail?.existed === true ? 200 : 201;
   return { status, body, headers: ["location", `deployments/${id}`] };
 }
@@ -145,7 +146,10 @@ export function servicesOf(tables: Tables, row: Readonly<DeploymentRow>): unknow
   return row.manifest.services.map((manifest) => restateService(tables, revisionOf(tables, row, manifest)));
 }
 
-/** Includes the operator's overrides if the deployment serves the newest revision. */
+/**
+ * Returns the revision of a service that this deployment serves. If it is the newest revision, it includes the operator's
+ * overrides.
+ */
 function revisionOf(
   tables: Tables,
   row: Readonly<DeploymentRow>,

@@ -25,8 +25,8 @@ export const registerInEitherForm: AdminRoute = (exchange) => {
 };
 
 /**
- * A Holdfast request has "url". It changes the deployment's address, so that invocations that cannot continue at the old
- * address can resume.
+ * Updates a deployment through either API. A Holdfast request has "url" and changes the deployment's address, which lets
+ * invocations resume if they cannot continue at the old address.
  */
 export const updateInEitherForm: AdminRoute = async (exchange) => {
   const body = jsonOf(exchange);

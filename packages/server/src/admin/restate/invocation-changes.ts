@@ -28,7 +28,7 @@ export type ChangeOptions = {
 };
 
 export type Changed = {
-  /** True if the change takes effect later, when the handler allows it. */
+  /** True if the change has only been requested, and takes effect later. */
   readonly isPending: boolean;
   readonly newInvocationId?: string;
 };

@@ -66,9 +66,8 @@ export function patchesInvocation(change: Change): RestateRoute {
 }
 
 /**
- * Changes each invocation separately, so that one rejection does not affect the others. No work is duplicated. Callees that
- * are reached through their callers are not changed again, and a callee is not restarted together with a caller that calls
- * it again.
+ * Changes each invocation separately, so that one rejection does not affect the others. To avoid duplicate work, it skips a
+ * callee if the change propagates to it from its caller, or if its restarted caller will call it again.
  */
 export async function changeMany(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine } = exchange;
@@ -124,7 +123,8 @@ async function changeAll(
     }
   };
   await changeEach(plan.alone);
-  // These invocations were to be reached through callers that have since completed, so change them directly.
+  // The change should have propagated to these invocations from their callers. Changing those callers failed, so change the
+  // invocations directly.
   await changeEach(plan.through.filter(({ top }) => isFailed(results.get(top) ?? top)).map(({ id }) => id));
   return results;
 }
@@ -145,8 +145,8 @@ async function changeOne(
 }
 
 /**
- * Returns the message for a rejected change. Rethrows a server error, which fails the whole batch. Completed changes are
- * kept, and can safely be requested again.
+ * Returns the message for a rejected change. Rethrows a server error, which fails the whole batch. Changes that were already
+ * applied are kept, and the client can safely request them again.
  */
 function reasonOf(error: unknown): string {
   if (error instanceof HoldfastError && error.status < 500 && error.code !== "overloaded")

@@ -44,7 +44,7 @@ export async function upsertRules(exchange: RestateExchange): Promise<RestateAns
   const changes = readItems(exchange, RULE_FIELDS, changeOf);
   if (changes.length === 0) return { body: [] };
   const rules = await changeRules(exchange.engine, changes);
-  // If a rule is given twice, the last one applies and is returned for both.
+  // If the request contains the same pattern twice, the last rule wins and is returned for both items.
   const now = new Map(rules.map((rule) => [rule.pattern, shown(rule)]));
   return { body: changes.map((change) => now.get(change.pattern)) };
 }

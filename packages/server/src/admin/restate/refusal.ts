@@ -46,7 +46,7 @@ function refusalOf(error: unknown, onDefect: (error: unknown) => void): RestateR
   return translated(new HoldfastError("internal-error"));
 }
 
-/** Uses Restate's code if the error's details have one. */
+/** Converts a Holdfast error to Restate's format. A Restate code in the error's details takes precedence over `SHOWN`. */
 function translated(error: HoldfastError): RestateRefusal {
   const { status = error.status, restateCode = null } = SHOWN[error.code] ?? {};
   const own = error.details["restateCode"];
