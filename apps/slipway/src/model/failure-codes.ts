@@ -136,7 +136,8 @@ export const FAILURES = {
     isRetryable: false,
   },
   volume_in_use: {
-    meaning: "The image moves a VOLUME to a subdirectory while a command is using that volume.",
+    meaning:
+      "The new image changes a VOLUME path, such as from /app to /app/data, and a running command is using that volume.",
     hint: "Wait until `slipway run` or the other release command has finished, and deploy again.",
     isRetryable: true,
   },

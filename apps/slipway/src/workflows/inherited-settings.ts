@@ -64,7 +64,7 @@ export function settingsWarnings({ id, plan: before }: Predecessor, after: Plan)
     .map(({ name, change }) => `${name} (${change})`);
   if (lost.length === 0) return [];
   return [
-    `These settings differ from ${id}: ${lost.join(", ")}. To keep them, put them in the image's slipway.json label, or run ` +
-      "deploy --image in the folder that has the slipway.json.",
+    `These settings differ from those of the previous deployment ${id}: ${lost.join(", ")}. To keep the previous values, add ` +
+      "them to the image's slipway.json label, or run deploy --image in the folder that contains slipway.json.",
   ];
 }

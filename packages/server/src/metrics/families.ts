@@ -66,7 +66,7 @@ const invocations = {
     kind: "gauge",
     labels: ["reason"],
     meaning:
-      "Age of the oldest invocation that waits for this reason, as of the newest checkpoint. The age counts from acceptance, " +
+      "Age of the oldest invocation that is waiting for this reason, as of the latest checkpoint. The age is measured from acceptance, " +
       "or from the due time of a scheduled invocation",
     advice:
       "To find the oldest queued invocation, run `holdfast invocations list --status queued --order asc`. A high age can be " +

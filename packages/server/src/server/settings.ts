@@ -471,7 +471,7 @@ export const settings = {
   ),
   "session.abortTimeout": duration(
     fold.abortTimeoutMs,
-    "Time after the inactivity timeout at which the attempt is aborted. With the default value, a running step is not aborted",
+    "How long the server waits after the inactivity timeout before it aborts the attempt. Unless you change this setting, a running step is not aborted",
   ),
   "session.drainTimeout": duration(
     5_000,

@@ -25,7 +25,7 @@ export async function vacateVolume(
   );
   if (users.some(({ Labels, State }) => COMMAND_LABEL in Labels && State === "running"))
     throw new TerminalError(
-      "The image moves a VOLUME to a subdirectory, but a running command uses that volume. Retry when the command has finished.",
+      "The new image changes a VOLUME path to a subdirectory, but a running command is using that volume. Retry when the command has finished.",
       { code: "volume_in_use", status: 409 },
     );
   await Promise.all(
