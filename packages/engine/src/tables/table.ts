@@ -34,7 +34,7 @@ export type TableOptions<Row> = {
   /** Appends the writes that store the row, usually one. */
   readonly encode: (key: string, row: Row, writes: CheckpointWrite[]) => void;
   readonly encodeDelete: (key: string, writes: CheckpointWrite[]) => void;
-  /** True for rows that stay in memory after they are stored. */
+  /** Returns true if the row should stay in memory after it is stored. */
   readonly isPinned?: (row: Row) => boolean;
   /** Called when the row's writes are durable. */
   readonly onStored?: (row: Row) => void;
@@ -66,9 +66,9 @@ const NOT_SEALED = -1;
 const READ_ROWS_MAX = 5_000;
 const READ_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * A row whose seal was broken this many times since the last freeze is not sealed again before the next one. Sealing encodes
- * the whole row, so without this limit a paused invocation that receives a thousand signals would re-encode all of them each
- * time.
+ * The number of times that a row's seal can be broken between two freezes. After that, the row stays unsealed until the next
+ * freeze. Sealing encodes the whole row, so without this limit a paused invocation that receives a thousand signals would
+ * re-encode all earlier signals for each new one.
  */
 const SEALS_BROKEN_MAX = 3;
 
@@ -109,12 +109,15 @@ export class Table<Row> {
   #generation = 1;
   /** The sealed rows of this generation. */
   #writes = new PackedWrites();
-  /** Keys that wait for `encodeFrozen` during a checkpoint. */
+  /** During a checkpoint, the keys that `encodeFrozen` has yet to process. */
   #frozen: IterableIterator<string> | undefined;
   #frozenGeneration = 0;
-  /** The writes of the checkpoint. Its sealed rows are read from here until `thaw` has removed them. */
+  /**
+   * The writes of the checkpoint in progress. That checkpoint's sealed rows are read from here until `thaw` has evicted
+   * them.
+   */
   #frozenWrites = new PackedWrites();
-  /** Rows that wait for `thaw` after the checkpoint became durable, and their number. */
+  /** Once the checkpoint is durable, the rows that `thaw` has yet to visit, and their count. */
   #thawing: IterableIterator<[string, Slot<Row>]> | undefined;
   #thawingCount = 0;
 
@@ -259,7 +262,10 @@ export class Table<Row> {
     this.#touched.length = 0;
   }
 
-  /** Adds a row with a new key. Set `fresh` if the store is known not to have the key either, because it is a new random id. */
+  /**
+   * Adds a row with a new key. Set `fresh` to skip the store lookup when the key cannot be in the store, as with a new
+   * random id.
+   */
   insert(key: string, row: Row, fresh = false): void {
     const slot = fresh ? this.#slots.get(key) : this.#slot(key);
     if (this.#options.sealing !== undefined) this.#touched.push(key);

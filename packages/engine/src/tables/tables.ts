@@ -1,4 +1,4 @@
-/** All tables of a partition, their keys, and the data in memory that is derived from them. */
+/** Defines all tables of a partition, their key formats, and the in-memory data that is derived from them. */
 import {
   eachDuration,
   eachFlag,
@@ -136,8 +136,8 @@ export function inboxKey(object: string, seq: number): string {
 }
 
 /**
- * Returns the name that replaces the object key in the keys of a bucket's inbox. No service can have such a name. A bucket
- * has one inbox for each of its lines.
+ * Returns the name that a bucket's inbox uses in place of an object key in `inboxKey`. The name cannot collide with a
+ * service name. A bucket has one inbox for each of its queues, which `line` identifies.
  */
 export function bucketInbox(bucket: string, line: string): string {
   return `${SCOPE_MARK}${bucket}${SCOPE_MARK}${line}`;
@@ -380,7 +380,8 @@ export class Tables {
 
   /** Removes the journal of an invocation, and keeps its outcome. */
   removeJournal(id: string): void {
-    // Call `edit` first, so that a checkpoint in progress writes and lists its chunk, and the next checkpoint deletes it.
+    // Call `edit` first, so that a checkpoint in progress encodes the row and adds the new journal chunk to `row.chunks`.
+    // The next checkpoint then deletes that chunk too.
     const row = this.invocations.edit(id);
     for (const first of row.chunks) this.#journal.delete(chunkKey(id, first));
     row.chunks.length = 0;
@@ -441,7 +442,10 @@ export class Tables {
     for (const table of this.#all()) table.freeze();
   }
 
-  /** Encodes about this many frozen rows and bytes. Returns true if everything is encoded. */
+  /**
+   * Encodes frozen rows, up to approximately the given number of rows and bytes. Returns true if all frozen rows are
+   * encoded.
+   */
   encodeFrozen(rows: number, bytes = Number.POSITIVE_INFINITY): boolean {
     const budget = { rows, bytes };
     return this.#all().every((table) => table.encodeFrozen(budget));
@@ -520,7 +524,10 @@ function simpleTable<Row>(
   });
 }
 
-/** Invocations write their own chunks, and `Tables.journal` reads them. This table only remembers which ones to delete. */
+/**
+ * Creates a table that only tracks which journal chunks to delete. The invocation table writes the chunks, and
+ * `Tables.journal` reads them.
+ */
 function journalTable(source: RowSource): Table<never> {
   return new Table<never>(source, {
     name: "journal",

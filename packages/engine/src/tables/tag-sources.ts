@@ -1,9 +1,9 @@
-/** The sources of each handler's tags: its newest manifest, and the paths that operators have set. */
+/** Determines the JSON paths of each handler's tags from the newest manifest and from the paths that operators have set. */
 import { parseJsonPath, type JsonPath, type ServiceManifest, type TagPath } from "@holdfast/protocol";
 
 export type TagSources = {
   readonly paths: ReadonlyMap<string, JsonPath>;
-  /** The names whose paths an operator has set. They override the handler's own paths. */
+  /** The names of the tags whose paths an operator has set. These paths override the handler's own. */
   readonly ofOperators: ReadonlySet<string>;
 };
 

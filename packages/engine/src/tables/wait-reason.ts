@@ -19,8 +19,9 @@ const REASON_OF_STATUS: Readonly<Record<InvocationStatus, WaitReason | "" | unde
 };
 
 /**
- * Returns the wait reason, or "" if the invocation has completed. `awaiting` is what the handler of a running invocation
- * reports that it is waiting for. Without a report, the handler is assumed to wait for its most recently started operation.
+ * Returns the wait reason, or "" if the invocation has completed. For a running invocation, `awaiting` lists the operations
+ * that the handler has reported waiting for. Without such a report, the handler is assumed to be waiting for its most
+ * recently started operation.
  */
 export function reasonOf(
   row: Readonly<Invocation>,

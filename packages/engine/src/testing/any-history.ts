@@ -219,7 +219,7 @@ class History {
     ]);
   }
 
-  /** Picks only a scope, which may or may not have been used by a call. */
+  /** Picks a scope without a limit key. The scope is not necessarily one that a call has used. */
   #scope(): { readonly scope?: string } {
     return this.#oneOf([{}, {}, { scope: "s" }, { scope: "t" }]);
   }
@@ -302,7 +302,7 @@ class History {
   #invoke(): void {
     if (this.#ids().length >= INVOCATIONS_MAX) return;
     const address = { ...this.#address(), ...this.#flow() };
-    // A record cannot store a limit key without a scope, so the server rejects that before it proposes one.
+    // A record cannot store a limit key without a scope, so the server rejects such a call before proposing a record.
     if (address.limitKey !== undefined && address.scope === undefined) return;
     const { idempotencyKey } = this.#idempotencyKey();
     const served = this.world.tables.service(address.service)?.handlers.get(address.handler)?.kind;

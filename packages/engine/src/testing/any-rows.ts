@@ -29,7 +29,7 @@ import type {
   Waiter,
 } from "../rows.ts";
 
-/** Decoded rows are ordinary objects. */
+/** Makes fast-check generate objects with the normal prototype, like decoded rows. */
 const PLAIN = { noNullPrototype: true } as const;
 
 /** Any JavaScript string, including lone surrogates. Usually short ASCII, and sometimes long. */
@@ -367,7 +367,7 @@ const awaiting: fc.Arbitrary<AwaitingSet> = fc.record(
   PLAIN,
 );
 
-/** Breaks in chronological order, of which only the last can be ongoing. */
+/** Periods during which an invocation was not running, in chronological order. Only the last period can be ongoing. */
 const breaks: fc.Arbitrary<Break[]> = fc
   .tuple(
     fc.array(

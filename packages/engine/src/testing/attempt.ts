@@ -42,7 +42,7 @@ export class Attempt {
   readonly id: string;
   readonly number: number;
   readonly #world: AttemptHost;
-  /** Messages of an open batch. */
+  /** The messages collected so far while `batch` is running. */
   #gathered: SdkMessage[] | undefined;
   #childIds: string[] = [];
 

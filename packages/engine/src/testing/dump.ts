@@ -63,7 +63,7 @@ export function bucketRows(tables: Tables): Array<readonly [string, object]> {
   ];
 }
 
-/** Returns the fields of format 1, plus any other fields that are set. */
+/** Returns the bucket fields that existed in format version 1, plus any newer fields that are set. */
 function withoutDefaults({ running, waiting, begun, fresh, ...rest }: Readonly<BucketRow>): object {
   return {
     running,

@@ -1,6 +1,6 @@
 /**
- * The hooks by which a simulator theme extends random histories. Histories without a theme draw no numbers for it, so they
- * are unaffected.
+ * Defines the hooks through which a theme extends random histories. The hooks consume no random numbers in a history without
+ * a theme, so such histories are unaffected.
  */
 import type { RecordBody } from "../record.ts";
 import type { World } from "./world.ts";

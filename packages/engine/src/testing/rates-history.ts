@@ -18,7 +18,10 @@ const PATTERNS = [
   "s/a",
   "s/*",
 ];
-/** The maximum number of in-flight invocations, including the history's own. More would make it slow. */
+/**
+ * The maximum number of in-flight invocations, including those that the base history creates. More would slow the history
+ * down.
+ */
 const LIVE_MAX = 24;
 const ENDED_MAX = 4;
 
@@ -158,7 +161,7 @@ function retryRunning(world: World, draws: Draws): void {
   }
 }
 
-/** Advances the clock without firing timers, as during an outage, and then fires at most the first one. */
+/** Advances the clock without firing timers, as during an outage, and then fires either the earliest due timer or none. */
 function fireLate(world: World, draws: Draws): void {
   world.now += draws.oneOf([30, 500]);
   const due = [...world.tables.timers.all()].map(([key]) => key).filter((key) => timerDue(key) <= world.now);
