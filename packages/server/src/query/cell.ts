@@ -2,7 +2,7 @@
 
 import { detailed, DETAILED_LENGTH_MAX } from "../base/shown-length.ts";
 
-/** Integers are bigints, so that SQLite stores them as integers. */
+/** A value as SQLite stores it. Integers are passed as bigints, so that SQLite does not store them as floats. */
 export type Cell = null | string | number | bigint | Uint8Array;
 
 /**

@@ -48,7 +48,10 @@ function asItIs(tokens: readonly Token[], index: number): Rewriting {
 
 type Rewriting = { readonly text: string; readonly length: number };
 
-/** Rewrites `restate.public.view` and `public.view` to the view, and `information_schema.tables` to a built-in view. */
+/**
+ * Rewrites `restate.public.view` and `public.view` to the unqualified view name, and `information_schema.tables` to the name
+ * of a built-in view.
+ */
 function qualifiedName(tokens: readonly Token[], start: number): Rewriting | undefined {
   if (isSymbol(tokens[start - 1], ".")) return undefined;
   let at = start;

@@ -2,8 +2,8 @@
  * Converts journal entries to the JSON that Restate's tools and tests read. The JSON states whether the entry is a command
  * or a notification, and contains its kind and fields. The lite form omits payloads.
  *
- * There is no schema, so the format is inferred from the output of Restate's server. Kinds that were never observed there
- * use the fields of Holdfast's messages.
+ * Restate has no schema for this JSON, so the format is inferred from the output of Restate's server. Entry kinds that were
+ * never observed in that output use the fields of Holdfast's messages.
  */
 
 import type { Tables } from "@holdfast/engine";

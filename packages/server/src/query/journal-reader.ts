@@ -13,13 +13,13 @@ export type ReadEntry = {
   readonly message: JournalMessage | undefined;
 };
 
-/** A journal that is read one part at a time, because the whole journal may not fit in the process's memory. */
+/** A journal that is read one part at a time, because the whole journal might not fit in the process's memory. */
 export class ReadJournal {
   readonly invocation: Readonly<Invocation>;
   readonly #tables: Tables;
   #part: JournalPart = { first: 0, entries: [] };
   #last: (ReadEntry & { readonly index: number }) | undefined;
-  /** Maps each completion id that has a notification to the invocation id in that notification, if any. */
+  /** Maps the id of each completion in the journal to the invocation id that it contains, or to "" if it contains none. */
   #completed: Map<number, string> | undefined;
   #commands: number[] | undefined;
 

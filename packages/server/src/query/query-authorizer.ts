@@ -19,7 +19,10 @@ const { SQLITE_OK, SQLITE_DENY, SQLITE_SELECT, SQLITE_READ, SQLITE_FUNCTION, SQL
 export class QueryAuthorizer {
   readonly #database: DatabaseSync;
   readonly #prefix: string;
-  /** The names of the store's and SQLite's own tables, which resolve without a schema. Access to them is denied. */
+  /**
+   * The names of the store's tables and SQLite's own tables. A statement could refer to them without a schema, so they are
+   * denied by name.
+   */
   readonly #closedNames: ReadonlySet<string>;
   /** True while the server's own SQL is running. Every other statement comes from the user. */
   #isTrusted = false;
@@ -76,7 +79,7 @@ export class QueryAuthorizer {
     if (action === SQLITE_READ) {
       const table = first ?? "";
       if (isInside) this.#readInside.add(table);
-      // If only the row number of a table is used, SQLite reports the access a second time without the view.
+      // If a view uses only the row number of a table, SQLite reports the access a second time without naming the view.
       const isTold = second === "" && this.#readInside.has(table);
       return isInside || isTold || this.#mayRead(table, place.schema) || this.#deny(`the table ${table}`);
     }
@@ -96,7 +99,7 @@ export class QueryAuthorizer {
     const name = table.toLowerCase();
     if (schema === "temp") return PUBLIC_VIEWS.has(name);
     if (TABLE_FUNCTIONS.has(name)) return true;
-    // SQLite reports no schema for a name from WITH or a subquery, or for an access without a column.
+    // SQLite reports no schema for a name that a WITH clause or subquery defines, or for an access that reads no column.
     return schema === null && !this.#closedNames.has(name) && !/^(?:sqlite|pragma)_/.test(name);
   }
 

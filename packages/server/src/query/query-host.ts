@@ -51,8 +51,8 @@ export class QueryHost {
    * Runs a query. Rejects with a `QueryRefusal` or a `HoldfastError`. `signal` aborts the query.
    *
    * `freshen` brings the store up to date. It is called when the query leaves the queue, so queued queries cost nothing and
-   * see the latest data. If it fails, all queued queries are rejected with the same error, because it would also fail for
-   * them.
+   * see the latest data. If `freshen` fails, all queued queries are rejected with the same error, because their calls would
+   * fail too.
    */
   async run(
     task: Omit<QueryTask, "limits">,
@@ -145,7 +145,7 @@ export class QueryHost {
     return process;
   }
 
-  /** Removes a process that accepts no more queries. */
+  /** Removes a process from the idle list, so that it receives no more queries. */
   #forget(process: QueryProcess): void {
     const at = this.#idle.indexOf(process);
     if (at !== -1) this.#idle.splice(at, 1);

@@ -1,4 +1,7 @@
-/** The engine's handle to a query process, which runs one query at a time. It does not keep the engine's process alive. */
+/**
+ * The engine's handle to a query process, which runs one query at a time. The handle does not keep the engine's process
+ * alive.
+ */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import module from "node:module";

@@ -5,7 +5,10 @@ export const QUERY_PROCESS_COMMAND = "query-process";
 
 export type QueryProgram = { readonly file: string; readonly args: readonly string[] };
 
-/** Returns the command that starts a query process on the same runtime. A single executable contains the program itself. */
+/**
+ * Returns the command that starts a query process on the same runtime. A single executable application runs itself with a
+ * subcommand.
+ */
 export function queryProgram(): QueryProgram {
   if (isSingleExecutable()) return { file: process.execPath, args: [QUERY_PROCESS_COMMAND] };
   return { file: process.execPath, args: ["--disable-warning=ExperimentalWarning", programFile()] };

@@ -1,7 +1,8 @@
 /**
  * The main thread of the query process. Neither a running SQLite statement nor its thread can be interrupted from outside.
- * Queries therefore run in a worker thread of a separate process, which this thread monitors and kills if necessary. This
- * confines a statement to a low-priority process with limited memory and time. The process exits when the engine does.
+ * Queries therefore run in a worker thread of a separate process. The main thread monitors the worker and kills the process
+ * if necessary. This confines a statement to a low-priority process with limited memory and time. The process exits when the
+ * engine does.
  */
 
 import { getPriority, setPriority } from "node:os";

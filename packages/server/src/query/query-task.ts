@@ -27,8 +27,8 @@ export type QueryTask = {
 };
 
 /**
- * "invalid" means that the statement is invalid. "limit" means that the setting `name` was exceeded. "failed" means a server
- * or store error.
+ * The reason that a query did not succeed: the statement is invalid ("invalid"), it exceeded the limit in the setting `name`
+ * ("limit"), or a server or store error occurred ("failed").
  */
 export type QueryFailure =
   | { readonly kind: "invalid"; readonly reason: string; readonly hint?: string }

@@ -1,7 +1,7 @@
 /**
- * Determines the types of a result's columns. SQLite has four kinds of values and no column types. A column therefore gets
- * the type of the view column with the same name if its values match that type. Otherwise the type is inferred from the
- * values.
+ * Determines the types of a result's columns. SQLite has four kinds of values and no column types. A result column takes the
+ * type of the view column with the same name, provided that all of its values match that type. Otherwise the type is
+ * inferred from the values.
  */
 
 import type { Cell, ColumnType } from "./cell.ts";
@@ -13,7 +13,7 @@ export type ResultType = ColumnType | "whole" | "float";
 export type ResultColumn = { readonly name: string; readonly type: ResultType };
 
 const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-/** Allows as many digits as a safe integer number of milliseconds can have. */
+/** Matches a duration. The digit limits are large enough for any safe integer number of milliseconds. */
 const DURATION = /^PT\d{1,13}(?:\.\d{1,3})?S$/;
 const UINT32_MAX = 2 ** 32 - 1;
 

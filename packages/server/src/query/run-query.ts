@@ -95,7 +95,10 @@ function sendArrow(columns: readonly ResultColumn[], rows: Rows, send: (bytes: U
   send(endOfStream());
 }
 
-/** Enforces the size limit on the response. It can be larger than its rows, because each blob byte becomes two characters. */
+/**
+ * Enforces the size limit on the encoded response. The response can be larger than its rows, because each blob byte becomes
+ * two characters.
+ */
 function boundedSend(send: (bytes: Uint8Array) => void, limits: QueryLimits): (bytes: Uint8Array) => void {
   let sent = 0;
   return (bytes) => {

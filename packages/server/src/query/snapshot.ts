@@ -33,7 +33,7 @@ const INVOCATION_BYTES_KEPT = 8 * 1024 * 1024;
 const BUSY_TIMEOUT_MS = 5_000;
 
 const STATEMENT_LIMITS = {
-  // This limit is in bytes. It leaves headroom, because the user's limit is in characters and translation makes the
+  // The limit in bytes. It needs headroom, because `STATEMENT_LENGTH_MAX` counts characters and translation makes the
   // statement longer.
   sqlLength: 8 * STATEMENT_LENGTH_MAX,
   column: 500,

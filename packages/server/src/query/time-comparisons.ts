@@ -46,7 +46,10 @@ const TIME_WORDS: ReadonlySet<string> = new Set([
 ]);
 
 const TIME_OF_DAY = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{1,3})?\d*\s*(Z|[+-]\d\d:?\d\d)?$/i;
-/** A date or another prefix of the standard format. It compares as the start of that period. */
+/**
+ * Matches a prefix of the standard time format, such as a year or a date. A prefix compares as the start of the period that
+ * it names.
+ */
 const BEGINNING = /^(?:\d{4}(?:-\d\d(?:-\d\d(?:T\d\d)?)?)?)?$/;
 
 /** The strings to insert before and after tokens, by token index. */
@@ -63,7 +66,7 @@ export function timeComparisons(tokens: readonly Token[]): Insertions {
   const behind = new Map<number, string>();
   const statement = new Operands(tokens);
   const insert = ({ first, last }: Operand, name: string): void => {
-    // An operand can end at the same token as an operand that contains it.
+    // Add to any existing insertion, because nested operands can end at the same token.
     before.set(first, `${before.get(first) ?? ""}${name}(${MARK}`);
     behind.set(last, `${MARK})${behind.get(last) ?? ""}`);
   };

@@ -26,7 +26,7 @@ const QUOTES: Readonly<Record<string, { readonly end: string; readonly kind: Tok
   "`": { end: "`", kind: "quoted" },
 };
 
-/** Throws if a string, quoted name or comment is not terminated. */
+/** Splits a statement into tokens. Throws if a string, quoted name or comment is not terminated. */
 export function tokensOf(sql: string): Token[] {
   const tokens: Token[] = [];
   let at = 0;

@@ -50,7 +50,10 @@ export type Searched = {
 
 type ViewOptions = { readonly searched: Searched; readonly hidesPayloads: boolean };
 
-/** Requires the functions from `viewFunctions`, and must run in the same transaction as the statement. */
+/**
+ * Creates the views. The functions from `viewFunctions` must already be defined. Call this in the same transaction as the
+ * user's statement.
+ */
 export function createViews(database: DatabaseSync, prefix: string, options: ViewOptions): void {
   const { byStatus, byCaller } = options.searched;
   if (byCaller) database.exec(CALLERS);

@@ -30,8 +30,9 @@ export type Branch = {
 };
 
 /**
- * The sources of a view's rows. With a single branch, SQLite sorts and limits before it computes output-only columns. With
- * one branch per status, it reads only the branches that can have the requested status.
+ * The sources of a view's rows. With the single branch `whole`, SQLite applies ORDER BY and LIMIT before it computes the
+ * columns that appear only in the output. With `byStatus`, SQLite reads only the branches that can contain the requested
+ * status.
  */
 export type Branches = { readonly whole: Branch; readonly byStatus?: readonly Branch[] };
 
@@ -75,7 +76,8 @@ export function defineView<Row>(view: ViewOf<Row>): View {
       const column = columns[index];
       if (column === undefined || !("read" in column)) return undefined;
       const value = column.read(find(snapshot, ...row), snapshot);
-      // Do not truncate payloads, which users select to see in full, or JSON, whose strings are already truncated.
+      // Do not truncate payloads, because users select them to see them in full. Do not truncate JSON either, because the
+      // strings in it are already truncated.
       const isWhole =
         column.type !== "text" || column.isPayload === true || /_json$|^tags$/.test(column.name);
       return typeof value === "string" && !isWhole ? detailed(value) : value;
