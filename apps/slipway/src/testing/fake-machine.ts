@@ -43,7 +43,7 @@ export class FakeRegion implements Region {
   readonly keeping = new Set<string>();
   /** The files that each deployment has written to its directory. */
   readonly written = new Map<string, readonly string[]>();
-  /** Prepared deployments, each with the deployments that were running at that time. */
+  /** Maps each prepared deployment to the deployments that were running when it was prepared. */
   readonly prepared = new Map<string, readonly string[]>();
   /** The release commands that have run, each with its deployment. */
   readonly releases: string[] = [];
@@ -104,7 +104,7 @@ export class FakeRegion implements Region {
     return this.small.has(deployment);
   }
 
-  /** Call after changing `slow`, `broken` or `hangingReleases`. */
+  /** Wakes the waiting callers. Call this after changing `slow`, `broken` or `hangingReleases`. */
   changed(): void {
     for (const look of this.#waiting) look();
   }
@@ -266,7 +266,7 @@ export class FakeEdge implements Edge {
   readonly brokenDeployments = new Set<string>();
   /** A path for which even broken deployments respond with 200. */
   workingPath: string | undefined = undefined;
-  /** Promises for the completion of in-flight requests, by deployment. */
+  /** For each deployment, a promise that resolves when its in-flight requests have completed. */
   readonly requests = new Map<string, Promise<void>>();
 
   route(host: string, route: EdgeRoute): void {
@@ -346,7 +346,7 @@ export interface FakeMachine extends Machine {
   readonly recorder: FakeRecorder;
   /** Deployments and environments whose directories were deleted. */
   readonly removed: readonly string[];
-  /** Sources that have arrived without a notification. */
+  /** Sources that have been stored, but whose arrival was not signaled to the deployment. */
   readonly found: Map<string, Tree>;
 }
 

@@ -62,7 +62,10 @@ export function buildsBegun(data: TestData): number {
   return steps.filter(({ name }) => name === "build").length;
 }
 
-/** Makes one deployment live and records a second one. Returns the first. */
+/**
+ * Makes one deployment live, then creates a second one and kills Slipway. Returns the id of the first deployment, in an
+ * array.
+ */
 async function deployFirst(data: TestData): Promise<readonly string[]> {
   assert.equal(await data.start("--once").exited, 0);
   const earlier = data.deployments();

@@ -10,13 +10,13 @@ export interface MadeImage {
   readonly mediaType: string;
   readonly manifest: Buffer;
   readonly blobs: readonly Buffer[];
-  /** The images of an index. */
+  /** The images that this image lists, if it is an index. */
   readonly images: readonly MadeImage[];
   readonly platform: string;
 }
 
 export interface ImageWishes {
-  /** The layer's content, which makes it differ from other layers. */
+  /** The layer's content. Use different content to get distinct layers. */
   readonly content?: string | Buffer;
   readonly command?: readonly string[];
   /** The value of the "slipway.json" label. */

@@ -15,7 +15,10 @@ import { findAllWithin } from "../processes/leftovers.ts";
 import { endAll } from "./end-all.ts";
 
 const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
-/** The shared compile cache. By default it would be in each test's temporary directory and be rebuilt every time. */
+/**
+ * The compile cache that all tests share. Without this setting, each test would rebuild the cache in its own temporary
+ * directory.
+ */
 const COMPILED = process.env["NODE_COMPILE_CACHE"] ?? join(tmpdir(), "node-compile-cache");
 /** An upper bound for any wait in a test, even on a slow machine. */
 const PATIENCE_MS = 180_000;
@@ -93,8 +96,8 @@ export class SlipwayProcess {
 
   constructor(data: TestData, words: readonly string[]) {
     const args = [...words, "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
-    // Applications exit when their data directory is deleted. `--linger` makes them exit even if the test is killed before
-    // it can delete the directory.
+    // Applications exit when their data directory is deleted. If the test is killed before it deletes the directory,
+    // `--linger` still makes them exit.
     this.#child = new Child({
       command: process.execPath,
       args: [MAIN, "--linger", "120", ...args],

@@ -18,7 +18,7 @@ export class World implements AsyncDisposable {
   readonly machine: FakeMachine;
   engine: TestEngine;
   readonly #services: Core["services"];
-  /** Counts the statements sent to a database that responds in real time. */
+  /** The number of statements sent to the database. Set only if the test supplies a database, which runs in real time. */
   #statements: { count: number } | undefined = undefined;
 
   private constructor(machine: FakeMachine, services: Core["services"], engine: TestEngine) {
@@ -92,7 +92,8 @@ export class World implements AsyncDisposable {
   async advance(by: string): Promise<void> {
     const statements = this.#statements;
     if (statements === undefined) return this.engine.advance(by);
-    // The engine waits only briefly for a step, so the virtual clock would outrun a slow database.
+    // The test engine waits only briefly for a step. Without this loop, the virtual clock would advance before a slow
+    // database responds.
     const until = this.engine.clock.now() + (parseDuration(by) ?? 0);
     do {
       for (let seen = -1; seen !== statements.count;) {

@@ -102,7 +102,8 @@ function stepLines(
     "",
     ...detail.steps
       .filter((step) => step.status !== "begun" || active.includes(step))
-      // A waiting step may fail dozens of times with the same message. Keep only the last attempt, which shows the count.
+      // A step may fail dozens of times with the same message while it is waiting. Show only the last attempt, whose label
+      // includes the attempt number.
       .filter(({ name, status, note }, index, all) => {
         const next = all[index + 1];
         return status !== "failed" || next?.status !== status || next.name !== name || next.note !== note;

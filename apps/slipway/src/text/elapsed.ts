@@ -8,7 +8,10 @@ export function formatElapsed(ms: number): string {
   return `${Math.floor(seconds / 60)} min ${Math.floor(seconds % 60)} s`;
 }
 
-/** Formats a relative time, such as "3m ago" or "in 2d 23h". Future times are more precise, because users wait for them. */
+/**
+ * Formats a relative time, such as "3m ago" or "in 2d 23h". Future times are shown more precisely, because the user may be
+ * waiting for the event.
+ */
 export function formatWhen(at: number, now: number): string {
   const seconds = Math.round(Math.abs(at - now) / 1_000);
   if (seconds === 0) return "now";

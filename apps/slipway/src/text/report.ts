@@ -122,7 +122,10 @@ function hasStarted({ steps }: DeploymentDetail): boolean {
   return steps.some(({ name, status }) => (name === "build" || name === "image") && status === "done");
 }
 
-/** Omits the lines that are already on screen. An earlier error is kept, along with the ellipsis that follows it. */
+/**
+ * Omits the log lines that are already on screen. An error from earlier in the log is not on screen, so it remains, along
+ * with the ellipsis that follows it.
+ */
 function withoutAbove(lines: readonly string[], above: readonly string[]): readonly string[] {
   return lines.filter((line) => !above.includes(line));
 }

@@ -1,6 +1,9 @@
 import { controlSequence } from "./printable.ts";
 
-/** Terminal colors, or no styling where escape codes would be noise. Styled text must pass through `printable`. */
+/**
+ * Applies terminal colors, or leaves text unchanged if the output does not support colors. Styled text must pass through
+ * `printable`.
+ */
 export interface Style {
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;

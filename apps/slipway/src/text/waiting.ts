@@ -61,7 +61,10 @@ export function waitForRequest({ waitsFor }: DeploymentView): string | undefined
     : `waiting for a later request (${requestText(waitsFor)}); will resume if that request fails`;
 }
 
-/** Returns the deployment whose release command blocks this one. Cancelling that deployment stops the command. */
+/**
+ * Returns the id of the deployment whose release command is blocking the given deployment. Cancelling the blocking
+ * deployment stops the command.
+ */
 export function releaseBlocker({ waitsFor }: DeploymentView): string | undefined {
   return waitsFor?.for === "release" ? waitsFor.deployment : undefined;
 }
@@ -80,8 +83,8 @@ export function waitForImage({ status, steps, trouble }: DeploymentDetail): stri
 }
 
 /**
- * Returns a suffix for a status: ", behind shop-1 and blog-4" for builds, ", waiting for shop-1" for a request, or an empty
- * string.
+ * Returns a suffix for a status: ", behind shop-1 and blog-4" if the build is queued, ", waiting for shop-1" if another
+ * request is blocking the deployment, or an empty string.
  */
 export function behindText({ queuedBehind = [], waitsFor }: DeploymentView): string {
   if (waitsFor?.deployment !== undefined) return `, waiting for ${waitsFor.deployment}`;

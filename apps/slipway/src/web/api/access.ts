@@ -7,7 +7,7 @@ import { ApiError } from "./problem.ts";
 
 /** The delay before responding to an invalid token, in milliseconds. The delays of concurrent requests add up. */
 const WRONG_TOKEN_MS = 200;
-/** If this many invalid tokens are already waiting, further ones are rejected immediately. */
+/** The maximum number of delayed responses to invalid tokens. Further requests with invalid tokens are rejected immediately. */
 const WAITING_MAX = 20;
 const SESSION_MS = 30 * 86_400_000;
 const COOKIE = "slipway_session";
@@ -18,7 +18,7 @@ export interface AccessOptions {
   readonly secrets: Secrets;
   /** True if the API is reachable from outside this machine. */
   readonly needsToken: boolean;
-  /** The token for local CLI commands, which read it from a file that only its owner can read. */
+  /** The token for local CLI commands. They read the token from a file that only the file's owner can read. */
   readonly localToken?: string;
   /** If true, project-scoped tokens can deploy only images. */
   readonly limitsToImages: boolean;

@@ -164,7 +164,10 @@ export class ApiServer {
     return json(result, route.status ?? 200);
   }
 
-  /** Authenticates and authorizes a registry request. Regions bypass this method, so their pulls do not need the database. */
+  /**
+   * Authenticates and authorizes a registry request. Image pulls by regions bypass this method, so they do not need the
+   * database.
+   */
   async #admitToRegistry(context: Exchange, role: Role): Promise<Visitor> {
     await this.#options.product.presence.require().catch((error: DatabaseError) => {
       throw new ApiError(503, error.code, error.reason);

@@ -28,7 +28,10 @@ export interface ClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
   readonly url?: string;
   readonly token?: string;
-  /** The pid of the intended Slipway process. If another Slipway has taken over the port, it rejects the request. */
+  /**
+   * The pid of the intended Slipway process. If a different Slipway process has taken over the port, that process rejects
+   * the request.
+   */
   readonly pid?: number;
   readonly fetch?: typeof fetch;
 }
@@ -194,8 +197,8 @@ export class SlipwayClient {
   }
 
   /**
-   * Routes traffic back to an earlier version. `seen` is the deployment that the user saw as live. If another one is live by
-   * now, nothing changes.
+   * Routes traffic back to an earlier version. `seen` is the deployment that the user saw as live. If a different deployment
+   * has gone live since then, nothing changes.
    */
   rollBack(
     place: PlaceName,
@@ -242,7 +245,7 @@ export class SlipwayClient {
     return this.#ask("DELETE", path`/v1/commands/${id}`);
   }
 
-  /** Lifts the hold that a rollback placed on the environment. */
+  /** Removes the pin that a rollback placed on the environment. */
   unpin(place: PlaceName): Promise<void> {
     return this.#ask("POST", `${pathOf(place)}/unpin`);
   }

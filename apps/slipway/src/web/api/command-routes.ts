@@ -9,7 +9,7 @@ import { route, type Route } from "./route.ts";
 /** The maximum command size. Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;
 
-/** The events of a command, in this order. `data` is Base64. */
+/** The events that a command emits, listed in the order in which they occur. `data` is Base64-encoded. */
 export type CommandEvent =
   | { readonly kind: "begun"; readonly id: string; readonly deployment: string }
   | { readonly kind: "stdout" | "stderr"; readonly data: string }
@@ -51,7 +51,7 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
         if (signal.aborted) begun.abandon();
         else signal.addEventListener("abort", () => begun.abandon(), { once: true });
         if (!body.hasInput)
-          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // The command has already exited.
+          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // The write fails if the command has already exited.
         return eventStream((gone) => {
           gone.addEventListener("abort", () => begun.abandon(), { once: true });
           return eventsOf(begun);
