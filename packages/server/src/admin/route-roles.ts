@@ -66,7 +66,7 @@ const OPERATOR = [
   "POST /limits/rules/pause",
   "POST /limits/rules/resume",
   "POST /limits/rules/bulk-delete",
-  // A check needs the operator role, because it sends journals to an address that the caller chooses.
+  // A compatibility check needs the operator role, because it sends journals to an address that the caller chooses.
   "POST /check",
   "POST /journals",
   "PUT /tags",
@@ -132,13 +132,16 @@ const ROLES_OF: ReadonlyMap<string, Role> = new Map<string, Role>([
 /** This route needs the admin role when `force` is set, because in-flight invocations can then lose their deployment. */
 const NEEDS_ADMIN_BY_FORCE = "DELETE /deployments/{id}";
 
-/** `operation` has the format of `Router.operations`. Returns undefined if the route has no assigned role. */
+/**
+ * Returns the role that a route requires, or undefined if the route is not listed. `operation` has the format of
+ * `Router.operations`.
+ */
 export function decidedRole(operation: string): Role | undefined {
   // Ignore the version prefix, as in "POST /v3/query". The required role is the same in every version.
   return ROLES_OF.get(operation.replace(/ \/v\d+(?=\/)/, " "));
 }
 
-/** `query` is the request's query string. */
+/** Returns the role that a request requires. `query` is the request's query string. */
 export function roleFor(operation: string, query: string): Role {
   const isForced =
     operation === NEEDS_ADMIN_BY_FORCE &&

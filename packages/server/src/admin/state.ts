@@ -122,7 +122,7 @@ function stateVersion(value: unknown, path: string): number {
   return version;
 }
 
-/** Computes the new state from the current state, and proposes it for exactly that version. */
+/** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
 async function change(
   exchange: AdminExchange,
   address: Address,

@@ -40,7 +40,7 @@ export async function putTags(exchange: AdminExchange): Promise<AdminAnswer> {
   return change(exchange, service, handler, Object.fromEntries(paths));
 }
 
-/** Also works for a service that has been removed. */
+/** Removes an operator-defined tag path, even if its service has been removed. */
 export async function deleteTag(exchange: AdminExchange): Promise<AdminAnswer> {
   const given = readQuery(exchange, "service", "handler", "name");
   const [service, name] = [required(given.service, "service"), required(given.name, "name")];
@@ -55,7 +55,7 @@ export async function deleteTag(exchange: AdminExchange): Promise<AdminAnswer> {
   });
 }
 
-/** Responds with all tags of the service. */
+/** Sets or removes tag paths, and responds with all tags of the service. */
 async function change(
   { engine }: AdminExchange,
   service: string,

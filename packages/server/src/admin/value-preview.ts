@@ -5,7 +5,7 @@ import type { ValuePreview } from "@holdfast/protocol";
 import { decodeUtf8, excessOf } from "../base/strict-json.ts";
 
 const JSON_BYTES_MAX = 64 * 1024;
-/** `JSON.stringify` uses stack space for each level of nesting. */
+/** The nesting depth is limited because `JSON.stringify` uses stack space for each level. */
 const JSON_DEPTH_MAX = 500;
 const TEXT_LENGTH_MAX = 1_024;
 const BASE64_BYTES_MAX = 768;
@@ -27,7 +27,7 @@ export function previewOf(bytes: Uint8Array, isBrief = false): ValuePreview {
     try {
       return { bytes: bytes.length, json: JSON.parse(text) as unknown };
     } catch {
-      // Shown as plain text if it is not JSON.
+      // The text is not JSON, so show it as plain text.
     }
   }
   const isCut = text.length > TEXT_LENGTH_MAX || bytes.length > JSON_BYTES_MAX;

@@ -254,7 +254,10 @@ const TABLE: readonly Row[] = [
   ...notOffered,
 ];
 
-/** Also part of Restate's API, but served by Holdfast's own route. See `adminRoutes`. */
+/**
+ * The description of `POST /query`. The route is part of Restate's API, but Holdfast's own route serves it. See
+ * `adminRoutes`.
+ */
 const QUERY: DescribedRoute = {
   methods: "POST",
   pattern: "/query",

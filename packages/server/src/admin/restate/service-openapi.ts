@@ -58,7 +58,8 @@ function pathsOf(row: ServiceRevision, handler: HandlerManifest): Path[] {
     [`/restate/scope/{scope}/call/${target}`, { post: scoped(call) }],
     [`/restate/scope/{scope}/send/${target}`, { post: scoped(send) }],
   ];
-  // The results of other workflow handlers are also available, but Restate's clients do not request them.
+  // Of a workflow's handlers, only `run` gets result paths. The server also serves the results of the others, but Restate's
+  // clients do not request them.
   if (kind === "workflow" && handler.kind !== "run") return calls;
   const run =
     kind === "workflow" ? `/restate/workflow/${service}` : `/restate/invocation/${target}/{idempotencyKey}`;

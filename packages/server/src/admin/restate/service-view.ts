@@ -112,7 +112,7 @@ export function restateHandler(
   };
 }
 
-/** Describes the accepted input in words. */
+/** Returns a human-readable description of the input that a handler accepts. */
 function inputDescription(usesRestateSdk: boolean, { inputRule, inputSchema }: HandlerManifest): string {
   if (!usesRestateSdk) return inputSchema === undefined ? "JSON or nothing" : "JSON that matches its schema";
   if (inputRule === undefined) return "anything";

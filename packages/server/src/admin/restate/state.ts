@@ -14,7 +14,7 @@ import { readRequest } from "./request.ts";
 const ANY_VERSION = -1;
 const BYTE_MAX = 255;
 
-/** Unlike Restate, this applies the change before responding, so that a rejection can be reported. */
+/** Replaces the state. Unlike Restate, this route applies the change before it responds, so that it can report a rejection. */
 export async function modifyState(exchange: RestateExchange): Promise<RestateAnswer> {
   const { engine, settings } = exchange;
   const service = param(exchange, "service");
@@ -45,8 +45,8 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateAns
 }
 
 /**
- * Parses a Holdfast state version. Restate's clients compute their versions from the state's contents. Those are rejected,
- * so that they cannot match by accident.
+ * Parses a Holdfast state version. Restate's clients compute a version from the state's contents. Such versions are
+ * rejected, so that they cannot match a Holdfast version by accident.
  */
 function versionOf(given: string): number {
   const version = /^\d{1,15}$/.test(given) ? Number(given) : Number.NaN;

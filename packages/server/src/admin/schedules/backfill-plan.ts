@@ -102,8 +102,8 @@ function firstPending({ next, earlier, ended, since }: Readonly<ScheduleRow>): n
 }
 
 /**
- * Throws if an occurrence may already have run: it falls in a period in which the schedule had runs, and the history cannot
- * rule that out.
+ * Throws if an occurrence may already have run. That is the case if it falls in a period in which the schedule had runs, and
+ * the history does not show whether this occurrence was one of them.
  */
 function requireKnown(
   row: Readonly<ScheduleRow>,
@@ -117,7 +117,7 @@ function requireKnown(
   const listedFrom = isComplete
     ? 0
     : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
-  // A complete history lists every run from earlier settings, although the timing in those settings is no longer known.
+  // A complete history lists every run, including runs under earlier settings whose timing is no longer known.
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
     ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),

@@ -21,7 +21,10 @@ type Candidate = ScheduleProfile & {
   readonly pause?: Period;
 };
 
-/** Returns the related periods. The scan yields to other work. */
+/**
+ * Returns the periods in which other schedules may have done this schedule's work. The scan periodically yields to the event
+ * loop.
+ */
 export async function relatedPeriods(
   engine: EngineAccess,
   row: Readonly<ScheduleRow>,

@@ -146,7 +146,7 @@ export class ScheduleOperations {
     return withDateWarnings(await this.#change(name, { op: "update", set, unset }), request);
   }
 
-  /** `reason` is the default if the request has none. */
+  /** Pauses a schedule. `reason` is used if the request does not specify a reason. */
   async pause(name: string, request: unknown, reason = ""): Promise<ScheduleInfo> {
     return this.#change(name, {
       op: "pause",

@@ -69,7 +69,7 @@ function reasonOf({ ended, paused }: Readonly<ScheduleRow>): string | undefined 
 
 function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
   if (row.ended !== undefined) return [];
-  // A list shows only the next time, which is stored, so no calendar is needed.
+  // The schedule list shows only the next occurrence. That time is stored in the row, so it does not have to be computed.
   if (row.next !== undefined && count === 1) return [iso(row.next.due)];
   const times: string[] = [];
   try {
@@ -77,7 +77,8 @@ function nextTimes(row: Readonly<ScheduleRow>, count: number): string[] {
     for (let time = plan.first(); time !== undefined && times.length < count; time = plan.after(time.due))
       times.push(iso(time.due));
   } catch {
-    // The time zone is not supported on this machine. When its timer fires, the schedule ends and reports that reason.
+    // The time zone is not supported on this machine. When the schedule's timer fires, the schedule ends and reports this as
+    // the reason.
   }
   return times;
 }

@@ -72,9 +72,9 @@ function periodsOf({
 }
 
 /**
- * Returns the topmost caller that failed with the invocation. Restarting only the callee could, for example, charge for an
- * order that stays failed. Returns undefined if a caller handled the failure, is no longer retained, or has already been
- * restarted.
+ * Returns the outermost caller that the invocation's failure propagated to. Restarting only the callee could, for example,
+ * charge a customer for an order that remains failed. Returns undefined if a caller handled the failure, is no longer
+ * retained, or has already been restarted.
  */
 function toRunAgain(
   tables: Tables,

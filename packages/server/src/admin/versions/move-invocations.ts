@@ -39,8 +39,9 @@ export type Moves = {
 };
 
 /**
- * Skips invocations that are not bound to a deployment, because they start on the newest one. Invocations that are already
- * on this deployment are resumed if its earlier code had stopped them.
+ * Moves compatible invocations to `deployment`. Invocations that are not pinned to a deployment are skipped, because they
+ * start on the newest one. Invocations that are already on `deployment` are resumed if they had stopped because of its
+ * earlier code.
  */
 export async function moveInvocations(
   engine: EngineAccess,

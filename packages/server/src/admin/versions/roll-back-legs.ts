@@ -19,9 +19,9 @@ export type Leg = {
 };
 
 /**
- * Returns one leg per affected service, starting with the named service. Another service of the target deployment is
- * included if it is on a deployment that the named service is leaving. A service that has moved to an unrelated deployment
- * stays there.
+ * Returns one leg per affected service, starting with the requested service. Another service that the target deployment
+ * contains is included if it currently runs on a deployment that the requested service is leaving. A service that has moved
+ * to an unrelated deployment stays there.
  */
 export function legsOf(
   engine: ReleaseSource,
@@ -66,8 +66,8 @@ export function leftBy({ history: { current, previous }, target }: Omit<Leg, "so
 }
 
 /**
- * Returns the time at which new calls last stopped going to the target, in epoch milliseconds, or 0 if the history no longer
- * includes it.
+ * Returns the time at which new calls last stopped going to the target, in epoch milliseconds. Returns 0 if the history no
+ * longer includes that change.
  */
 export function replacedAt({ history: { changes }, target }: Leg): number {
   const last = changes.findLastIndex(({ release }) => release === target.stored.number);

@@ -56,7 +56,8 @@ function workingHandlers({ history }: Leg): readonly string[] {
 function repairedHandlers(leg: Leg): readonly string[] {
   const { history, target } = leg;
   const working = workingHandlers(leg);
-  // Terminal errors can be business outcomes, so they count only if they started with an earlier rollback to the target.
+  // A terminal error can be a normal business outcome. Count such errors only if they occurred after an earlier rollback to
+  // the target.
   const returnedAt = history.changes.findLast(({ release }) => release === target.stored.number)?.at ?? 0;
   const hasReturned = returnedAt > history.current.stored.registeredAt;
   return target.handlers
@@ -144,7 +145,8 @@ function changesSince(engine: ReleaseSource, service: string, since: number): re
  */
 function writtenState(tables: Tables, { history: { service, releases }, target }: Leg): readonly string[] {
   const handlers = tables.service(service)?.handlers;
-  // A workflow run's own state is covered by its replay check. Only a shared handler reads that state independently.
+  // The replay check of a workflow run covers the state that the run wrote. That state is a separate risk only if a shared
+  // handler reads it.
   const hasReader = [...(handlers?.values() ?? [])].some(({ kind }) => kind === "shared");
   const mayHaveWritten = releases
     .filter(({ stored, info }) => stored.number > target.stored.number && info.health !== "rolled-back")

@@ -24,7 +24,7 @@ export class Past {
   engine!: Engine;
   client!: LocalClient;
   history!: EngineHistory;
-  /** Applied by the next `release`. */
+  /** The engine limits, which take effect at the next call to `release`. */
   limits: Partial<EngineLimits> = {};
   readonly #dir: string | undefined;
   readonly #memory = { log: new LogMemory(), store: new StoreMemory() };
