@@ -40,8 +40,8 @@ export class IgnoreRules {
   constructor(root: string, above = foldersAbove(root), files = IGNORE_FILES) {
     this.#root = root;
     this.#files = files;
-    // Build output is often ignored but may be deployed directly. If the root itself is ignored, the parents' rules do not
-    // apply to its contents.
+    // Users sometimes deploy a build output directory that the repository ignores. If the root itself is ignored, do not
+    // apply the rules of its parent directories to its contents.
     const isIgnored = above.some(({ folder, path }) => this.#judge(folder, `${path}/`) === true);
     this.#above = isIgnored ? [] : above;
   }

@@ -21,7 +21,7 @@ export function installerOf(root: string, manifest: Manifest | undefined): Insta
   const has = (name: string): boolean => existsSync(join(root, name));
   const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
   if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
-    // Update an outdated lock file, as on a developer's machine.
+    // Let pnpm update an outdated lock file, as it would on a developer's machine.
     const install = "pnpm install --no-frozen-lockfile";
     return {
       tool: `${PNPM}@${version ?? pnpmVersion(root)}`,

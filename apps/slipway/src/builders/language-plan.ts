@@ -17,7 +17,7 @@ export interface Step {
   readonly isInstall?: boolean;
 }
 
-/** One language's contribution to an application's build. */
+/** The part of an application's build plan that belongs to one language. */
 export interface LanguagePlan {
   /** Required tools that Slipway can download, such as "pnpm@10.0.0". */
   readonly tools?: readonly string[];
@@ -31,7 +31,7 @@ export interface LanguagePlan {
   readonly environment?: Readonly<Record<string, string>>;
   /** Files that Slipway adds to the application's directory, as contents keyed by path. */
   readonly files?: Readonly<Record<string, string>>;
-  /** Complete sentences that describe where the build deviates from the application's files. */
+  /** Warnings, as complete sentences, for cases in which the build does not do what the application's files specify. */
   readonly warnings?: readonly string[];
   /**
    * True if this language definitely provides the server. Any other language in the directory is then used only for build
@@ -44,7 +44,7 @@ export interface LanguagePlan {
 
 export interface Start {
   readonly command: string;
-  /** True if the result is a static site, which no longer needs the packages that built it. */
+  /** True if the result is a static site. A static site does not need its build dependencies at run time. */
   readonly isSite?: boolean;
   readonly release?: string;
   /** Files to add, as in `LanguagePlan`. */

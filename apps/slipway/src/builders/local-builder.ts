@@ -51,7 +51,10 @@ export interface LocalBuilderOptions {
   readonly limits?: Partial<BuildLimits>;
 }
 
-/** Builds applications on this machine, with their language's tools or as images. Each execution uses a new directory. */
+/**
+ * Builds applications on this machine, either with their language's tools or as container images. Every build attempt uses a
+ * new directory.
+ */
 export class LocalBuilder implements Builder {
   readonly #options: LocalBuilderOptions;
   readonly #limits: BuildLimits;
@@ -161,7 +164,7 @@ export class LocalBuilder implements Builder {
     const isLeftOut =
       isSite && release === undefined && workers.length === 0 ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
     const leaveOut = (path: string): boolean => isLeftOut.test(path);
-    // The store receives a copy of the build, so require that much free space.
+    // The store makes a copy of the build directory, so require enough free space for that copy.
     await requireFreeSpace(workDirectory, await sizeOnDisk(root));
     const artifact = await store
       .put(root, request.deployment, leaveOut, { linksOut: "keep" })

@@ -89,8 +89,8 @@ export function callsUnusedStart(directory: string, line: string): boolean {
 function isForDevelopment(line: string, scripts: Manifest["scripts"]): boolean {
   const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
   const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
-  // These programs also have a production server. Keep the script in that case, because the preceding commands may run a
-  // migration that must not be skipped.
+  // These programs can also start a production server. If other commands come first, keep the script, because those commands
+  // might include a required migration.
   if (commands.length > 1 && /^(nest|next|nux[ti]|astro|npm|pnpm|yarn) /.test(last)) return false;
   if (/[&|]/.test(line.replaceAll("&&", ""))) return false;
   const [, name = ""] = /^(?:npm|pnpm|yarn)(?: run)? ([\w:-]+)/.exec(last) ?? [];

@@ -8,8 +8,8 @@ const VERSION_FILES = [".nvmrc", ".node-version"];
 const COMPARISON = /(<=?|>=?)?\s*v?(\d+)((?:\.[\dx*]+)*)\S*/gi;
 
 /**
- * Returns a warning if the requested version excludes Slipway's. Compares major versions only. Unrecognized ranges, such as
- * "lts/*", allow any version.
+ * Returns a warning if Slipway's Node version is outside the range that the application requests. Compares major versions
+ * only. Unrecognized ranges, such as "lts/*", allow any version.
  */
 export function otherNodeWarnings(
   directories: readonly string[],

@@ -56,8 +56,8 @@ export function planPython({ root, folder, settings }: Place): LanguagePlan | un
     install: steps(install),
     build,
     path: [`${ENVIRONMENT}/bin`],
-    // Do not write bytecode. Files that an application writes are carried over to its next version, and bytecode must not
-    // be.
+    // Disable bytecode files. Slipway carries the files that an application writes over to its next version, which must not
+    // inherit stale bytecode.
     environment: { PYTHONDONTWRITEBYTECODE: "1" },
     isServer: server !== undefined,
     findStart: () => server,

@@ -54,8 +54,8 @@ const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } };
 /** Files that are not served when the site is the application's own directory. */
 const PRIVATE = new Set(["node_modules", "package.json", "package-lock.json", "slipway.json", "Procfile"]);
 /**
- * Pages that a single-page application may also have: search engine verification files, login callbacks and the offline
- * page.
+ * Matches auxiliary pages that even a single-page application can have: search engine verification files, login callbacks
+ * and the offline page.
  */
 const HELPER_PAGE =
   /^(google[0-9a-f]{6,}|yandex_\w+|pinterest-\w+|offline|.*(silent|callback|signin-|oidc).*)\.html?$/i;
@@ -67,7 +67,7 @@ const { PORT = "3000", HOST = "127.0.0.1", DEPLOYMENT = "" } = process.env;
 const root = resolve(folder);
 const isOwnFolder = root === process.cwd();
 const errorPage = fileAt("404.html");
-/** The page served for unknown paths, so that it can do client-side routing. */
+/** The page that is served for unknown paths, to support client-side routing. */
 const fallback =
   namedFallback() ?? (errorPage === undefined && isApplication() ? fileAt("index.html") : undefined);
 

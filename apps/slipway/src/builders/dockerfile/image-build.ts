@@ -39,8 +39,8 @@ import { hasUnkeyedTrigger, printWithKeys } from "./layer-keys.ts";
 import { EMPTY_CONTEXT, unknownUserIn } from "./stage-state.ts";
 
 /**
- * Uses the Docker image format, because only that format preserves SHELL, HEALTHCHECK and ONBUILD. Tags are mutable, so
- * every build resolves them again.
+ * The arguments of the build command. They select the Docker image format, because only that format preserves SHELL,
+ * HEALTHCHECK and ONBUILD. Image tags are mutable, so every build resolves the tags of its base images again.
  */
 const BUILD = ["build", "--layers", "--force-rm", "--format=docker", "--network=host"];
 /** In older versions, `--pull` is a boolean. */
@@ -95,7 +95,10 @@ interface Buildah {
 
 interface Pulled {
   readonly buildah: Buildah;
-  /** The translation that takes `configs` into account, which `Prepared.translation` does not. */
+  /**
+   * The Dockerfile translated with the base image configurations in `configs`. `Prepared.translation` is computed without
+   * them.
+   */
   readonly translation: Translation;
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
@@ -194,12 +197,12 @@ export class ImageBuilds {
       const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
         for (const base of known.bases) configs.set(base, await buildah.pull(base));
         translation = translateDockerfile({ ...prepared.input, configs, unknownUsers });
-        // An ONBUILD trigger can pull in another stage, whose images and secrets need different credentials and storage.
-        // Start over if so.
+        // An ONBUILD trigger can add a dependency on another stage. If that stage needs more images or secrets, start over
+        // with the credentials and storage that they require.
         if (inputCount(translation) > inputCount(known)) return undefined;
         return buildImage(build, prepared, { buildah, translation, configs }).catch((error: unknown) => {
-          // A WORKDIR fails if the current USER is missing from the stage's /etc/passwd. Only buildah can detect this, so
-          // check its error.
+          // WORKDIR fails if the current USER is missing from the stage's /etc/passwd. This cannot be detected before the
+          // build, so look for it in buildah's error message.
           const user = unknownUserIn(lastLineOf(error));
           if (user === undefined || unknownUsers.has(user)) throw error;
           unknownUsers.add(user);
@@ -243,8 +246,8 @@ export class ImageBuilds {
   }
 
   /**
-   * Returns the environment variables that configure how buildah pulls the base images. buildah receives credentials for
-   * those registries only.
+   * Returns the environment variables that configure how buildah pulls the base images. buildah receives credentials only
+   * for the registries of those images.
    */
   async #basesFor(images: ReadonlySet<string>, aside: string, log: BuildLog) {
     const bases = [...images].flatMap(nameOfBase);
@@ -350,7 +353,7 @@ function throwWithBase(error: unknown): never {
     : error;
 }
 
-/** Returns warnings about a `.dockerignore` that the user may wrongly expect to apply. */
+/** Returns a warning if a `.dockerignore` file exists but does not apply to this build. */
 function unusedIgnoreFiles(root: string, dockerfile: string, { file }: DockerIgnore): readonly string[] {
   const nearby = posix.join(posix.dirname(dockerfile), ".dockerignore");
   if (file === ".containerignore" && existsSync(join(root, ".dockerignore")))

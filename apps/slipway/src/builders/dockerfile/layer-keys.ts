@@ -1,8 +1,12 @@
 /**
- * Adds missing inputs to buildah's cache key. Some buildah versions reuse the layer of a RUN after a bind mount or a heredoc
- * has changed. All versions reuse `ENV A=$B` after the ARG B has changed, and identify a base image by its layers and
- * history but not its configuration. The names of build arguments are always part of the key. This module therefore inserts
- * an ARG whose name contains a digest of the missing inputs, before the instruction or after the FROM.
+ * Adds missing inputs to buildah's layer cache key, which has these gaps:
+ *
+ * - Some versions reuse the layer of a RUN after a bind mount or a heredoc has changed.
+ * - All versions reuse `ENV A=$B` after the ARG B has changed.
+ * - All versions identify a base image by its layers and history, and ignore its configuration.
+ *
+ * The key always includes the names of build arguments, so this module inserts an ARG whose name contains a digest of the
+ * missing inputs. The ARG goes before the affected instruction, or after the FROM in the case of a base image.
  */
 
 import { createHash, randomUUID, type Hash } from "node:crypto";
@@ -23,7 +27,7 @@ const KEY_CHARACTERS = 32;
 
 export interface KeyedContext {
   readonly root: string;
-  /** Digest of the whole source, which determines the context. */
+  /** The digest of the whole source, from which the build context is derived. */
   readonly source: string;
   /** Values for `--build-arg`. */
   readonly args: ReadonlyMap<string, string>;

@@ -44,7 +44,7 @@ export class StageState {
   readonly #declarations: Map<string, string>;
   /** The variables visible to the next instruction. */
   readonly #values: Values;
-  /** The names whose ENV temporarily holds the value of an ARG. */
+  /** The variables for which a generated ENV temporarily overrides the image's value with the value of an ARG. */
   readonly #shadowed = new Set<string>();
   #user: string | undefined;
 
@@ -57,7 +57,7 @@ export class StageState {
     this.#user = isStage ? base.#user : base?.user;
   }
 
-  /** The number of characters that a child stage copies. */
+  /** The size, in characters, of the variables that a child stage copies from this stage. */
   get size(): number {
     return [...this.#values].reduce((sum, [name, value = ""]) => sum + name.length + value.length, 0);
   }
@@ -131,7 +131,10 @@ export class StageState {
     return ROOT.test(this.#user ?? "") ? undefined : this.#user;
   }
 
-  /** Applies an instruction to the state. Returns the names of the ARGs whose new value an ENV would hide from buildah. */
+  /**
+   * Applies an instruction to the state. Returns the names of the ARGs whose new value buildah would ignore because an ENV
+   * has the same name.
+   */
   #apply(instruction: Instruction): readonly string[] {
     const { keyword, rest } = instruction;
     const { given, globals } = this.#build;
