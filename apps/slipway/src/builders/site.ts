@@ -13,7 +13,10 @@ const SERVER = new URL("site-server.ts", import.meta.url);
  * `.ts` file as CommonJS.
  */
 const SERVER_PATH = `${OWN_FOLDER}/site-server.mts`;
-/** Common output directories, in search order. The application's own directory is last, because it may contain the templates. */
+/**
+ * Common output directories, in search order. The application's own directory comes last, because its HTML files might be
+ * unbuilt templates.
+ */
 const OUTPUTS = ["dist", "build", "out", "_site", ".output/public", "public", "."];
 
 /** Returns the directory that contains the pages, relative to the application's directory. */

@@ -61,8 +61,8 @@ export function findSource(directory: string, ownData: string, options: SourceOp
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : placeInSource(directory);
   const ownRules = new IgnoreRules(root, [], [OWN_IGNORE_FILE]);
   const rules = isCommit ? ownRules : new IgnoreRules(root);
-  // The build warns about variables that the example files list but are not set. Upload these files even if `.gitignore` has
-  // `.env*`, which is rarely meant to cover them.
+  // The build reads the example files to warn about unset variables. Upload them even if `.gitignore` contains `.env*`,
+  // because that pattern is rarely intended to match them.
   const examples = EXAMPLES.map((example) => posix.join(folder ?? "", example));
   const own = relative(root, ownData).replaceAll("\\", "/");
   const upload =

@@ -47,8 +47,8 @@ export class Toolbox {
           ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV}`
           : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quote(tool)}`;
       await run(command, aside);
-      // Another build may have installed the tool in the meantime. Builds do not wait for each other's installations, which
-      // may hang.
+      // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung
+      // installation cannot block other builds.
       if (!existsSync(home)) renameSync(aside, home);
     } finally {
       await rm(aside, { recursive: true, force: true });

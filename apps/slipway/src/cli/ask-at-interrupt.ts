@@ -40,8 +40,8 @@ export function askAtInterrupt({ context, view, deployment, leave }: InterruptOp
     }
     isAsking = true;
     ask()
-      // The prompt is aborted if the deployment finishes first, which is reported elsewhere. Any other error means that
-      // Slipway has stopped.
+      // If the deployment finishes first, the prompt is aborted and there is nothing to report here. Any other error means
+      // that Slipway has stopped.
       .catch((error: unknown) => asking.signal.aborted || view.print(`  Failed to cancel: ${String(error)}`))
       .finally(() => (isAsking = false));
   };

@@ -10,7 +10,10 @@ import {
 import { isAlive, readRunFacts } from "../platform/data-lock.ts";
 import { SlipwayClient, SlipwayError } from "../web/api/client.ts";
 
-/** The status returned when a different process now owns the port. */
+/**
+ * The HTTP status that a Slipway server returns if the request was meant for a different process that previously used the
+ * port.
+ */
 const STATUS_SOMEBODY_ELSE = 421;
 
 export interface ConnectionOptions {
@@ -34,8 +37,8 @@ export class NotRunningError extends Error {
 }
 
 /**
- * Finds the target Slipway: at --url, otherwise on this machine at --control-port, otherwise the one that runs on the data
- * directory.
+ * Finds the Slipway server to connect to. Uses the first of these that applies: the address in --url, the local port in
+ * --control-port, or the server that is running on the data directory.
  */
 export function findSlipway(options: ConnectionOptions, environment: Environment, folder: string): Found {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
@@ -63,8 +66,8 @@ export function findSlipway(options: ConnectionOptions, environment: Environment
 }
 
 /**
- * Returns the flags that make another command target the same Slipway. Omits settings from the environment, which apply to
- * that command too.
+ * Returns the flags that another command needs to reach the same Slipway server. Omits settings that come from environment
+ * variables, because the other command inherits them.
  */
 export function connectionFlags(options: ConnectionOptions, folder: string): string {
   if (options.url !== undefined) return ` --url ${addressOf(options.url)}`;
@@ -81,8 +84,8 @@ export function namedAddress(options: ConnectionOptions, environment: Environmen
 }
 
 /**
- * Returns the local address for --control-port. --data and --url take precedence, in which case the port is only a startup
- * setting.
+ * Returns the local address for --control-port. Returns undefined if --data or --url is given, because those options then
+ * select the server and --control-port applies only at startup.
  */
 function portAddress({ url, data, controlPort = "" }: ConnectionOptions): string | undefined {
   if (url !== undefined || data !== undefined || controlPort === "") return undefined;

@@ -78,12 +78,12 @@ export class Foreground {
 
   /** Runs until the work is done or the user quits. Returns the exit code. Throws `DataLockedError`. */
   static async run(config: Config, command: StartCommand, terminal: Terminal): Promise<number> {
-    flushCompileCache(); // Node would not write the cache if this process were killed.
+    flushCompileCache(); // Flush now, because the cache is lost if this process is killed.
     const facts = { pid: process.pid, startedAt: new Date().toISOString() };
     const lock = lockData(config.dataDirectory, facts);
     const view = new ProgressView({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });
     const onWarning = (message: string): void => view.print(`  ${terminal.style.dim(message)}`);
-    // Interrupted deployments resume while the platform opens, before they can be displayed. Buffer them until then.
+    // Interrupted deployments resume during `Platform.open`, before the display is ready. Buffer them until it is.
     const early: BegunDeployment[] = [];
     let onDeployment = (deployment: BegunDeployment): void => void early.push(deployment);
     let isStarting = true;

@@ -71,7 +71,7 @@ async function sendToBucket(
   for (let upload = first, tries = 1, refusals = 0; ; tries++) {
     try {
       await client.upload(upload, await openAsBlob(file));
-      // If this call is lost, Slipway learns of the upload from the store's event or by polling.
+      // If this request fails, Slipway still detects the upload through the object store's event or by polling.
       return await client.completeUpload(upload.upload).catch(() => undefined);
     } catch (error) {
       if (!(error instanceof SlipwayError)) throw error;

@@ -52,8 +52,9 @@ export async function findPlace(
 }
 
 /**
- * If another deployment is currently replacing a version that keeps files, prints that deployment's ID and the command to
- * cancel it. A traffic switch must wait until that deployment's release command and instances have stopped.
+ * Tells the user if a traffic switch has to wait, and prints the command that cancels the blocking deployment. This happens
+ * while another deployment is replacing a version that has persistent files. The switch cannot proceed until that
+ * deployment's release command and instances have stopped.
  */
 export async function sayWhatComesFirst(context: CommandContext, target: Target): Promise<void> {
   const { client, caller, options } = context;

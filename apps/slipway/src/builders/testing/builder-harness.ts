@@ -11,7 +11,7 @@ import type { BuildLimits } from "../build-limits.ts";
 import { FolderCaches } from "../folder-caches.ts";
 import { LocalBuilder } from "../local-builder.ts";
 
-/** Starts a Dockerfile stage that has sh, cat and sleep. */
+/** The first lines of a test Dockerfile. They create a stage that contains sh, cat and sleep. */
 export const BASE = "FROM scratch\nCOPY shell/ /\n";
 
 type Files = Readonly<Record<string, string | object>>;
@@ -46,7 +46,10 @@ export async function openBuilder(
     images: hasContainers ? images : undefined,
     limits,
   });
-  /** Stores a source. `change` can modify its directory first. */
+  /**
+   * Adds a source tree with the given files to the store and returns its digest. `change` can modify the directory before it
+   * is stored.
+   */
   async function put(files: Files, change?: (folder: string) => void): Promise<string> {
     const folder = mkdtempSync(join(root, "source-"));
     copyShell(join(folder, "shell"));

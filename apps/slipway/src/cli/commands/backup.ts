@@ -116,8 +116,8 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
     const bytes = Number(headers.get("x-slipway-bytes"));
     return { bytes, contents: contents(), [Symbol.asyncDispose]: () => Promise.resolve() };
   } catch (error) {
-    // These errors mean that Slipway was running, so do not fall back to its data directory. If Slipway has crashed, a
-    // direct backup would prevent a service manager from restarting it.
+    // These errors mean that Slipway was running, so do not fall back to reading its data directory. If Slipway has just
+    // crashed, locking the directory for a backup would prevent a service manager from restarting Slipway.
     const { code } = properties(properties(error)["cause"]);
     if (code === "UND_ERR_HEADERS_TIMEOUT")
       throw new BackupError(
@@ -152,7 +152,7 @@ async function checkFile(context: CommandContext, given: string | undefined): Pr
 
 /**
  * Returns whether the argument refers to a backup file rather than a project. Project names contain no dots or slashes. If
- * the argument could be either, checks whether a file of that name starts like a backup.
+ * the argument could be either, checks whether a file with that name exists and starts with the backup header.
  */
 export async function meansBackup({ caller }: CommandContext, given: string): Promise<boolean> {
   if (/[./\\]/.test(given)) return true;

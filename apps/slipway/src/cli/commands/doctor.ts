@@ -20,7 +20,7 @@ const BYTES_PER_GB = 1024 ** 3;
 /** The approximate disk space that the build of a large application needs. */
 const FREE_GB_MIN = 2;
 const TOOL_TIMEOUT_MS = 10_000;
-/** Display names for subjects whose JSON values must not change. */
+/** Display names for two `subject` values of findings. The original values remain in the JSON output for compatibility. */
 const LABELS: Readonly<Record<string, string>> = { visitors: "edge proxy", commands: "control API" };
 
 /** The programs that builds use, each with the advice to show if it is missing. */

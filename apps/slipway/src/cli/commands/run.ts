@@ -69,7 +69,7 @@ async function follow(
     for await (const event of begin(leave.signal)) {
       if (event.kind === "begun") {
         begun = event;
-        // Abort if sending fails, so that the command does not mistake partial input for complete input.
+        // Abort if the input cannot be sent, so that the command does not treat truncated input as complete.
         sendInput(context, event.id).catch(() => leave.abort());
       } else if (event.kind === "ended") {
         if (event.isCutOff)

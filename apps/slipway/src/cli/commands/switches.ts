@@ -152,8 +152,8 @@ function addStopAndWake(program: Command, run: Runner): void {
 }
 
 /**
- * If the deployment had to be started for this traffic switch, prints the result of the first request to it, including any
- * warnings.
+ * If the traffic switch had to start the deployment, prints the result of the first request sent to that deployment,
+ * including any warnings.
  */
 async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
   const { steps } = await client.deployment(deployment);
@@ -178,8 +178,8 @@ async function answerSwitch(context: CommandContext, made: Activation): Promise<
 }
 
 /**
- * Finds the deployment to cancel. `word` is a deployment or a project. For a project, or without `word`, exactly one
- * deployment must be starting.
+ * Finds the deployment to cancel. `word` is a deployment ID or a project name. If it is a project name or is omitted,
+ * exactly one matching deployment must be in flight.
  */
 async function toCancel(
   { client }: CommandContext,
