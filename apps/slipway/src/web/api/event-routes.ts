@@ -8,7 +8,10 @@ import { route, type Route } from "./route.ts";
 
 /** The route for the live event stream. */
 export function eventRoutes({ events, presence }: Product): readonly Route[] {
-  /** Ends when the database becomes unavailable. The client then reconnects and receives an error that explains the outage. */
+  /**
+   * Yields events until the database becomes unavailable. The client then reconnects and receives an error that explains the
+   * outage.
+   */
   async function* follow(after: number, signal: AbortSignal, scope: Scope): AsyncGenerator<StreamedEvent> {
     const all = events.follow(after, signal, scope);
     for (;;) {
@@ -16,7 +19,7 @@ export function eventRoutes({ events, presence }: Product): readonly Route[] {
       if (next?.done !== false) break;
       yield { id: String(next.value.seq), data: next.value };
     }
-    void all.return(undefined); // Not awaited, because it may block on the database.
+    void all.return(undefined); // Not awaited, because closing the generator may block on the database.
   }
   return [
     route({

@@ -12,7 +12,7 @@ const LIMIT_MAX = 500;
 export const name = z.string().min(1).max(NAME_CHARACTERS_MAX);
 export const reason = z.string().max(REASON_CHARACTERS_MAX);
 
-/** For query parameters, where numbers arrive as strings. */
+/** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
 export const count = z.coerce.number().int().min(0);
 export const limit = z.coerce.number().int().min(1).max(LIMIT_MAX);
 

@@ -8,8 +8,8 @@ const STATUS_SOMEBODY_ELSE = 421;
  * Rejects requests from cross-origin web pages. A page in the user's browser can reach this machine, but cannot hide its
  * origin.
  *
- * `port` is the loopback port, and is set only if the API serves no other machines. The host name is then checked too, to
- * prevent DNS rebinding.
+ * `port` is the loopback port. It is set only if the API is not exposed to other machines. In that case, the host name is
+ * also checked, to prevent DNS rebinding.
  */
 export function refuseForeignPages(headers: Headers, port: number | undefined): void {
   refuseForeignNames(headers, port);

@@ -1,4 +1,4 @@
-/** The legacy routes from Slipway's first release. Programs depend on their format. */
+/** The legacy routes from Slipway's first release. Existing clients depend on their format. */
 
 import { z } from "zod";
 

@@ -3,7 +3,10 @@ import type { ServerResponse } from "node:http";
 /** Closes a token's open connections when the token is removed: event streams, logs, commands, pushes and downloads. */
 export class OpenRequests {
   readonly #byToken = new Map<string, Set<ServerResponse>>();
-  /** Removed tokens. A request may be authenticated before its token is removed, and be added here only afterwards. */
+  /**
+   * The ids of removed tokens. They are remembered because a token can be removed after a request is authenticated and
+   * before the request is passed to `add`.
+   */
   readonly #removed = new Set<string>();
 
   /** Returns false if the token has been removed. */

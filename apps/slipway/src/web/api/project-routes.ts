@@ -7,7 +7,7 @@ import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
 const rollBackBody = z.strictObject({
-  /** The deployment that was live when the user asked. It makes repeated clicks roll back only once. */
+  /** The deployment that was live when the user requested the rollback. It ensures that repeated clicks roll back only once. */
   seen: name
     .exactOptional()
     .describe(

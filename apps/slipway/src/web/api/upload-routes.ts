@@ -14,7 +14,7 @@ const newUpload = z.strictObject({
 });
 
 /**
- * An object store's event notification. The schema is lenient, because stores add fields of their own and start with a test
+ * An object store's event notification. The schema is lenient, because stores add their own fields and first send a test
  * event that has no records.
  */
 const storeEvent = z.object({

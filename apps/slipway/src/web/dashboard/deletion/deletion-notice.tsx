@@ -46,7 +46,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
   );
 }
 
-/** The same notice, for pages that have only the project's name. */
+/** Renders `DeletionNotice` on pages that have only the project's name. */
 export function DeletionOf({ project }: { readonly project: string }): JSX.Element | null {
   const { value: projects } = useAnswer("projects", (api) => api.projects());
   const found = projects?.find(({ name }) => name === project);

@@ -60,7 +60,7 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
   const { id, project, environment, actions, isLive } = deployment;
   const own = useDeed(`deployment ${id}`);
   const place = useDeed(`environment ${project} ${environment}`);
-  // Tracked separately, because the request being cancelled may be the one that this page is waiting for.
+  // The cancellation is tracked separately, so that the user can cancel a request that is still pending on this page.
   const cancellation = useDeed(`cancel ${id}`);
   const [asked, setAsked] = useState<"promote" | "rollback">();
   const isOff = isBusy(own.deed) || isBusy(place.deed);

@@ -26,7 +26,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
   const { value: deployment, error } = useAnswer(
     `deployment ${id}`,
     (api) => api.deployment(id),
-    // Other deployments' events matter too, because they can change whether this one is live.
+    // Also refetch after events of other deployments, because they can change whether this deployment is live.
     ({ deploymentId, kind }) => deploymentId === undefined || deploymentId === id || kind !== "step",
   );
   if (deployment === undefined) {

@@ -1,6 +1,6 @@
 /**
- * Returns the versions that an environment can be rolled back to. The targets of successive rollbacks come first, followed
- * by other older versions.
+ * Returns the versions that an environment can be rolled back to. The list starts with the versions that repeated rollbacks
+ * would reach, in that order, and continues with the other older versions.
  */
 import { wayBack } from "../../../model/activation.ts";
 import type { DeploymentView } from "../../../operations/views.ts";

@@ -127,7 +127,7 @@ function Heading({ project, environment }: HeadingProps): JSX.Element {
 
 type EnvironmentsProps = { readonly project: ProjectView; readonly shown: string };
 
-/** Links between a project's production environment and its previews. */
+/** Shows navigation links to a project's production and preview environments. */
 function Environments({ project: { name, environments }, shown }: EnvironmentsProps): JSX.Element | null {
   if (environments.length < 2) return null;
   return (

@@ -1,6 +1,6 @@
 /**
- * Tracks user actions that the server has not responded to yet, so that pages can show them immediately. Repeated clicks
- * send only one request. If an action fails, its error is kept until the next attempt.
+ * Tracks user actions that are still waiting for the server's response, so that pages can immediately show them as in
+ * progress. Repeated clicks send only one request. If an action fails, its error is kept until the next attempt.
  */
 
 export type Deed = {
@@ -18,7 +18,10 @@ export class Deeds {
     return this.#deeds.get(target);
   }
 
-  /** Resolves when the action has finished, with true if it succeeded. */
+  /**
+   * Runs an action. Resolves with true if it succeeds, and with false if it fails or another action on the target is in
+   * progress.
+   */
   async perform(target: string, words: string, work: () => Promise<unknown>): Promise<boolean> {
     const other = this.#deeds.get(target);
     if (other !== undefined && other.problem === undefined) return false;

@@ -12,7 +12,7 @@ export class Live {
   readonly #listeners = new Set<() => void>();
   #lostAt: number | undefined;
   #outage: string | undefined;
-  /** The last event received. The stream resumes after it. */
+  /** The sequence number of the last event received. The stream resumes after that event. */
   #last: number | undefined;
   #stop: AbortController | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;

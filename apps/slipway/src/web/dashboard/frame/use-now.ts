@@ -1,4 +1,4 @@
-/** Provides the current time for timers on the page. They pause while the tab is hidden. */
+/** Provides the current time for timers on the page. Updates pause while the tab is hidden. */
 import { useEffect, useState } from "preact/hooks";
 
 const SECOND_MS = 1_000;
