@@ -442,10 +442,7 @@ export class Tables {
     for (const table of this.#all()) table.freeze();
   }
 
-  /**
-   * Encodes frozen rows, up to approximately the given number of rows and bytes. Returns true if all frozen rows are
-   * encoded.
-   */
+  /** Encodes frozen rows, up to about the given numbers of rows and bytes. Returns true if all are encoded. */
   encodeFrozen(rows: number, bytes = Number.POSITIVE_INFINITY): boolean {
     const budget = { rows, bytes };
     return this.#all().every((table) => table.encodeFrozen(budget));
@@ -524,10 +521,7 @@ function simpleTable<Row>(
   });
 }
 
-/**
- * Creates a table that only tracks which journal chunks to delete. The invocation table writes the chunks, and
- * `Tables.journal` reads them.
- */
+/** Creates a table that only tracks chunks to delete. The invocation table writes chunks, and `Tables.journal` reads them. */
 function journalTable(source: RowSource): Table<never> {
   return new Table<never>(source, {
     name: "journal",
