@@ -19,7 +19,10 @@ import type { MsgHdrs, NatsConnection } from "@nats-io/transport-node";
 
 import type { ServerAddress } from "./server-address.ts";
 
-/** Older servers delete streams that they cannot read, or acknowledge an entry before it is on disk. */
+/**
+ * The minimum server version. Older servers delete streams that they cannot read, or acknowledge an entry before it is on
+ * disk.
+ */
 const VERSION_MIN = "2.15.3";
 const CONNECT_MS = 1_500;
 const REQUEST_MS = 3_000;
@@ -77,7 +80,8 @@ export class Connection {
       reconnectTimeWait: RECONNECT_MS,
       maxReconnectAttempts: -1,
       ignoreAuthErrorAbort: true,
-      // Capturing two stack traces per request takes longer than everything else that the client does.
+      // Disable async stack traces. The client would otherwise capture two per request, which costs more than all of its
+      // other work.
       noAsyncTraces: true,
     });
     try {

@@ -33,7 +33,10 @@ const READ_BYTES = 4_000_000;
 /** The number of read attempts when replicas are lagging. The delay doubles after each attempt. */
 const READ_TRIES = 10;
 
-/** The header of an entry whose leading bytes are stored as pieces. It holds their subject prefix and their count. */
+/**
+ * The name of the header that marks an entry whose leading bytes are stored as separate pieces. The header's value contains
+ * the pieces' subject prefix and count.
+ */
 const PIECES = "Holdfast-Pieces";
 
 /**
@@ -116,8 +119,8 @@ class NatsEntries implements EntryStore {
   }
 
   /**
-   * Asks a damaged leader to step down, because a replica that catches up from it loses the same entries. Each server is
-   * asked only once, since a different leader does not help if all replicas lack the entries.
+   * Asks a leader that has lost entries to step down. Otherwise any replica that catches up from that leader would lose the
+   * same entries. Each server is asked only once, since a different leader does not help if all replicas lack the entries.
    */
   async #dismiss(leader: string): Promise<void> {
     if (this.#dismissed.has(leader)) return;
@@ -133,7 +136,10 @@ class NatsEntries implements EntryStore {
     return Math.max(1, ...(await this.#positionsIn("first")));
   }
 
-  /** Removes the entries before this position. A former leader's trim may arrive late, so the highest recorded position wins. */
+  /**
+   * Removes the entries before position `first`, and records that position. The highest recorded position takes precedence,
+   * because a former leader's trim may arrive late.
+   */
   async #cut(first: number): Promise<void> {
     const older = await this.#positionsIn("first");
     await this.#pieces.write(`first.${first}.0`, new Uint8Array(0));
@@ -148,7 +154,7 @@ class NatsEntries implements EntryStore {
 
   async beginAt(position: number): Promise<void> {
     const { first, last } = await this.range();
-    // Purging an empty stream up to a sequence makes that sequence the next one.
+    // Purging an empty stream up to a sequence number makes the stream assign that number to its next message.
     if (last < first) await this.#cut(position);
   }
 
@@ -176,7 +182,10 @@ class NatsEntries implements EntryStore {
     }
   }
 
-  /** Stores the bytes that do not fit into one message as pieces. The entry exists only once its own message is stored. */
+  /**
+   * If an entry is too large for one message, stores its leading bytes as pieces and returns the rest. The entry does not
+   * exist until its final message is stored in the entry stream.
+   */
   async #split(position: number, bytes: Uint8Array): Promise<{ rest: Uint8Array; location?: string }> {
     if (bytes.length <= this.#writer.messageBytesMax) return { rest: bytes };
     const size = this.#pieces.bytesMax;
@@ -242,8 +251,8 @@ class NatsEntries implements EntryStore {
   }
 
   /**
-   * Agrees on a value among all callers. The oldest message on the subject wins, so every caller gets the first caller's
-   * value.
+   * Returns the value that all callers agree on for `name`. The oldest message on the subject wins, so every caller gets the
+   * first caller's value.
    */
   async agree(name: string, value: Uint8Array): Promise<Uint8Array> {
     const found = await this.recall(name);

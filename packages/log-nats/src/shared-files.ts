@@ -9,7 +9,10 @@ import { partsOf, type SharedFiles } from "@holdfast/storage/shared";
 
 import type { Pieces } from "./pieces.ts";
 
-/** Pieces without a file that are older than this were left by a crashed writer. The value allows for minutes of clock skew. */
+/**
+ * The age after which pieces that belong to no complete file are assumed to be left over from a crashed writer. The value
+ * allows for minutes of clock skew.
+ */
 const ABANDONED_MS = 60 * 60 * 1_000;
 
 type File = { readonly name: string; readonly id: string; readonly pieces: number };
@@ -38,7 +41,7 @@ export function filesIn(pieces: Pieces): SharedFiles {
         await pieces.remove(`part.${id}`).catch(() => undefined);
         throw error;
       }
-      // Keep the pieces if this write fails, because it may still have been stored.
+      // If this write fails, keep the pieces, because the server may have stored the message anyway.
       await pieces.write(`file.${encode(name)}.${id}.${count}`, new Uint8Array(0));
     },
 

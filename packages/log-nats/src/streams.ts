@@ -77,8 +77,8 @@ export async function openStreams(
 }
 
 /**
- * Returns true if one of the two streams was lost. An entry stream that was never written does not count, because its
- * creator may have crashed before it created the second stream.
+ * Returns true if one of the two streams was lost. Returns false if only the entry stream exists and it has never been
+ * written to, because its creator may have crashed before creating the second stream.
  */
 function isHalf(entries: StreamInfo | undefined, files: StreamInfo | undefined): boolean {
   return entries === undefined ? files !== undefined : files === undefined && entries.state.last_seq > 0;
@@ -162,8 +162,8 @@ async function create(
 }
 
 /**
- * Waits until a new stream responds, which happens when it has elected a leader, after about 100 ms. The probe is a message
- * with an impossible expected sequence, so the stream always rejects it.
+ * Waits until a new stream has elected a leader and responds, which takes about 100 ms. The probe is a message with an
+ * impossible expected sequence, so the stream always rejects it.
  */
 async function takesMessages(connection: Connection, subject: string, deadline: number): Promise<void> {
   const question = { expect: { lastSequence: Number.MAX_SAFE_INTEGER }, timeout: ANSWER_MS, retries: 1 };

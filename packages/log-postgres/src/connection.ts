@@ -5,8 +5,8 @@
  * A write statement returns once the synchronous standby has received it and all earlier writes. If that wait is cancelled,
  * PostgreSQL reports success with a warning. This class treats such a statement as failed, like one that gets no response.
  *
- * Behind a pooler, other programs use the same session between transactions, so no state may outlive a transaction. In that
- * case each statement carries its own settings and is not prepared.
+ * Behind a pooler, other programs use the same session between transactions, so session state must not outlive a
+ * transaction. With a pooler, each statement therefore carries its own settings and is not prepared.
  */
 
 import { hash } from "node:crypto";
@@ -29,7 +29,7 @@ const APPLICATION = "holdfast";
 const ISOLATION = "read committed";
 /** The settings that every statement needs, regardless of the defaults of the database, the user and the address. */
 const SETTINGS = [
-  // A response means that the entry is durable, unless it comes with a warning.
+  // With these two settings, a successful response without a warning means that the entry is durable.
   "synchronous_commit = on",
   "client_min_messages = warning",
   // Otherwise a prepared statement would keep the plan that it got while its table was small.
@@ -37,7 +37,10 @@ const SETTINGS = [
   // Makes a lock wait fail in the database before the request times out.
   "lock_timeout = '4s'",
 ];
-/** Makes the database close the sessions of a dead machine. A pooler does this for its own clients. */
+/**
+ * Settings that make the database close the sessions of a client machine that has died. A pooler does this for its own
+ * clients.
+ */
 const KEEPALIVE = [
   "tcp_keepalives_idle = 10",
   "tcp_keepalives_interval = 5",
@@ -70,8 +73,9 @@ const directClients = new WeakSet<Client>();
  */
 const CONFIRM = "SELECT pg_logical_emit_message(true, 'holdfast', '')";
 /**
- * Checks whether any Holdfast server has stuck sessions. A session that waits for the standby or the disk stays alive after
- * its connection closes. Each further attempt would therefore use up another connection slot, until no program could log in.
+ * Checks whether any Holdfast server has stuck sessions. A session that is waiting for the standby or the disk stays alive
+ * after its connection closes. Without this check, each retry would use up another connection slot, until no program could
+ * log in.
  */
 const IS_STUCK = `SELECT count(*) FILTER (WHERE wait_event = 'SyncRep') > 0
     OR count(*) FILTER (WHERE state = 'active' AND query_start < now() - interval '5s') > 3
@@ -107,7 +111,7 @@ export class Connection {
   /** The index of the host that last responded. */
   #host = 0;
   #client: Promise<Client> | undefined;
-  /** Settles when the latest statement does. The driver cannot run two statements concurrently. */
+  /** Settles when the most recently queued statement has finished. The driver cannot run two statements concurrently. */
   #asked: Promise<unknown> = Promise.resolve();
   localAddress = "127.0.0.1";
   #isClosed = false;
@@ -159,7 +163,7 @@ export class Connection {
         this.#host = host;
         return client;
       } catch (error) {
-        // Prefer any other error, because "this is a standby" does not explain why the other hosts failed.
+        // Report any other error in preference to the read-only error, which does not explain why the other hosts failed.
         if (reason === undefined || (error as Error).message !== TAKES_NO_WRITES) reason = error;
       }
     }
@@ -204,7 +208,7 @@ export class Connection {
 /** Returns the SQLSTATE code of a rejected statement, or undefined if the database did not respond. */
 export function codeOf(error: unknown): string | undefined {
   const { code, severity } = error as { readonly code?: unknown; readonly severity?: unknown };
-  // A server that shuts down or closes the connection has not rejected the statement. Note that `severity` is localized.
+  // An error caused by a server shutdown or a closed connection is not a rejection. Note that `severity` is localized.
   const isRefusal = typeof code === "string" && (severity === "ERROR" || code === UNIQUE_VIOLATION);
   return isRefusal ? code : undefined;
 }
@@ -227,7 +231,8 @@ async function ask(client: Client, text: string, values: readonly Value[]): Prom
 
 async function queryDirect(client: Client, text: string, values: readonly Value[]): Promise<readonly Row[]> {
   const sent = values.map((value) => (value instanceof Uint8Array ? bufferOf(value) : value));
-  // A named statement is parsed and planned only once per connection. That work takes longer than storing an entry.
+  // A named statement is parsed and planned only once per connection. Parsing and planning take longer than storing an
+  // entry.
   const name = values.length === 0 ? "" : hash("sha256", text).slice(0, NAME_LENGTH);
   return (await client.query<unknown[]>({ name, text, values: sent, rowMode: "array" })).rows;
 }
@@ -248,7 +253,10 @@ async function queryPooled(client: Client, text: string, values: readonly Value[
   return (results as ReadonlyArray<{ readonly rows: readonly Row[] }>).at(-1)?.rows ?? [];
 }
 
-/** Returns true if there is no pooler. A pooler reports its own process id at login, so that id differs from the backend's. */
+/**
+ * Returns true if the client is connected without a pooler. At login, a pooler reports a process id that differs from the
+ * backend's.
+ */
 async function isDirect(client: Client): Promise<boolean> {
   const [row] = await queryPooled(client, "SELECT pg_backend_pid()", []);
   return row?.[0] === (client as unknown as { readonly processID: number }).processID;
@@ -273,7 +281,7 @@ async function requireWrites(client: Client): Promise<void> {
   });
 }
 
-/** A failure that may be temporary. The server recognizes it by its name, and retries. */
+/** A failure that may be temporary. The Holdfast server recognizes this error by its `name`, and retries. */
 class UnavailableError extends Error {
   override readonly name = "LogUnavailableError";
 }

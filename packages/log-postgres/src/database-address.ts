@@ -21,8 +21,8 @@ export type DatabaseAddress = {
 const PARTS = /^(postgres(?:ql)?:\/\/)([^@/]*@)?([^/?]*)([^?]*)(?:\?(.*))?$/i;
 const DEFAULT_SCHEMA = "holdfast";
 /**
- * The options that are checked for typos. If one were misspelled and ignored, another cluster's log would be used or the
- * connection would be unprotected. Other options are passed to the driver, because providers add their own.
+ * The options that are checked for typos. Ignoring a misspelled one could select another cluster's log or leave the
+ * connection unprotected. Other options are passed to the driver unchecked, because hosting providers add their own.
  */
 const DECISIVE = ["schema", "sslmode", "sslrootcert"];
 const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
@@ -54,8 +54,8 @@ export function readAddress(text: string): DatabaseAddress {
 }
 
 /**
- * Returns TLS options that trust the system's and Node's certificate authorities. Removes the URL options that would make
- * the driver ignore them.
+ * Returns TLS options that trust the system's and Node's certificate authorities. Removes the URL parameters that would make
+ * the driver ignore the returned options.
  */
 function takeSystemTls(options: URLSearchParams): ConnectionOptions {
   const mode = options.get("sslmode");

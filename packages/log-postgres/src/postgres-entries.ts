@@ -2,11 +2,11 @@
  * Stores the entries of a shared log as rows. The primary key resolves conflicts between writers. An insert requires the
  * previous row to exist, so no position can be skipped.
  *
- * A visible row is not necessarily durable. After a crash, or after a session that waited for the synchronous standby was
- * cancelled or terminated, PostgreSQL exposes rows that the standby does not have. A failover would lose those rows. Each
- * read that returns rows therefore also locks a row. The lock counts as a write, so the statement returns only once the
- * standby has every row that the statement saw. A separate statement could not prove this, because it might reach a
- * different database.
+ * A visible row is not necessarily durable. PostgreSQL can expose rows that the synchronous standby does not have. This
+ * happens after a crash, or when a session is cancelled or terminated while it is waiting for the standby. A failover would
+ * lose those rows. Each read that returns rows therefore also locks a row. The lock counts as a write, so the statement
+ * returns only once the standby has every row that the statement saw. A separate statement could not prove this, because it
+ * might reach a different database.
  */
 
 import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "@holdfast/storage/shared";
@@ -24,7 +24,7 @@ const FIRST = "first position";
 const PROOF = "proof";
 const TABLES = ["entry", "value", "file_part", "file"];
 
-/** The maximum number of entries in one response, and the size after which it is cut off. A single entry may be larger. */
+/** The maximum number of entries and bytes in one response. A single entry can exceed the byte limit. */
 const READ_MAX = 32;
 const READ_BYTES = 16 * 1024 * 1024;
 
@@ -123,8 +123,8 @@ class PostgresEntries implements EntryStore {
   readonly #reader: Connection;
   readonly #schema: string;
   /**
-   * The expression to select as the last column of a statement for `#proven`. The database evaluates it only if there is a
-   * row.
+   * An SQL expression that locks the proof row. Statements passed to `#proven` must select it as their last column. The
+   * database evaluates it only if the statement returns a row.
    */
   readonly #proof: string;
 

@@ -1,4 +1,4 @@
-/** The part of the error catalog for operator actions on invocations. */
+/** The error catalog entries for operator actions on invocations. */
 import type { ErrorEntry } from "./error-entry.ts";
 
 export const actionErrors = {

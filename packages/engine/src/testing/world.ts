@@ -83,7 +83,7 @@ export class World {
   #log: LoggedRecord[] = [];
   /** Every record ever applied, if the test needs `replayAll`. */
   readonly #history: LoggedRecord[] | undefined;
-  /** How many records of the log a checkpoint in progress covers. */
+  /** The number of log records that the checkpoint in progress covers. */
   #covered: number | undefined;
   #timers = new Set<string>();
   #made = 0;
@@ -271,7 +271,10 @@ export class World {
     this.now = until;
   }
 
-  /** Returns true for a schedule's timer. It does not fire automatically, because the test must supply its occurrences. */
+  /**
+   * Returns true for a schedule's timer. Such a timer does not fire automatically, because the test must supply the
+   * schedule's occurrences.
+   */
   #isOfSchedule(key: string): boolean {
     return this.tables.timers.get(key)?.kind === "schedule";
   }
@@ -317,8 +320,8 @@ export class World {
   }
 
   /**
-   * Takes a complete checkpoint. The steps in `during` run between the freeze and the commit, and one row is encoded before
-   * each.
+   * Takes a complete checkpoint. The steps in `during` run between the freeze and the commit. One row is encoded before each
+   * step.
    */
   checkpoint(during: ReadonlyArray<() => void> = []): void {
     this.beginCheckpoint();
@@ -330,7 +333,7 @@ export class World {
     this.thaw();
   }
 
-  /** Evicts the stored rows. Reading them back must give the same rows. */
+  /** Evicts the stored rows, and asserts that they are unchanged when read back from the store. */
   thaw(): void {
     const before = dumpTables(this.tables);
     this.tables.thaw();

@@ -72,8 +72,8 @@ export type BulkRequest = Omit<InvocationActionRequest, "input"> & {
   /** The maximum number of invocations to change. */
   readonly limit?: number;
   /**
-   * For a restart, also includes invocations that were already restarted, and those that another restarted invocation will
-   * call again.
+   * For a restart, also includes invocations that are normally skipped: those that were already restarted, and those whose
+   * caller is being restarted and will call them again.
    */
   readonly repeat?: boolean;
   /** For a restart, also includes invocations that were cancelled or killed. A filter with `ids` always includes them. */
@@ -90,7 +90,10 @@ export type BulkProgress = {
   readonly dryRun: boolean;
   readonly startedAt: string;
   readonly matched: number;
-  /** The number of invocations that were changed, and the number that were rejected. A dry run reports the expected numbers. */
+  /**
+   * The number of invocations that were changed, and the number for which the action was rejected. A dry run reports the
+   * expected numbers.
+   */
   readonly done: number;
   readonly failedCount: number;
   /** The first hundred failures. */

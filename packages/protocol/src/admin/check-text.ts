@@ -106,7 +106,8 @@ export function scheduleSentence(finding: ScheduleFinding): string {
 
 function findingText({ kind, cause, at, place, reason }: CheckGroup | ScheduleFinding): string {
   const where = `${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}`;
-  // If the deployment is gone, its invocations were never replayed, so they are not called incompatible.
+  // If the deployment is unreachable or removed, its invocations were never replayed, so report them as "stopped" instead of
+  // "incompatible".
   const stopped = cause === "unreachable" || cause === "removed" ? "stopped" : "incompatible";
   return `${kind === "stops" ? stopped : "unknown"}${where}: ${reason}.`;
 }
