@@ -1,7 +1,7 @@
 /**
  * Computes the occurrences of a schedule. The cron library parses expressions and finds matching wall-clock times. This file
- * maps those times to instants, because the library's own DST handling skips the 02:30 of "30 2,14 * * *" in spring and runs
- * it twice in autumn.
+ * maps those times to instants, because the library handles DST incorrectly: for "30 2,14 * * *", it skips the 02:30 run in
+ * spring and repeats it in autumn.
  */
 
 import { DAY, HOUR, parseInstant, parseStoredDuration, type ScheduleFields } from "@holdfast/protocol";
@@ -74,8 +74,8 @@ export class Calendar {
   }
 
   /**
-   * Counts the occurrences in the range (`after`, `until`]. For a cron expression, it counts hour by hour and stops after
-   * `hoursMax` hours that have occurrences.
+   * Counts the occurrences in the range (`after`, `until`]. Cron occurrences are counted one hour at a time, and counting
+   * stops after `hoursMax` hours that contain an occurrence.
    */
   count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
     const last = Math.min(until, this.#end);
@@ -89,8 +89,8 @@ export class Calendar {
       let end = Math.min(hour + HOUR - 1, last);
       if (this.#zone.offsetAt(end) !== offset) end = this.#zone.changeBetween(first, end) - 1;
       const secondOf = (instant: number): number => Math.floor((instant - hour) / 1_000);
-      // `first` may stand in for times that a DST change skipped, so it is counted separately. After it, each expression
-      // contributes all of its matching seconds, starting with its next occurrence.
+      // Count `first` separately, because it might replace times that a DST change skipped. For the rest of the hour, each
+      // expression contributes all of its matching seconds, starting with its next occurrence after `first`.
       let seconds = 0n;
       let following = NEVER;
       for (const { next, pattern } of this.#crons) {
@@ -134,7 +134,7 @@ function onceEach(nextWall: Next, zone: Zone): Next {
 function wheneverShown(nextWall: Next, zone: Zone): Next {
   return (after) => {
     for (let from = after; ;) {
-      // The UTC offset changes at most once per day, so this offset is checked at most one day ahead.
+      // The UTC offset changes at most once per day, so advancing by at most one day cannot miss a change.
       const offset = zone.offsetAt(from + 1);
       const instant = nextWall(from + offset) - offset;
       const until = Math.min(instant, from + DAY);

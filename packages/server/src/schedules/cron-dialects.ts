@@ -61,7 +61,7 @@ export function cronText({ second, minute, hour, day, month, weekday, year }: Cr
   return parts.join(" ").replaceAll("?", "*");
 }
 
-/** Like AWS, except that Quartz ignores a step after a name: "JAN/3" is January. */
+/** Translates from Quartz. The rules are those of AWS, except that Quartz ignores a step after a name: "JAN/3" is January. */
 export function fromQuartz(fields: CronFields): CronFields | undefined {
   const stepAfterName = /(?<=(?:^|,)[A-Z]{3}(?:-[A-Z]{3})?)\/\d+/g;
   const [month, weekday] = [
@@ -72,8 +72,8 @@ export function fromQuartz(fields: CronFields): CronFields | undefined {
 }
 
 /**
- * Translates from AWS, once a seconds field has been added. Weekdays are 1 (Sunday) to 7, "L" alone is Saturday, and year
- * steps start in 1970.
+ * Translates from AWS. The caller must first add a seconds field. In AWS, weekdays are 1 (Sunday) to 7, a weekday of "L" is
+ * Saturday, and year steps start in 1970.
  */
 export function fromAws(fields: CronFields): CronFields | undefined {
   const weekday = namedWeekdays(fields.weekday === "L" ? "SAT" : fields.weekday, QUARTZ_WEEK);
@@ -85,7 +85,10 @@ export function fromAws(fields: CronFields): CronFields | undefined {
   };
 }
 
-/** Spring always requires both the day of the month and the weekday to match. It rejects a range that wraps around. */
+/**
+ * Translates from Spring, which always requires both the day of the month and the weekday to match. Spring rejects a range
+ * that wraps around.
+ */
 export function fromSpring(fields: CronFields): CronFields | undefined {
   // "SUN" is 7, and a 7 at the start of a range is 0.
   const numbered = fields.weekday.replaceAll("SUN", "7").replace(/(?<=^|,)7-/g, "0-");
@@ -99,7 +102,10 @@ export function fromVixie(fields: CronFields): CronFields {
   return /^[*?]/.test(fields.day) || /^[*?]/.test(fields.weekday) ? withBothDays(fields) : fields;
 }
 
-/** Translates from Unix cron, whose numbering Holdfast shares. Wrapping ranges and oversized steps are expanded into lists. */
+/**
+ * Translates from Unix cron, which numbers weekdays as Holdfast does. Wrapping ranges and oversized steps are expanded into
+ * lists.
+ */
 export function fromUnix(fields: CronFields): CronFields | undefined {
   const plus = fields.weekday.startsWith("+") ? "+" : "";
   const weekday = namedWeekdays(fields.weekday.slice(plus.length), UNIX_WEEK);

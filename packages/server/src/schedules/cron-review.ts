@@ -1,8 +1,8 @@
 /**
  * Decides whether a new schedule may use a cron expression.
  *
- * - If an expression can only come from a scheduler that interprets it differently, it is rejected and the equivalent
- *   Holdfast expression is suggested.
+ * - An expression is rejected if its syntax shows that it was written for a scheduler that interprets it differently. The
+ *   error suggests the equivalent Holdfast expression.
  * - An expression that is valid in several dialects keeps Holdfast's meaning, with a warning if the dialects disagree.
  */
 
@@ -117,8 +117,8 @@ function nonCronFinding(text: string): Finding | undefined {
 }
 
 /**
- * Detects an AWS expression. AWS has no seconds field, and its sixth field is the year. Its "?" appears in a position where
- * no dialect with seconds allows one.
+ * Detects an AWS expression. AWS has no seconds field, and its sixth field is the year. An AWS expression also has "?" in a
+ * position where no dialect with seconds allows one.
  */
 function awsFinding(parts: readonly string[], isWrapped: boolean): Finding | undefined {
   const looksLikeAws = parts[2] === "?" || parts[4] === "?" || /^\d{4}/.test(parts[5] ?? "");
@@ -148,8 +148,8 @@ function cronFinding(parts: readonly string[]): Finding {
   }
   const found =
     defect === undefined ? supportedFinding(parts, fields) : unsupportedFinding(parts, fields, defect);
-  // Compare Spring's meaning with the expression that the user will end up with: the suggested equivalent if this one is
-  // rejected, and otherwise this one.
+  // Compare Spring's interpretation with the expression that the user will end up using: the suggested equivalent if the
+  // original is rejected, and otherwise the original.
   const cron = found.reason === undefined ? text : found.equivalent?.cron;
   const spring = parts.length === 6 && typeof cron === "string" ? springNote(fields, cron) : undefined;
   const notes = [found.warning, spring].filter((note) => note !== undefined);

@@ -11,7 +11,10 @@ import { CronDate, CronPattern } from "croner";
 /** A day such as "L-3", or "L-3W" for the nearest weekday (Monday to Friday). The library supports neither. */
 export type BeforeLast = { readonly days: number; readonly isNearestWeekday: boolean };
 
-/** An expression matches the times of any of its rules. With `beforeLast`, a time must match both that day and the pattern. */
+/**
+ * One rule of an expression. The expression fires whenever any of its rules matches. If `beforeLast` is set, a time must
+ * fall on that day and also match `pattern`.
+ */
 export type CronRule = { readonly pattern: CronPattern; readonly beforeLast?: BeforeLast };
 
 export const NEVER: number = Number.POSITIVE_INFINITY;
@@ -23,8 +26,8 @@ const DAYS_BEFORE_LAST_MAX = 30;
 /** The maximum number of "L-n" items. Each one is a separate rule that needs its own search. */
 const BEFORE_LAST_ITEMS_MAX = 7;
 /**
- * The round limit of a search. Each round advances by at least half a month, and every date falls on every weekday within 40
- * years.
+ * The maximum number of iterations in a search. Each iteration advances by at least half a month, and every date falls on
+ * every weekday within 40 years.
  */
 const SEARCH_ROUNDS_MAX = 1_000;
 const LAST_DECADES = Date.UTC(9970, 0);
@@ -57,7 +60,10 @@ export function cronRules(expression: string): CronRule[] {
   return rules.length === 1 ? rules : withoutIdleRules(expression, rules);
 }
 
-/** Drops the rules that never fire, which every search would otherwise follow to its limit. The result is never empty. */
+/**
+ * Drops the rules that never fire. Otherwise every search would run to its iteration limit on those rules. The result is
+ * never empty.
+ */
 function withoutIdleRules(expression: string, rules: readonly CronRule[]): CronRule[] {
   const fires = firingRules.get(expression) ?? rules.map(everFires);
   if (firingRules.size >= CACHED_EXPRESSIONS_MAX) firingRules.clear();
@@ -105,7 +111,10 @@ function nextOfPattern(pattern: CronPattern, wall: number): number {
   return new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
 }
 
-/** Returns the start of the day, or undefined if the month is too short. The nearest weekday is always in the same month. */
+/**
+ * Returns the start of the given month's "L-n" day, or undefined if the month is too short. The adjustment to the nearest
+ * weekday never leaves the month.
+ */
 function startOfDay({ days, isNearestWeekday }: BeforeLast, year: number, month: number): number | undefined {
   const day = new Date(Date.UTC(year, month + 1, -days));
   if (day.getUTCMonth() !== month) return undefined;

@@ -63,8 +63,8 @@ function timeWords({ second, minute, hour }: CronPattern): string {
 }
 
 /**
- * Describes the values as an interval if they start at 0 and stay evenly spaced across the end of the minute or hour. For
- * example, a step of 45 is not an interval.
+ * Describes the values as an interval if they start at 0 and are evenly spaced, including the gap from the last value to the
+ * next minute or hour. For example, a step of 45 is not an interval.
  */
 function intervalWords(values: readonly number[], unit: string): string | undefined {
   const step = 60 / values.length;

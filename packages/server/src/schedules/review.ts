@@ -1,4 +1,4 @@
-/** The result of checking one option of a schedule for a meaning that its author may not have intended. */
+/** The result of checking one option of a schedule for a meaning that its author might not have intended. */
 
 import type { ScheduleFields } from "@holdfast/protocol";
 

@@ -15,7 +15,10 @@ import { Calendar } from "./calendar.ts";
 
 /** How late an occurrence may run if `catchUp` is not set. This prevents misses during a restart or leader change. */
 const CATCH_UP_DEFAULT_MS = 60_000;
-/** Counting late cron occurrences stops after this many non-empty hours, so that many schedules do not delay startup. */
+/**
+ * The maximum number of non-empty hours to scan when counting late cron occurrences. The limit keeps startup fast when there
+ * are many schedules.
+ */
 const LATE_HOURS_MAX = 200;
 const FOREVER = Number.POSITIVE_INFINITY;
 
@@ -53,7 +56,7 @@ export class SchedulePlan {
   /** The timings, oldest first and without overlaps. A schedule that is no longer declared has only its earlier timings. */
   readonly #stretches: Stretch[] = [];
 
-  /** Throws if `Calendar` throws for the current settings. */
+  /** Throws if the current settings contain an invalid expression or an unknown time zone. */
   constructor(row: PlannedRow) {
     const settings = settingsOfSchedule(row);
     this.#row = row;
@@ -69,7 +72,10 @@ export class SchedulePlan {
     if (row.ended === undefined) this.#stretches.push(this.#current);
   }
 
-  /** Returns the next occurrence. A stored occurrence takes precedence over this machine's time zone data. */
+  /**
+   * Returns the next occurrence. A stored occurrence is returned unchanged, even if this machine's time zone data would give
+   * a different time.
+   */
   first(): PlannedTime | undefined {
     return this.#row.next ?? this.after(0);
   }

@@ -74,7 +74,10 @@ export function objectionTo(field: ReviewedField, value: string): Objection | un
   return { field, reason, ...(equivalent === undefined ? {} : { equivalent }) };
 }
 
-/** Returns the first objection to a value that none of the `earlier` versions of the same schedule has. */
+/**
+ * Returns the objection to the first rejected value. Values that an `earlier` version of the same schedule already has are
+ * exempt.
+ */
 export function newObjection(
   fields: ScheduleFields,
   earlier: () => ReadonlyArray<ScheduleFields | undefined>,
@@ -88,7 +91,10 @@ export function newObjection(
   return undefined;
 }
 
-/** Returns an error message if a service declares a schedule with a rejected value that no registered code has declared. */
+/**
+ * Returns an error message if a service declares a schedule with a rejected value. Values that registered code already
+ * declares for the same schedule are exempt.
+ */
 export function declaredObjection(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
   for (const { name, fields } of declaredBy(services)) {
     const objection = newObjection(fields, () => [

@@ -5,14 +5,18 @@ import { settingsOfSchedule, type Tables } from "@holdfast/engine";
 import { namedWarning, newObjection, scheduleWarnings } from "./schedule-review.ts";
 
 const LOGGED_MAX = 10;
-/** This many schedules are checked without yielding, so that a small program's warnings are logged before the engine opens. */
+/**
+ * The number of schedules to check before the scan first yields, so that a small program's warnings are logged before the
+ * engine opens.
+ */
 const IMMEDIATE_MAX = 100;
 
 type Source = { readonly tables: Tables; pause(): Promise<void> | undefined };
 
 /**
- * Logs warnings for declared schedules and for other schedules with a value that is no longer accepted. Any other warning
- * was already shown when the schedule was created. The scan yields to other work and stops when it is disposed.
+ * Logs the warnings of schedules that are declared in code or that have a value that is no longer accepted. The warnings of
+ * other schedules were already shown when those schedules were created. The scan yields to other work and stops when it is
+ * disposed.
  */
 export function warnOfStoredSchedules(engine: Source, warn: (message: string) => void): AsyncDisposable {
   let isStopped = false;

@@ -1,4 +1,4 @@
-/** Views of deployments and services. There are few of these, and all of them are in memory. */
+/** Views of deployments and services. There are few deployments and services, and all of them are held in memory. */
 
 import { IN_PROCESS_SCHEME, type DeploymentRow, type ServiceRow } from "@holdfast/engine";
 import type { ServiceKind } from "@holdfast/protocol";

@@ -56,7 +56,7 @@ function statusBranches(renamed: Renamed, { fresh, begun }: Ready): Branches {
       ...lists.map(([name, list]) => ({
         from: FROM,
         where: `g.status IN (${list})`,
-        // This must have the same affinity as the column. Otherwise SQLite does not merge the branches.
+        // The literal must have the same type affinity as the status column. Otherwise SQLite does not merge the branches.
         columns: { status: `CAST('${name}' AS TEXT)` },
       })),
       { from: FROM, where: "g.status = 'ready'", columns: { status: `CAST(${ready} AS TEXT)` } },

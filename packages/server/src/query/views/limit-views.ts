@@ -114,7 +114,7 @@ export const bucketView = defineView<Bucket>({
       read: ({ row }) => row.waiting,
     },
   ],
-  // "0" follows "/" in ASCII, so this bound sorts after all bucket keys and before the table's other rows.
+  // "0" follows "/" in ASCII, so this key range contains all bucket keys and none of the table's other rows.
   branches: {
     whole: { from: "main.meta AS m", where: `m.key > '${ROOT_BUCKET}/' AND m.key < '${ROOT_BUCKET}0'` },
   },

@@ -1,8 +1,8 @@
 /**
  * Views of locks and of the invocations that are waiting for them.
  *
- * Both are derived from the invocations. A key's lock is held by the exclusive invocation that has started and not
- * completed. The service and key are therefore store columns, so an index can join a lock with its queue.
+ * Both are derived from the invocations table: a key's lock is held by the exclusive invocation that has started and not
+ * completed. That table has columns for the service and key, so SQLite can use an index to join a lock with its queue.
  */
 
 import type { Invocation } from "@holdfast/engine";

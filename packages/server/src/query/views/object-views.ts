@@ -149,7 +149,10 @@ export function addressOf(part: string, rowKey: string): string | undefined {
   return part === "scope" ? scope : part === "service" ? service : detailed(key);
 }
 
-/** Returns the names of a row's elements as a JSON array, which `json_each` expands into rows. */
+/**
+ * Returns the names of the services, the limit rules, or an object's state entries or promises, depending on `what`. The
+ * result is a JSON array, which `json_each` expands into rows.
+ */
 export function namesOf({ tables }: SnapshotRows, what: string, key: string): string {
   if (what === "services") return JSON.stringify([...tables.services.keys()].toSorted());
   if (what === "rules") return JSON.stringify([...tables.limitRules.keys()].toSorted());
