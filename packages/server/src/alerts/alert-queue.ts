@@ -1,9 +1,9 @@
 /**
- * The alert queue of one receiver, grouped into one thread per incident. It performs no I/O.
+ * The alert queue of one receiver. It groups the alerts into one thread per incident, and performs no I/O.
  *
- * Invariant: if the receiver may know about an incident, the incident keeps its thread until the receiver has responded to
- * the resolution alert. The receiver may know about incidents that are marked as delivered, the incident of the first queued
- * alert, and the incident of the alert in flight.
+ * Invariant: if the receiver may have been notified of an incident, the queue keeps that incident's thread until the
+ * receiver has responded to the resolution alert. This applies to incidents that are marked as delivered, the incident of
+ * the first queued alert, and the incident of the alert in flight.
  */
 
 import type { Alert } from "./alert.ts";
@@ -28,7 +28,7 @@ export class AlertQueue {
   #lastOrder = 0;
   /** The number of incidents dropped since the queue was last empty. */
   dropped = 0;
-  /** The alert being sent, set by the sender. Its thread is never dropped. */
+  /** The alert that is being sent. The sender sets this field. The queue never drops this alert's thread. */
   inFlight: Alert | undefined;
 
   constructor(owner: QueueOwner, threads: readonly Thread[], save: SaveThread) {
@@ -81,7 +81,10 @@ export class AlertQueue {
     return this.#threads.has(incident);
   }
 
-  /** Records that the receiver may know about an incident that did not pass through this queue. */
+  /**
+   * Records that the receiver may already have been notified of an incident, although no alert for it passed through this
+   * queue.
+   */
   track(alert: Alert): void {
     if (!this.has(alert.incident)) this.#put(alert.incident, this.#newThread(asBeginning(alert), true));
   }
@@ -103,8 +106,8 @@ export class AlertQueue {
   }
 
   /**
-   * Removes an alert that the receiver has accepted or permanently rejected. An accepted alert or a resolution also removes
-   * the earlier alerts of its incident, which are now out of date. Returns those earlier alerts.
+   * Removes an alert that the receiver has accepted or permanently rejected. If the alert was accepted or is a resolution,
+   * also removes and returns the earlier alerts of its incident, which are now out of date.
    */
   complete(alert: Alert, isAccepted: boolean): Alert[] {
     const thread = this.#threads.get(alert.incident);

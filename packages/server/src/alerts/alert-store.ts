@@ -78,8 +78,8 @@ export class AlertStore {
   }
 
   /**
-   * Resolves to true when an alert may be sent, which means that it is in the log and this server is still the leader. If
-   * the disk is full or the engine is overloaded, the alert may be sent before it is stored, because operators must be
+   * Resolves to true when alerts may be sent: they are in the log, and this server is still the leader. If the disk is full
+   * or the engine is overloaded, it resolves to true even though the alerts are not stored yet, because operators must be
    * notified of those problems too.
    */
   whenStored(signal: AbortSignal): Promise<boolean> {

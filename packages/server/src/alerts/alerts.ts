@@ -30,7 +30,7 @@ export type AlertUpdate = {
   readonly events: readonly Alert[];
   /** For each unresolved incident, the alerts that bring a new receiver up to date, starting with "began". */
   readonly open: ReadonlyArray<readonly [Alert, ...Alert[]]>;
-  /** Stored in the same record as the alerts, so that a crash keeps both or neither. */
+  /** Document changes to store in the same record as the alerts, so that a crash keeps both or neither. */
   readonly changes: readonly DocumentChange[];
 };
 

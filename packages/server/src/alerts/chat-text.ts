@@ -6,7 +6,7 @@
 
 import { inOneLine } from "@holdfast/protocol";
 
-/** Invisible, and not part of any mention, entity or URL syntax. */
+/** The Unicode word joiner. It is invisible, and is not part of any mention, entity or URL syntax. */
 const JOINER = "\u2060";
 
 const REPLACEMENTS: Readonly<Record<string, string>> = {
@@ -17,12 +17,15 @@ const REPLACEMENTS: Readonly<Record<string, string>> = {
   "|": "¦",
   _: "ˍ",
 };
-/** A single underscore between letters or digits is not emphasis in any dialect, and is common in ids. */
+/**
+ * Matches markup characters. A single underscore between letters or digits is excluded, because it is common in IDs and no
+ * Markdown dialect treats it as emphasis.
+ */
 const MARKUP = /[<`*~|]|(?<![\p{L}\p{N}])_|_(?![\p{L}\p{N}])/gu;
 const TOKEN_STARTS = new RegExp(
   [
     String.raw`@`, // mentions and email addresses
-    String.raw`&(?=#|\w+;)`, // character references, which can spell any of the others
+    String.raw`&(?=#|\w+;)`, // character references, which can encode any of the other tokens
     String.raw`\\(?=[^\p{L}\p{N}\s])`, // Markdown escapes
     String.raw`:(?=//|[\w+-]*[a-z][\w+-]*:|[+-]1:)`, // URLs and emoji codes
     String.raw`(?<=mailto|\btel):`,
@@ -32,7 +35,7 @@ const TOKEN_STARTS = new RegExp(
   ].join("|"),
   "giu",
 );
-/** Headings, quotes, lists and rules need one of these at the start of a line. */
+/** Matches the start of a line that could be parsed as a heading, quote, list or horizontal rule. */
 const BLOCK_START = /^(?=[^\p{L}\p{N}\u2060]|\d+[.)])/u;
 
 /** Returns one line without mentions, links or markup. */

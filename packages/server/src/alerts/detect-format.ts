@@ -6,7 +6,7 @@ type Rule = {
   readonly format: AlertFormat;
   /** Each entry matches a domain and its subdomains. */
   readonly domains: readonly string[];
-  /** The path required on those domains, because they also have endpoints that accept arbitrary JSON. */
+  /** The path that a URL on those domains must have. The same domains also have endpoints that accept arbitrary JSON. */
   readonly path: RegExp;
   /** A path that is distinctive enough to identify the product on any host, such as a reverse proxy. */
   readonly proxiedPath: RegExp;

@@ -13,8 +13,8 @@ const REPORTED_MS = DAY;
 const INCIDENTS_SHOWN = 5;
 
 /**
- * The queue of a receiver that is no longer configured. It keeps tracking its incidents, and is delivered if the receiver is
- * added back.
+ * Holds the queue of a receiver that is no longer configured. The queue keeps tracking its incidents, and its alerts are
+ * delivered if the receiver is added back.
  */
 export class RemovedReceiver {
   readonly queue: AlertQueue;
@@ -68,8 +68,8 @@ export function openQueues(store: AlertStore, receivers: readonly Receiver[], no
       const { incident } = before.latest;
       const thread = { ...before, ...change };
       if (from !== to) store.putThread(from, incident, undefined);
-      // The old destination rejected this incident. Drop the thread, so that the new destination gets the incident from the
-      // start.
+      // The old destination rejected this incident's alerts. Drop the thread, so that the incident is announced to the new
+      // destination as if it were new.
       if (from !== to && !thread.isDelivered && thread.pending.length === 0) return [];
       if (from !== to || JSON.stringify(thread) !== JSON.stringify(before))
         store.putThread(to, incident, thread);

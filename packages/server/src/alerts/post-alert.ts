@@ -31,7 +31,10 @@ export type Attempt = {
   /** An error message that describes the failure and suggests what to check. Absent if the alert was accepted. */
   readonly error?: string;
   readonly retryAfterMs?: number | undefined;
-  /** True if the failure may be specific to this alert, as when a firewall blocks its text or the receiver throws on its event. */
+  /**
+   * True if the failure may be specific to this alert. For example, a firewall may block the alert's text, or the receiver
+   * may fail on its event type.
+   */
   readonly mayAcceptOthers?: boolean;
 };
 

@@ -60,7 +60,7 @@ export function lastHealthyBefore(history: ServiceReleases, broken: JudgedReleas
     requireRegistered(history, target);
     return { target, why, skipped: between(history, target, current) };
   };
-  // The current release may be the result of a rollback that is not in the history.
+  // The service may already have been rolled back to the current release, by a rollback that the history does not record.
   if (earlier[0]?.mayBeRolledBack === true) throw mayBeBackAlready(history, earlier[0], broken);
   const healthy = earlier.find(({ info }) => info.health === "healthy");
   const unproven = earlier.find(
@@ -140,8 +140,8 @@ export function findRelease(tables: Tables, history: ServiceReleases, wanted: st
   const release = found.findLast(({ info }) => info.status === "standby") ?? found.at(-1);
   if (release === undefined || isAmbiguous)
     throw new HoldfastError("release-not-found", { service, release: wanted.slice(0, 100) });
-  // After a rollback, prefer the current release. A reused name such as "latest" must not select the broken release, and
-  // repeating the command must select the same release.
+  // After a rollback, prefer the current release if it matches. Otherwise a reused name such as "latest" could select the
+  // broken release, and repeating the command could select a different release.
   return history.isRolledBack && found.includes(history.current) ? history.current : release;
 }
 

@@ -89,7 +89,7 @@ function healthWarnings(
   if (info.health !== "healthy") return [`${subject} is ${info.health}: ${info.healthReason}.`];
   return handlers.flatMap(({ outcomes, verdict, failingStreak }) => {
     const calls = `of ${service}/${outcomes.handler}`;
-    // A single stall is enough for a warning. Terminal errors can be normal outcomes, but stalls are not.
+    // A single stalled call is enough for a warning. A terminal error can be a normal outcome, but a stalled call never is.
     const streak = failingStreak || Math.min(outcomes.streak, outcomes.stalled);
     if (verdict === "healthy" && streak > 0)
       return [
@@ -103,8 +103,8 @@ function healthWarnings(
 }
 
 /**
- * Warns about failing handlers that are unproven on the target. The target may be rated healthy only because of its other
- * handlers.
+ * Warns about handlers that are failing on the current release and are unproven on the target. The target may be rated
+ * healthy only because of its other handlers.
  */
 function unprovenHandlers({ history: { service, releases, current }, target }: Leg): readonly string[] {
   if (target.info.health !== "healthy") return [];

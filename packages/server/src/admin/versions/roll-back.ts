@@ -179,7 +179,10 @@ function wantedOf(to: string, legs: readonly Leg[], unchecked: boolean): Wanted 
   return { to, services: legs.map(({ history }) => history.service), sources, unchecked };
 }
 
-/** Counts the calls that have not started. Omits calls whose handler the target lacks, because a warning covers them. */
+/**
+ * Counts the calls that have not started. Omits calls to handlers that the target does not have, because a separate warning
+ * reports those calls.
+ */
 async function notBegun(
   engine: EngineAccess,
   legs: readonly Leg[],

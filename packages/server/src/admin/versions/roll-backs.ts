@@ -1,8 +1,8 @@
 /**
  * Executes rollbacks. A single record routes new calls to the target, extends the release history, and stores the audit
- * entry and the order to move the in-flight invocations. After a crash, either nothing has happened, or the next process
- * finds the order and resumes it. The order is removed when no potentially compatible invocation remains, or when new calls
- * are routed to another release.
+ * entry and the rollback order. The order is a stored request to move the in-flight invocations. After a crash, either
+ * nothing has happened, or the next process finds the order and resumes it. The order is removed when no potentially
+ * compatible invocation remains, or when new calls are routed to another release.
  */
 
 import { setTimeout as wait } from "node:timers/promises";
@@ -139,7 +139,10 @@ export function isRollingBack(tables: Tables): boolean {
   return documentsUnder(tables, ORDERS, 1).length > 0;
 }
 
-/** Returns false once new calls are routed elsewhere, or different code has been registered at the target's address. */
+/**
+ * Returns true if the order still applies to the service. It stops applying when new calls are routed elsewhere, or when
+ * different code is registered at the target's address.
+ */
 function isInForce(tables: Tables, { to, newestReleases }: Order, service: string): boolean {
   const release = releaseOn(releaseHistory(tables, service), to)?.number ?? 0;
   return tables.service(service)?.deployment === to && release <= (newestReleases[service] ?? Infinity);

@@ -119,8 +119,8 @@ function toLatest(deployment: string): string {
 }
 
 /**
- * Returns the places of in-flight invocations whose handler is missing. Reads no stored rows, so the result may include
- * places that no longer have any invocations.
+ * Returns each `Place` that has in-flight invocations but no registered handler. This function uses the store's counts
+ * instead of reading its rows, so the result may include places that no longer have any invocations.
  */
 export async function placesWithoutCode(engine: EngineAccess): Promise<readonly Place[]> {
   const { tables, store } = engine;

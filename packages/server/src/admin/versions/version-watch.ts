@@ -1,9 +1,10 @@
 /**
- * Manages in-flight invocations when code changes. The watch moves them to new code that opts in, resumes stopped
- * invocations when their code is replaced with compatible code, and counts the invocations that no deployment serves.
+ * Manages in-flight invocations when code changes. `VersionWatch` moves them to new code if their handler opts in, resumes
+ * stopped invocations when their code is replaced with compatible code, and counts the invocations that no deployment
+ * serves.
  *
- * All of its state is derived from the tables and from verdicts, so it stores nothing. After a crash, or on another server,
- * it starts over. It runs in the engine's idle time.
+ * All of its state is derived from the tables and from verdicts, so it persists nothing. After a crash, or on another
+ * server, it starts over. It runs while the engine is idle.
  */
 
 import { IN_PROCESS_SCHEME, refuseDeployment, type Invocation } from "@holdfast/engine";
@@ -91,8 +92,8 @@ export class VersionWatch {
   /** Invocations that cannot move to the latest code. */
   #staying = new Map<string, Staying>();
   /**
-   * Old deployments that have responded to a probe since the last moves. Their invocations' provisional verdicts must be
-   * checked again.
+   * Old deployments that have responded to a probe since `#takeOver` last ran. Provisional verdicts for their invocations
+   * must be checked again.
    */
   #responding: ReadonlySet<string> = new Set();
   /**
@@ -182,7 +183,7 @@ export class VersionWatch {
       .join();
   }
 
-  /** Never rejects. */
+  /** Queues a round to run after the current one. The returned promise never rejects. */
   #nextRound(): Promise<void> {
     this.#roundsAhead += 1;
     this.#round = this.#round.then(async () => {
@@ -299,9 +300,9 @@ export class VersionWatch {
   }
 
   /**
-   * Moves calls that have made no progress to a release that has their handler. This is needed because the first attempt
-   * pins a call even to a deployment that lacks the handler. The verdict is ignored, because such a call is equivalent to a
-   * queued one.
+   * Moves calls that have made no progress to a release that has their handler. The first attempt pins a call to its
+   * deployment even if that deployment lacks the handler. The verdict of the replay check is ignored, because a call that
+   * has made no progress is equivalent to a queued call.
    */
   async #moveUnstarted(): Promise<void> {
     const { tables } = this.#engine;
@@ -342,8 +343,8 @@ export class VersionWatch {
           isStopped: () => this.#isClosed || tables.service(service)?.deployment !== to,
           onVerdict: ({ id, journalLength, verdict }) => {
             if (verdict.kind === "goes-on" || verdict.cause === "unreachable") return;
-            // Check a running invocation without a baseline again later. Suspending reveals what it is waiting for, but does
-            // not change its journal.
+            // Do not cache a "no-baseline" verdict for a running invocation. Once the invocation suspends, a check can see
+            // what it is waiting for, but its journal length stays the same, so a cached verdict would not be invalidated.
             if (verdict.cause !== "no-baseline" || tables.invocations.get(id)?.status !== "running")
               staying.set(id, { journalLength, isProvisional: verdict.isProvisional === true });
           },
