@@ -15,10 +15,13 @@ import { storeFailure } from "./store-patience.ts";
 /** Retries for about 15 minutes. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
 
-/** `inheritance` describes the inherited settings. */
+/** The resolved image. `inheritance` is a phrase that lists the settings inherited from the previous deployment. */
 type Adopted = Built & { readonly inheritance?: string };
 
-/** Resolves a deployment's image to a digest, replacing the upload and build steps. The tag is never read again. */
+/**
+ * Resolves a deployment's image to a digest. For image deployments, this step takes the place of the upload and build steps.
+ * The tag is never read again.
+ */
 export function adoptImage(ctx: Context, machine: Machine, deployment: string): Promise<Adopted> {
   const { database, images, clock } = machine;
   return shownStep(

@@ -23,8 +23,9 @@ const VISIT_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 /** The maximum number of pull attempts. With backoff, they take about ten minutes. */
 const PULL_ATTEMPTS_MAX = 66;
 /**
- * The retry policy for pulling and unpacking. It waits out an unavailable registry or container engine. The attempts are
- * limited for every kind of failure, because the environment cannot switch traffic in the meantime.
+ * The retry policy for pulling and unpacking. It retries long enough to survive a short outage of the registry or the
+ * container engine. The number of attempts is limited for every kind of failure, because the environment cannot switch
+ * traffic during the retries.
  */
 export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
 /**
@@ -61,9 +62,9 @@ export async function bringUp(ctx: Context, machine: Machine, claim: Claim): Pro
 }
 
 /**
- * Finishes the release command of a workflow that was restarted while it held the release lock. The request must do this
- * before it yields, because later requests wait for that lock. It cannot simply release the lock, because the command may
- * still be running in a cluster.
+ * Finishes the release command of a workflow that was restarted while holding the release lock. The request must do this
+ * before it yields to a later request, because later requests wait for that lock. Simply releasing the lock is unsafe,
+ * because the command may still be running in a cluster.
  */
 export async function resumeRelease(ctx: Context, machine: Machine, claim: Claim): Promise<void> {
   const facts = await ctx.run(`look at ${claim.request.deployment}`, () => factsOf(machine, claim));
@@ -129,7 +130,7 @@ function release(
         await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
         signal.throwIfAborted();
         const region = regionNamed(machine.regions, plan.regions[0] ?? "");
-        if (region.takes === "images") await machine.desired.apply(); // The region then retains the outcome until it is recorded.
+        if (region.takes === "images") await machine.desired.apply(); // With the updated desired state, the region retains the command's outcome until Slipway has recorded it.
         const own = readVariables(machine.secrets, row.variables, environment);
         // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";
@@ -152,8 +153,8 @@ function imageOf({ image }: Plan): { readonly image?: string } {
 }
 
 /**
- * Unpacks an artifact from a bucket, waiting for the store as a build does. The environment remains free for other switches
- * in the meantime.
+ * Unpacks an artifact from a bucket. Like a build, this step waits if the store is unavailable. The environment can still
+ * switch traffic to other deployments during the wait.
  */
 export function fetchArtifact(
   ctx: Context,
@@ -204,7 +205,7 @@ async function prepare({ database, regions }: Machine, deployment: string, attem
 async function start(machine: Machine, claim: Claim, { attempt, signal }: StepContext): Promise<void> {
   const { database, clock, desired } = machine;
   const { deployment } = claim.request;
-  // Unpack first, so that it does not count toward the health timeout.
+  // Unpack first, so that the time spent unpacking does not count toward the health timeout.
   await whileFirst(machine, claim, signal, async () => {
     await unpack(machine, deployment, attempt);
     await untilAbandonedStopped(machine, claim.environment, deployment);
@@ -231,7 +232,8 @@ async function start(machine: Machine, claim: Claim, { attempt, signal }: StepCo
 
 /**
  * Reserves capacity for a deployment's instances. Runs in the same transaction as the start, so that two deployments cannot
- * claim the same capacity. If the machine is full, earlier starts in the environment give up their capacity.
+ * claim the same capacity. If the machine is full, the environment's earlier requests that are still starting are suspended
+ * to free their capacity.
  */
 async function claimRoom(
   change: Change,
@@ -272,7 +274,10 @@ async function lackOfRoom(
   );
 }
 
-/** Waits for all regions concurrently. With "all but one", one region may become healthy later, and keeps retrying. */
+/**
+ * Waits until the deployment is healthy in all regions, checking them concurrently. With the setting "all but one", the
+ * deployment can continue without one region, which keeps retrying.
+ */
 async function untilHealthy(ctx: Context, machine: Machine, claim: Claim, plan: Plan): Promise<void> {
   const { deployment } = claim.request;
   const failuresMax = plan.settings.ready === "all but one" && plan.regions.length > 1 ? 1 : 0;

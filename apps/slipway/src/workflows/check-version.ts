@@ -11,8 +11,8 @@ import { hasToEndFirst, regionNamed } from "./regions.ts";
 
 const MESSAGES_MAX = 50;
 /**
- * The retry policy. It needs to cover only a briefly unavailable registry login, because each region waits for its own
- * cluster.
+ * The retry policy of the check. It only has to cover brief failures to obtain the registry login, because each region
+ * handles outages of its own cluster by waiting.
  */
 const RETRY = { attempts: 10, max: "10s" } as const;
 
@@ -32,8 +32,8 @@ export async function check(ctx: Context, machine: Machine, deployment: string):
 }
 
 /**
- * Returns the warnings from the patch and the regions as complete sentences. Waits for an unreachable region, unless the
- * version can go live without it.
+ * Returns the warnings from the Kubernetes patch and from the regions, as complete sentences. Waits for an unreachable
+ * region, unless the version can go live without that region.
  *
  * @throws TerminalError "cluster_refused", listing the problems of all regions.
  */

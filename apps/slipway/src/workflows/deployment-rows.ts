@@ -1,4 +1,4 @@
-/** The updates that a deployment's first steps make to its row. */
+/** Stores the plan and the instance count in the deployment's row. */
 
 import { TerminalError } from "@holdfast/sdk";
 
@@ -30,7 +30,10 @@ export async function notePlan(
   );
 }
 
-/** Checks access to a patch's images. Nodes pull them with Slipway's login, which can read every project's images. */
+/**
+ * Checks that the deployment is allowed to use the images in its Kubernetes patch. The check is needed because nodes pull
+ * images with Slipway's login, which can read every project's images.
+ */
 async function requireSidecarAccess(
   { database, images }: Machine,
   deployment: string,

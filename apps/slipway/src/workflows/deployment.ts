@@ -34,8 +34,8 @@ export interface DeployResult {
   readonly host: string;
   readonly artifact: string;
   /**
-   * "held" means that the deployment is ready but must be promoted, because a rollback, promotion or stop was requested
-   * after it.
+   * "held" means that the deployment is ready but goes live only if it is promoted. This happens if a rollback, promotion or
+   * stop was requested after the deployment was created.
    */
   readonly outcome: "live" | "held";
   /** The previously live deployment. */
@@ -195,8 +195,8 @@ async function build(ctx: Ctx, machine: Machine, deployment: string): Promise<vo
       const { folder } = JSON.parse(row.source) as DeploymentSource;
       const variables = readVariables(secrets, row.variables, row.environment);
       const links = await linksFor(database.read, row.environment);
-      // Treat a variable as plain only if its value is unchanged. If it was made plain after the deployment started, its
-      // earlier value may have been a secret.
+      // Treat a variable as non-secret only if its value has not changed since the deployment started. Otherwise, the value
+      // that the deployment uses may have been a secret.
       const plain = (await variablesOf(database.read, row.environment))
         .filter(({ isSecret }) => isSecret === 0)
         .map(({ name, value, environmentId }) => [name, secrets.open(value, environmentId)] as const);

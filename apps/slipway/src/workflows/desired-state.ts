@@ -28,7 +28,7 @@ export class DesiredState {
   readonly #parts: DesiredStateParts;
   #generation = 0;
   #running: Promise<void> = Promise.resolve();
-  /** The pass that starts when `#running` has finished. All callers in the meantime share it. */
+  /** The pass that starts when `#running` has finished. All calls to `apply` until then share this pass. */
   #next: Promise<void> | undefined = undefined;
   /** The host names that had a route in the last update of the edge proxy. */
   readonly #told = new Set<string>();
@@ -52,8 +52,8 @@ export class DesiredState {
   async #pass(): Promise<void> {
     const { regions, edge } = this.#parts;
     this.#generation += 1;
-    // Read the releasing deployments before the desired instances. A deployment that starts between the two reads then
-    // appears in both results instead of neither.
+    // Read the deployments that may be running a release command before reading the desired instances. A deployment that
+    // starts between the two reads then appears in both results instead of neither.
     const forClusters = regions.some(({ takes }) => takes === "images")
       ? { releasing: await this.#releasing() }
       : {};

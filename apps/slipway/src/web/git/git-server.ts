@@ -80,7 +80,7 @@ export class GitServer {
   /** Returns the ref advertisement. */
   async #greet(project: string, service: string): Promise<Uint8Array> {
     const start = [packet(`# service=${service}\n`), FLUSH];
-    // Report errors in an ERR packet, which Git shows to the user. It does not show other responses.
+    // Report errors in an ERR packet, because Git shows ERR packets to the user and hides other error responses.
     const refuse = (reason: string): Buffer => Buffer.concat([...start, packet(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
       return refuse("Slipway supports only git push. Clone or fetch from your original repository.");

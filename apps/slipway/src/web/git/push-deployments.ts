@@ -16,7 +16,7 @@ import { styleOf } from "../../text/style.ts";
 import type { Pushed, PushTarget } from "./git-server.ts";
 import { HAVE, type Ref } from "./push-protocol.ts";
 
-/** Leaves room for the "remote: " prefix that Git adds to each line. */
+/** The width of the progress output. It leaves room for the "remote: " prefix that Git adds to each line. */
 const COLUMNS = 72;
 const HEADS = "refs/heads/";
 const LOOK_AGAIN_MS = 50;
@@ -42,9 +42,9 @@ type Begin = () => Promise<() => Promise<Refusal>>;
 /**
  * Deploys pushed branches: the main branch to production, and every other branch to its own preview.
  *
- * Crash safety: branches are not refs in the repository. The objects of a push are stored first. One transaction then
- * records the deployment and moves the branch. A crash before that transaction leaves only unused objects. After it, Slipway
- * resumes the deployment at its next start.
+ * Crash safety: branches are stored in the database, not as refs in the repository. The objects of a push are stored first.
+ * One transaction then records the deployment and moves the branch. A crash before that transaction leaves only unused
+ * objects. If the crash happens after the transaction, Slipway resumes the deployment at its next start.
  */
 export class PushDeployments implements PushTarget {
   readonly #parts: PushParts;
@@ -133,7 +133,7 @@ export class PushDeployments implements PushTarget {
     const { repositories, deployments } = this.#parts;
     const admitted = await repositories.admit(project, to, isShallow);
     if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
-    // The client has compared its commit with `from`. The branch may have moved since.
+    // The client checked its commit against `from`, but another push may have moved the branch since then.
     const at = shownCommit(tip, whole);
     const isKnown = at === NO_OBJECT || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
@@ -250,9 +250,10 @@ export class PushDeployments implements PushTarget {
 
 /**
  * Returns the commit ID to advertise for a branch, or the null object ID if the repository lacks the commit's full history.
- * Advertising such a commit would cause two problems. Clients would omit its whole history from their pushes. Without
- * `--force`, they could also push only its descendants, which a later shallow clone cannot verify. A ref with the null
- * object ID accepts any commit and can still be deleted.
+ *
+ * Advertising a commit without its history would cause two problems. First, clients would omit that history from their
+ * pushes. Second, without `--force`, a client could push only descendants of the commit, and a later shallow clone cannot
+ * verify that ancestry. A ref with the null object ID accepts any commit and can still be deleted.
  */
 function shownCommit(push: Push | undefined, whole: ReadonlySet<string>): string {
   const { commit = NO_OBJECT, isShallow = false } = push?.source ?? {};

@@ -8,7 +8,7 @@ const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-d
 const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
 const UPDATE = /^([\da-f]{40}) ([\da-f]{40}) (refs\/[!-~\u0080-\u{10ffff}]+)$/u;
 
-/** A pseudo-ref name that tells the client that it need not send this commit. */
+/** The pseudo-ref name that advertises a commit which the server already has, so that the client does not send it. */
 export const HAVE = ".have";
 
 export type Ref = readonly [name: string, object: string];

@@ -62,7 +62,7 @@ export class BlobUploads {
     const id = randomUUID();
     const idle = setTimeout(() => {
       if (upload.isBusy) idle.refresh();
-      else this.#drop(id).catch(() => undefined); // The next start empties the directory.
+      else this.#drop(id).catch(() => undefined); // Ignore errors, because Slipway empties the directory at its next start.
     }, idleMs).unref();
     const upload = {
       project,
@@ -135,7 +135,7 @@ export class BlobUploads {
         }
         await file.appendFile(piece);
       } catch (error) {
-        await this.#drop(id); // The file may contain part of this chunk.
+        await this.#drop(id); // Discard the upload, because the file may contain part of this chunk.
         throw error;
       }
       upload.hash.update(piece);

@@ -48,11 +48,11 @@ const REGION = { actor: "region", scope: undefined };
 
 /**
  * Slipway's built-in registry, which implements the OCI distribution specification. Each repository is a project, and
- * pushing a tag deploys it.
+ * pushing a tag deploys the image.
  *
  * Crash safety: the blobs and the manifest are stored first. One transaction then records the deployment, which serves as
- * the tag. A crash before that transaction leaves only unused blobs. After it, Slipway resumes the deployment at its next
- * start, and a repeated push finds that deployment.
+ * the tag. A crash before that transaction leaves only unused blobs. If the crash happens after the transaction, Slipway
+ * resumes the deployment at its next start, and a repeated push finds that deployment.
  */
 export class RegistryServer {
   readonly #options: RegistryOptions;
@@ -191,7 +191,7 @@ export class RegistryServer {
     const { images, deployments, previewTags = ALL_TAGS } = this.#options;
     if (tag !== LATEST && !matchesTag(previewTags, tag))
       return deployments.storeTag(project, tag, manifest.digest, scope);
-    // The client is not told about later failures, so reject an image now if it is known that it cannot run.
+    // Reject an image that cannot run during the push, because the client is not notified of later failures.
     await inspectImage(images.imageStore, manifest, { image: `${project}:${tag}` });
     await deployments.create({
       name: project,
@@ -256,7 +256,8 @@ export class RegistryServer {
     if (error instanceof ApiError) return new RegistryError(error.status, "DENIED", message, error.headers);
     if (error instanceof StoreUnavailableError)
       return new RegistryError(503, "UNAVAILABLE", message, { "Retry-After": "5" });
-    // Clients show the message of a 403 DENIED. With other errors, they hide it or retry with another format.
+    // Clients show the message of a 403 DENIED response. For other errors, they hide the message or retry with another
+    // format.
     if (error instanceof RefusedError || error instanceof TerminalError)
       return new RegistryError(403, "DENIED", message);
     if (isDiskFull(error))

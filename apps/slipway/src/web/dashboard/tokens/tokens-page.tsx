@@ -21,7 +21,7 @@ export function TokensPage(): JSX.Element {
   const { value: tokens, error } = useAnswer(
     "tokens",
     (api) => api.tokens(),
-    () => false, // There are no events for tokens.
+    () => false, // Never refetch on events, because token changes do not produce any.
   );
   const { deed, perform } = useDeed("tokens");
   const [made, setMade] = useState<NewToken>();
