@@ -13,7 +13,10 @@ import { addressOfPlace } from "./places.ts";
 const RECONNECT_MS = 500;
 /** How long to wait for Slipway to come back. A restart takes seconds, and scripts should not hang if Slipway stays down. */
 const PATIENCE_MS = 30_000;
-/** The number of existing build log lines to show. A build writes fewer lines than this before the CLI starts watching it. */
+/**
+ * The number of existing build log lines to show when watching starts. The limit is high enough to cover everything that a
+ * build has written by then.
+ */
 const BUILD_LINES = 500;
 
 /** Prints how to check on a deployment that continues in the background. */

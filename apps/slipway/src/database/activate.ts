@@ -27,7 +27,8 @@ export interface ActivationRequest {
   readonly seen?: string;
   /**
    * True if the request has a row in the `request` table. Automatic restarts and requests accepted by an earlier Slipway
-   * version have no row. A request without a row is ordered before all others, and does not resume after yielding.
+   * version have no row. A request without a row counts as earlier than all others. If it has to yield to a later request,
+   * it does not resume afterward.
    */
   readonly isRecorded?: boolean;
 }
@@ -37,7 +38,10 @@ export interface Standing {
   readonly state: "first" | "behind" | "over";
   /** The request to yield to. Set if `state` is "behind". */
   readonly later?: RequestRow;
-  /** The time at which the request will have to yield, unless something changes. Set only if `state` is "first". */
+  /**
+   * The time at which the request will have to yield if the later requests are still pending. Set only if `state` is
+   * "first".
+   */
   readonly recheckAt?: number;
 }
 
@@ -52,8 +56,9 @@ export interface Activation {
 }
 
 /**
- * Locks the environment's row. Must be the first statement of any transaction whose decision depends on the live deployment.
- * In databases that run transactions concurrently, this waits for the others, so that later reads see their writes.
+ * Locks the environment's row. This must be the first statement of any transaction whose decision depends on the live
+ * deployment. If the database runs transactions concurrently, the statement waits for other transactions that hold the lock,
+ * so that subsequent reads see their writes.
  */
 async function lockEnvironment(change: Change, environment: string): Promise<void> {
   await change
@@ -145,8 +150,8 @@ export async function conclude(
   }
   const { liveId, routeVersion } = await environmentRow(change, environment);
   const result = { to: deployment, routeVersion, ...(liveId === null ? {} : { from: liveId }) };
-  // Stopping an environment does not clear its live deployment. A restart that a stop has superseded must therefore not be
-  // reported as "unchanged".
+  // Stopping an environment does not clear `liveId`. If a stop has superseded this restart, `liveId` still matches, but the
+  // outcome must not be "unchanged".
   const isOverruled = kind === "wake" && endedAs === "superseded";
   if (liveId === deployment && !isOverruled) return { ...result, outcome: "unchanged" };
   if (kind !== "deploy") return { outcome: "superseded", to: liveId ?? deployment, routeVersion };
@@ -245,7 +250,10 @@ export async function stopUnvisited(
   return isStopped ? "stopped" : "not running";
 }
 
-/** Updates the hold. A rollback holds back the deployments that were accepted before it. Any other switch releases the hold. */
+/**
+ * Sets or clears the environment's rollback hold. A rollback sets the hold, which prevents deployments accepted before the
+ * rollback from going live automatically. Any other traffic switch clears the hold.
+ */
 async function noteHold(
   change: Change,
   environment: string,

@@ -16,7 +16,7 @@ import { migrations } from "./migrations.ts";
 import { Presence } from "./presence.ts";
 import type { Tables } from "./tables.ts";
 
-/** The SQLite busy timeout. An operator may open the file with another program. */
+/** The SQLite busy timeout. It is needed because an operator might open the file with another program. */
 const BUSY_MS = 10_000;
 
 /** A database transaction. */
@@ -82,8 +82,8 @@ export function sqliteDialect(path: string): Dialect {
 }
 
 /**
- * Runs each migration in a transaction, which Kysely does not do for SQLite by default. Otherwise a crash during a migration
- * would leave tables that the next start fails to create again.
+ * Runs each migration in a transaction, which Kysely does not do for SQLite by default. Without a transaction, a crash could
+ * leave a migration half applied, and the next start would fail because some tables already exist.
  */
 class WholeMigrations extends SqliteDialect {
   override createAdapter(): DialectAdapter {

@@ -2,7 +2,10 @@ import { RUNNING, UNDER_WAY } from "../model/deployment-status.ts";
 import { parsePlan } from "../model/plan.ts";
 import type { Reader } from "./database.ts";
 
-/** The number of earlier versions per environment that can be rolled back to without a registry. */
+/**
+ * The number of earlier versions per environment whose images are kept locally, so that a rollback to them does not need a
+ * registry.
+ */
 const EARLIER_VERSIONS = 2;
 
 /**

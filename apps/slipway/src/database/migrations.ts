@@ -95,8 +95,8 @@ const branch: Migration = {
 };
 
 /**
- * Assigns each environment to the branch that was last pushed to it. Production stays with "main", even if "master" was
- * pushed later.
+ * Sets each environment's branch to the branch that was most recently deployed to it. Once "main" has been deployed to an
+ * environment, it remains the branch, even if "master" was pushed later.
  */
 const earlierBranches: Migration = {
   async up(db: Kysely<unknown>): Promise<void> {

@@ -9,7 +9,7 @@ import { parsePlan } from "../model/plan.ts";
 import type { Change, Reader } from "./database.ts";
 import type { Tables } from "./tables.ts";
 
-/** The maximum number of stored tags per project. This limit is the only way in which undeployed tags expire. */
+/** The maximum number of undeployed tags that are stored per project. Such tags expire only when this limit is exceeded. */
 const STORED_TAGS_MAX = 100;
 
 /** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */

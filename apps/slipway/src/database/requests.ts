@@ -1,8 +1,9 @@
 /**
- * The requests in flight for an environment, and their order.
+ * Tracks and orders the in-flight requests of an environment, such as deployments, promotions and rollbacks.
  *
- * A request's position is fixed by the transaction that accepts it. An earlier request yields to a later one: it stops what it has
- * started, and waits. If the later request succeeds, the earlier one ends. If it fails or is cancelled, the earlier one resumes.
+ * A request's position is fixed by the transaction that accepts it. An earlier request yields to a later one by stopping
+ * whatever it has started and waiting. If the later request succeeds, the earlier request ends. If the later request fails
+ * or is cancelled, the earlier request resumes.
  */
 
 import type { Selectable, Updateable } from "kysely";
@@ -14,8 +15,8 @@ import type { RequestTable } from "./tables.ts";
 import { transition } from "./transition.ts";
 
 /**
- * A start that takes longer than this may be waiting for capacity that an earlier start is using, such as a cluster's quota.
- * Earlier starts then yield.
+ * How long a deployment can take to start before earlier requests yield to it. A deployment that takes longer might be
+ * waiting for capacity that an earlier request is using, such as a cluster's quota.
  */
 const CONCURRENT_START_MS = 30_000;
 
@@ -66,8 +67,8 @@ export function isInFlight({ endedAs, releasingSince }: RequestRow): boolean {
 }
 
 /**
- * Records an operator's request, ordered after all existing requests and deployments, and returns its ID. A duplicate of the
- * newest request is not recorded, and returns that request's ID.
+ * Records an operator's request, ordered after all existing requests and deployments, and returns its ID. If the request
+ * duplicates the newest pending request, records nothing and returns the ID of that request.
  */
 export async function acceptRequest(change: Change, wanted: NewRequest, at: number): Promise<string> {
   const { environmentId, kind, deploymentId } = wanted;
@@ -156,8 +157,8 @@ export async function deleteRequest(change: Change, id: string, at: number): Pro
 }
 
 /**
- * Ends the operator requests before `position`. Earlier deployments need no update, because `decideActivation` detects from
- * their numbers that they are superseded.
+ * Marks the operator requests that precede `position` as superseded. Earlier deployments need no update, because
+ * `decideActivation` recognizes a superseded deployment by its number.
  */
 export async function supersedeEarlier(
   change: Change,

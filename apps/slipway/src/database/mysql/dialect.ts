@@ -32,8 +32,8 @@ export function mysqlDialect(options: LinkOptions): Dialect {
 }
 
 /**
- * Disables Kysely's migration lock, because the link already locks the whole database. Kysely's lock would be lost on
- * reconnect, and would block all databases on the server.
+ * Disables Kysely's migration lock, because `Link` already holds a lock on the whole database. Kysely's lock is also
+ * unsuitable: it is lost on reconnect, and it is shared by all databases on the server.
  */
 class LockedAdapter extends MysqlAdapter {
   override acquireMigrationLock(): Promise<void> {

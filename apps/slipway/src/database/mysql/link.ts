@@ -1,11 +1,15 @@
 /**
- * Executes statements on a server that may become unavailable at any moment, so that each transaction takes effect exactly
- * once.
+ * Executes statements on a MySQL server that can become unavailable at any moment. Each transaction takes effect exactly
+ * once, and callers experience an outage only as a delay.
  *
  * This process is the only writer (`ownership.ts`), and each transaction increments a counter in the owner row. After a
- * reconnect, the counter shows which transactions the server has. Replay is safe because the same statements on the same
- * rows give the same results. An interrupted transaction is resent. A commit without a response is checked against the
- * counter. Transactions that a promoted replica never received are replayed. Callers notice only a delay.
+ * reconnect, the counter shows which transactions the server has committed:
+ *
+ * - An interrupted transaction is sent again.
+ * - If the response to a commit was lost, the counter shows whether the commit succeeded.
+ * - Transactions that a promoted replica never received are replayed.
+ *
+ * Replay is safe because the same statements on the same rows give the same results.
  */
 
 import { randomUUID } from "node:crypto";
@@ -38,8 +42,8 @@ export interface LinkOptions {
   readonly address: MysqlAddress;
   readonly owner: Owner;
   /**
-   * Called with the database's transaction count on the first connection. Throws if the data directory does not match the
-   * database.
+   * Called on the first connection with the database's transaction count. The callback should throw if the data directory
+   * does not match the database.
    */
   readonly onOpen?: (changes: number) => void;
   /** Called with the transaction count after each commit, before the commit is acknowledged. */
@@ -113,7 +117,8 @@ export class Link {
     if (writes.length > 0) {
       this.#isCommitting = true;
       await this.#persist(async (session) => {
-        // After a reconnect, the commit may turn out to have succeeded already.
+        // If the link has just reconnected and found that the commit already succeeded, `#isCommitting` is false and there
+        // is nothing to send.
         if (this.#isCommitting) await this.#count(session, this.#changes + 1).catch(asTrouble);
       }).finally(() => (this.#isCommitting = false));
       this.#changes += 1;
@@ -130,7 +135,7 @@ export class Link {
     if (hasWritten) await this.#session?.run("rollback").catch(() => this.#drop());
   }
 
-  /** Closes the link. Calls that are waiting for the database never settle, as in a crash. */
+  /** Closes the link. Calls that are waiting for the database never settle, as if the process had crashed. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#session?.end();

@@ -1,4 +1,7 @@
-/** The table whose single row identifies the database's owner. Together with a lock, it limits the database to one Slipway. */
+/**
+ * The table whose single row identifies the database's owner. This row and a named lock ensure that only one Slipway server
+ * uses the database.
+ */
 
 import { createHash } from "node:crypto";
 

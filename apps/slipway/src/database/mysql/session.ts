@@ -12,8 +12,9 @@ export const SILENCE_MS = 10_000;
 export const IDLE_S = 30;
 
 /**
- * Overrides the server's settings. Values are never truncated, and backslashes are escape characters, as the client library
- * assumes. Lock waits time out before Slipway would consider the server hung.
+ * Session settings that override the server's defaults. They ensure that values are never truncated and that backslashes are
+ * escape characters, as the client library assumes. They also make lock waits time out before Slipway considers the server
+ * hung.
  */
 const SETTINGS = `set session sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, completion_type = 0,
   foreign_key_checks = 1, sql_safe_updates = 0, sql_select_limit = 18446744073709551615,
@@ -86,7 +87,10 @@ export class Session {
     await this.requireWritable();
   }
 
-  /** Checks the read-only flags. A successful write proves nothing, because administrators can write to a demoted server. */
+  /**
+   * Throws if the server's read-only flags are set. A test write would not detect this, because administrators can still
+   * write to a demoted server.
+   */
   async requireWritable(): Promise<void> {
     const flags = await this.row("select @@read_only as server, @@innodb_read_only as tables");
     if (Object.values(flags).some((flag) => flag !== 0 && flag !== "OFF")) throw away(READ_ONLY);
