@@ -52,7 +52,10 @@ export interface ProjectTable {
   readonly createdAt: Time;
   /** The deletion that is scheduled or in progress. */
   deletionId: string | null;
-  /** The project that was deployed from the same location before the application was renamed. It may no longer exist. */
+  /**
+   * If the application was renamed, the ID of the project that was previously deployed from the same location. That project
+   * might no longer exist.
+   */
   readonly earlierId: Generated<string | null>;
 }
 
@@ -69,7 +72,7 @@ export interface EnvironmentTable {
   readonly label: string;
   /** The local port at which other applications reach the environment. */
   port: Generated<number | null>;
-  /** The branch whose pushes are deployed to it. */
+  /** The Git branch whose pushes are deployed to this environment. */
   branch: Generated<string | null>;
   liveId: string | null;
   /** Incremented on every routing change, so that late messages about an older route can be recognized. */
@@ -79,13 +82,13 @@ export interface EnvironmentTable {
   /** Set if a user stopped the environment. Incoming traffic then does not restart it. */
   isStopped: Generated<Flag>;
   /**
-   * The deployment that is replacing the live version, if the live version keeps files. HTTP requests are held while this is
-   * set.
+   * The deployment that is replacing the live version. Set only if the live version has persistent files and therefore must
+   * stop first. Incoming HTTP requests are held while this is set.
    */
   replacingId: string | null;
   /**
-   * Set while a live version that keeps files is about to be replaced. The version's workers must stop, but it still serves
-   * HTTP requests.
+   * Set while a live version with persistent files is about to be replaced. During this time, its workers must stop, but it
+   * still serves HTTP requests.
    */
   isHandingOver: Generated<Flag>;
   /** See `heldUpTo` in `model/activation.ts`. The following columns record who rolled back, why and when. */
@@ -178,9 +181,12 @@ export interface RequestTable {
   readonly acceptedAt: Time;
   /** The time from which earlier requests yield to this one. */
   claimsAt: Time | null;
-  /** Set while the request waits for or runs in the environment's exclusive handler. Earlier requests yield. */
+  /**
+   * Set while the request is waiting for or running in the environment's exclusive handler. Earlier requests yield to it
+   * during that time.
+   */
   isQueued: Generated<Flag>;
-  /** Set while the request waits to run its release command. */
+  /** Set while the request is waiting to run its release command. */
   wantsRelease: Generated<Flag>;
   /** Set while the request's release command may be running. At most one request per environment has it set. */
   releasingSince: Time | null;

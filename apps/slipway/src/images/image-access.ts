@@ -27,7 +27,10 @@ export class ImageAccess {
   readonly #options: ImageAccessOptions;
   /** Upload times keyed by "project digest", oldest first. */
   readonly #uploadedAt = new Map<string, number>();
-  /** The digests that each manifest references, keyed by project and manifest. Manifests are immutable. */
+  /**
+   * A cache of the digests that each manifest references, keyed by project and manifest digest. Entries never become stale,
+   * because manifests are immutable.
+   */
   readonly #contents = new Map<string, ReadonlyMap<string, ReadonlySet<string>>>();
 
   constructor(options: ImageAccessOptions) {
@@ -106,7 +109,7 @@ export class ImageAccess {
   #projectOf({ registry, repository }: ImageName): string | undefined {
     if (registry === undefined) return repository;
     if (this.#options.registry === undefined) return undefined;
-    // Append two path components, so that Docker Hub's "library/" is not added.
+    // Parse a sample name with two path components, so that the parser does not add Docker Hub's "library/" prefix.
     const sample = readImageName(`${this.#options.registry}/a/b`);
     const prefix = sample.repository.slice(0, -"a/b".length);
     if (canonicalHost(registry) !== canonicalHost(sample.registry) || !repository.startsWith(prefix))

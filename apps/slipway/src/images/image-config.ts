@@ -83,8 +83,8 @@ export async function imageConfigOf(
 }
 
 /**
- * Returns warnings about image variables that Slipway overrides. Omits PORT, HOST and DATA_DIR, which images define so that
- * a platform can override them.
+ * Returns warnings about image variables that Slipway overrides. There is no warning for PORT, HOST and DATA_DIR, because
+ * images expect the platform to override those.
  */
 function overriddenVariables({ Env }: Config): readonly string[] {
   const valueOf = (name: string): string | undefined =>

@@ -24,7 +24,7 @@ interface Entry {
   readonly text: string | undefined;
 }
 
-/** A layer is missing, damaged, or beyond the limits. */
+/** Thrown if a layer is missing, is damaged, or exceeds the read limits. */
 class UnreadableLayer extends Error {}
 
 /** Every method resolves with undefined if the layers that it needs cannot be read. */
@@ -39,7 +39,10 @@ export class ImageFiles {
     this.#layers = layers;
   }
 
-  /** Returns the contents of the paths that are regular files. Stops after the layer in which `count` paths have been found. */
+  /**
+   * Returns the contents of those `paths` that are regular files. Reads layers from the top down, and reads no further
+   * layers once `count` files have been found.
+   */
   read(paths: readonly string[], count = paths.length): Promise<ReadonlyMap<string, string> | undefined> {
     return unlessUnreadable(async () => {
       const open = new Set(paths);

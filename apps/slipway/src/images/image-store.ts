@@ -11,7 +11,10 @@ import {
 } from "./manifests.ts";
 
 const FOLDER = "images/";
-/** The time that a push may take from its first blob to its manifest. */
+/**
+ * The maximum time between the upload of a push's first blob and the upload of its manifest. Unreferenced blobs are kept
+ * this long.
+ */
 export const GRACE_MS = 3_600_000;
 
 /** The destination of a built image. Write the blobs first, then the manifest. */
@@ -78,8 +81,8 @@ export class ImageStore implements ImageReader, ImageWriter {
   }
 
   /**
-   * Returns the first part that is missing or whose size differs from the manifest. The parts that are found are kept for an
-   * hour.
+   * Returns the digest of the first part that is missing or whose size differs from the manifest. Protects the parts that
+   * exist from garbage collection for an hour.
    */
   lacking(manifest: Manifest): Promise<string | undefined> {
     return this.#lacking(manifest, new Set());

@@ -140,7 +140,8 @@ export class LocalImages implements Images, ImageSources {
 
   async collect(): Promise<void> {
     const used = (): Promise<ReadonlySet<string>> => imagesInUse(this.#options.database.read);
-    // Skip collection if a manifest in use cannot be read, because it may reference layers that are stored here.
+    // Skip garbage collection if a manifest in use cannot be read, because that manifest might reference layers in this
+    // store.
     if (this.#options.isPartial === true)
       for (const digest of await used()) if ((await this.imageStore.manifest(digest)) === undefined) return;
     await this.imageStore.collect(used);

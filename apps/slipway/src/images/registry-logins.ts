@@ -104,8 +104,8 @@ export class RegistryLogins {
   }
 
   /**
-   * Asks a credential helper about each server name. A helper may know the registry by its name, or only by its key in the
-   * file.
+   * Queries a credential helper with each server name in turn. The helper might store the credentials under the registry's
+   * host name, or only under the key used in the login file.
    */
   async #ask(
     helper: string,

@@ -59,7 +59,8 @@ export class RegistrySession {
     this.#options = options;
     this.#transport = options.fetch;
     const host = registryOf(options.registry) === DOCKER_HUB ? "registry-1.docker.io" : options.registry;
-    // An origin omits the default port, as do the URLs that it is compared with.
+    // Normalize with `URL.origin`, which drops the default port. Response URLs are compared with this value in the same
+    // form.
     this.#origin = new URL(`https://${host}`).origin;
   }
 

@@ -69,16 +69,18 @@ export interface Switch {
 
 /**
  * Returns the deployments that successive rollbacks would return to, in order. Each rollback undoes the last deployment or
- * promotion, so it never returns to a version that was already rolled back. `history` holds the environment's latest traffic
- * switches. `startable` holds the deployments that were live and can be started again. Both lists are ordered newest first.
- * Deployments older than the history come last in the result.
+ * promotion, so it never returns to a version that was already rolled back. Deployments older than the history come last in
+ * the result.
+ *
+ * `history` contains the environment's latest traffic switches. `startable` contains the deployments that were once live and
+ * can be started again. Both lists are ordered newest first.
  */
 export function wayBack(history: readonly Switch[], startable: readonly string[]): readonly string[] {
   const way: string[] = [];
   const wereLive = new Set<string>();
   for (const { kind, toId } of history.toReversed()) {
-    // An explicit rollback to a version that was itself rolled back counts as a promotion. A rollback to a version older
-    // than the history undoes one switch.
+    // If the user explicitly rolls back to a version that an earlier rollback replaced, treat that as a promotion. If the
+    // target is older than the history, undo only the last switch.
     const isForward = wereLive.has(toId) && !way.includes(toId);
     if (kind === "rollback" && !isForward) way.splice(way.lastIndexOf(toId));
     way.push(toId);

@@ -19,7 +19,7 @@ export interface AppSettings {
   readonly instances: number;
   /** How many regions must be healthy before a version goes live. */
   readonly ready: "all" | "all but one";
-  /** The health check path. If undefined, `/healthz`, or the front page if that does not exist. */
+  /** The health check path. If undefined, Slipway checks `/healthz` and falls back to `/` if `/healthz` does not exist. */
   readonly health: string | undefined;
   /** The protocol of the instances. "h2c" is HTTP/2 without TLS, which gRPC requires. */
   readonly protocol: "http1" | "h2c";
@@ -29,7 +29,10 @@ export interface AppSettings {
   readonly idleStopMs: number;
   /** How long in-flight requests to the replaced version may continue, in milliseconds. */
   readonly drainMs: number;
-  /** Whether the previous version must stop before this one starts. If undefined, it must stop only if it has written files. */
+  /**
+   * Whether the previous version must stop before this one starts. If undefined, the previous version must stop first only
+   * if it has written files.
+   */
   readonly keepsFiles: boolean | undefined;
   /** The time between SIGTERM and SIGKILL, in milliseconds. Default: 30 seconds. */
   readonly graceMs?: number;
@@ -77,7 +80,10 @@ export interface SettingsFile {
 }
 
 const HOUR_MS = 3_600_000;
-/** The default drain time. A rollback may wait this long, and `fetch` waits only five minutes for its response. */
+/**
+ * The default drain time. It is below the five-minute response timeout of `fetch`, because a rollback request might wait for
+ * the whole drain.
+ */
 const DRAIN_MS = 240_000;
 const DRAIN_MS_MAX = 24 * HOUR_MS;
 const INSTANCES_MAX = 20;
@@ -108,7 +114,7 @@ export const DEFAULT_SETTINGS: AppSettings = {
 /** Creates the error for a nested part of a setting. */
 type Fault = (reason: string, ...path: readonly string[]) => TerminalError;
 
-/** Returns the value to use, or undefined if it is not valid. */
+/** Parses the value of a setting. Returns undefined if the value is invalid. */
 type Reader<Value> = (value: unknown, fault: Fault) => Value | undefined;
 
 interface Setting<Value> {
