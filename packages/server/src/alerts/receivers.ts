@@ -29,7 +29,7 @@ export type Receiver = {
   readonly url: URL;
   /** "user:password", decoded. */
   readonly credentials: string | undefined;
-  /** The lowest severity that opens an alert. "none": only alerts that are already open are updated. */
+  /** The lowest severity that opens an alert. With "none", the receiver only gets updates to alerts that are already open. */
   readonly severity: (typeof SEVERITIES)[number];
   readonly routingKey: string | undefined;
   /** The keys that sign requests. There is more than one during secret rotation. */
@@ -151,7 +151,7 @@ function readReceiver(name: string, text: string, where: string, warn: (text: st
   return { name, fingerprint, format, url, credentials, severity, routingKey, signingKeys };
 }
 
-/** Removes the user and password from `url`. */
+/** Removes the user and password from `url`, and returns them decoded as "user:password". */
 function takeCredentials(url: URL, where: string): string | undefined {
   if (!isEncoded(url))
     throw invalid(`${where} has a user or password that is not percent-encoded`, ENCODING_HINT);

@@ -2,8 +2,8 @@
  * Delivers one receiver's queue in order, with retries. Delivery is at least once: if the server crashes before it records
  * the response, the alert is sent again with the same ID.
  *
- * An alert that keeps failing must not block the queue. After each of its retries, the later alerts are attempted until one
- * fails.
+ * An alert that keeps failing must not block the queue. Each time a retry of that alert fails, the sender tries the later
+ * alerts until one of them fails.
  */
 
 import {
@@ -70,7 +70,7 @@ export class Sender {
     this.#options = options;
   }
 
-  /** Call when the queue may have grown. */
+  /** Starts delivering the next alert if the sender is idle. Call this after adding to the queue. */
   wake(): void {
     if (this.#isClosed || this.#sending !== undefined || this.#cancelRetry !== undefined) return;
     const alert = this.queue.first();
@@ -155,8 +155,8 @@ export class Sender {
   }
 
   /**
-   * Makes one attempt, and removes the alert from the queue unless it must be retried. Returns undefined if the alert may
-   * not be sent now.
+   * Makes one delivery attempt, and removes the alert from the queue unless it must be retried. Returns undefined if the
+   * alert cannot be sent now.
    */
   async #send(alert: Alert): Promise<Attempt | undefined> {
     const { queue } = this;
@@ -185,7 +185,8 @@ export class Sender {
     try {
       if (!(await this.#store.whenStored(this.#closing.signal))) throw new HoldfastError("shutting-down");
       const trigger = await this.#post(alert);
-      // After a server error or without a response, the trigger may have taken effect.
+      // Only a status below 500 proves that the trigger failed. After a server error or a missing response, it may have
+      // taken effect.
       if (trigger.outcome !== "accepted" && (trigger.status ?? 500) < 500) {
         this.queue.forget(incident);
         return [responseOf("trigger", trigger)];

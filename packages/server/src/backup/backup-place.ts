@@ -15,7 +15,7 @@ import type { S3Bucket } from "./s3.ts";
 const NAME = /^holdfast-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar$/;
 const PARTIAL = ".partial";
 const FILE_MODE = 0o600;
-/** A partial backup that has not been modified for this long was left behind by a killed process, in ms. */
+/** A partial backup that has not been modified for this many milliseconds is assumed to be left over from a killed process. */
 const ABANDONED_MS = 60 * 60_000;
 
 export interface BackupPlace {
@@ -89,7 +89,7 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
       await file.datasync();
       unsynced = 0;
     }
-    // `bytes` may be an estimate, so only an empty file is definitely wrong.
+    // `bytes` may be only an estimate, so the size is not compared with it. An empty file is always an error.
     if ((await file.stat()).size === 0)
       throw new TypeError(
         "The backup is empty. Its contents can be read only once, so request a new backup.",

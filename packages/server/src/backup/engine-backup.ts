@@ -55,7 +55,7 @@ async function* paced(
   let free = performance.now();
   for await (const piece of pieces) {
     yield piece;
-    // A slow reader does not accumulate credit for a later burst.
+    // Throttle to `rateMax`. Time spent waiting for a slow reader does not allow a large burst later.
     free = Math.max(free, performance.now() - 100) + (piece.length / rateMax) * 1_000;
     const waitMs = free - performance.now();
     if (waitMs > 1) await new Promise((resolve) => setTimeout(resolve, waitMs));

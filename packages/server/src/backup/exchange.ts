@@ -14,9 +14,9 @@ export type Sent = {
 };
 
 /**
- * Sends a request like `fetch`, but does not follow redirects, which would need a new signature. `fetch` itself is not used
- * because of a Node 24 bug: it crashes the process with a failed assertion if the server closes the connection while the
- * reader is still behind. That happens when a large object is being written to disk.
+ * Sends a request like `fetch`, but does not follow redirects, because a redirected request needs a new signature. This
+ * function avoids `fetch` because of a Node 24 bug: the process crashes with a failed assertion if the server closes the
+ * connection before the reader has consumed the body. That happens when a large object is being written to disk.
  */
 export function exchange(url: URL, { method, headers, body, signal }: Sent): Promise<Response> {
   const request = url.protocol === "https:" ? secureRequest : plainRequest;

@@ -1,8 +1,8 @@
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 /**
- * Makes a second read of `contents` throw. Two readers would each get some of the chunks, and silently store corrupt
- * backups.
+ * Wraps a backup so that reading `contents` a second time throws. Without this check, two readers would each get some of the
+ * chunks, and silently store corrupt backups.
  */
 export function readableOnce(backup: PackedBackup): PackedBackup {
   let isRead = false;

@@ -40,7 +40,7 @@ export function openBucket(
     .filter((part) => part !== "");
   const value = (...names: readonly string[]): string | undefined =>
     names.map((name) => environment[name]?.trim()).find((text) => text !== undefined && text !== "");
-  // Credentials in the address would be sent as the bucket name and appear in every error message.
+  // Reject credentials in the address. They would otherwise be sent as the bucket name and appear in every error message.
   if (/[:@]/.test(bucket) && address.includes("@"))
     throw invalid("The bucket address must not contain credentials", HINT);
   if (bucket === "")

@@ -16,8 +16,8 @@ const PART_BYTES_MIN = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 const ATTEMPTS = 5;
 /**
- * The attempt limit for a request in the middle of an upload or download. It is higher because the transfer may already have
- * taken hours. With backoff, the attempts span about ten minutes.
+ * The attempt limit for a request in the middle of an upload or download. It is higher than `ATTEMPTS` because the transfer
+ * may already have taken hours. With backoff, the attempts span about ten minutes.
  */
 const ATTEMPTS_UNDER_WAY = 26;
 const FIRST_RETRY_MS = 500;
@@ -212,7 +212,10 @@ export class S3Bucket {
     }
   }
 
-  /** Succeeds if the object does not exist. S3 responds with 204 in that case, and Google Cloud Storage with 404. */
+  /**
+   * Deletes an object. A missing object is not an error: S3 responds with 204 in that case, and Google Cloud Storage with
+   * 404.
+   */
   async remove(key: string): Promise<void> {
     try {
       await this.#send({ method: "DELETE", key });
@@ -318,7 +321,7 @@ async function md5(bytes: Uint8Array): Promise<string> {
   return hash.digest("base64");
 }
 
-/** Hashes in another thread. */
+/** Computes a SHA-256 digest off the main thread. */
 async function sha256(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
   return Buffer.from(await crypto.subtle.digest("SHA-256", bytes)).toString("hex");
 }

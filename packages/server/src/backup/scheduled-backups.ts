@@ -9,7 +9,7 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 import type { Clock } from "../base/clock.ts";
 import { backupName, timeOfBackup, type BackupPlace } from "./backup-place.ts";
 
-/** The delay before a failed backup is retried, in ms. A shorter backup interval takes precedence. */
+/** The delay before a failed backup is retried, in ms. If the backup interval is shorter, the interval is used instead. */
 const RETRY_MS = 5 * 60_000;
 
 export type ScheduledBackupsOptions = {
@@ -71,7 +71,7 @@ export class ScheduledBackups {
     if (!this.#isClosed) this.#stopWaiting = clock.after(waitMs, () => void this.#goOn());
   }
 
-  /** Returns the time until the next backup is due, in ms. */
+  /** Creates a backup if one is due. Returns the time until the next backup is due, in ms. */
   async #makeIfDue(): Promise<number> {
     const { clock, place, intervalMs, keep, make } = this.#options;
     const names = await place.list();

@@ -9,7 +9,7 @@ export const TIME_MAX = 8.64e15;
 export interface Clock {
   /** Milliseconds since the Unix epoch. May jump in either direction. */
   now(): number;
-  /** Monotonic milliseconds since an arbitrary origin. May not advance while the machine sleeps. */
+  /** Monotonic milliseconds since an arbitrary origin. Might not advance while the machine sleeps. */
   elapsed(): number;
   /**
    * Calls `wake` once after at least `ms` milliseconds. The returned function cancels the timer. Does not keep the process alive.
@@ -23,7 +23,7 @@ export interface Clock {
 export type TimeSource = {
   /** The wall clock. */
   now(): number;
-  /** Monotonic milliseconds since an arbitrary origin. May not advance while the machine sleeps. */
+  /** Monotonic milliseconds since an arbitrary origin. Might not advance while the machine sleeps. */
   elapsed(): number;
   /** `ms` is at most `LOOK_AGAIN_MS`. Does not keep the process alive. */
   setTimer(ms: number, wake: () => void): () => void;

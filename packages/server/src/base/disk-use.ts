@@ -11,8 +11,8 @@ export type DiskUse = DiskSpace & {
 };
 
 /**
- * Measures the usage of the disk that holds a data directory. Returns undefined if it is unavailable, as it is on some file
- * systems.
+ * Measures the usage of the disk that holds a data directory. Returns undefined if the usage cannot be measured, which
+ * happens on some file systems.
  */
 export async function diskUse(directory: string): Promise<DiskUse | undefined> {
   try {
@@ -22,7 +22,7 @@ export async function diskUse(directory: string): Promise<DiskUse | undefined> {
     const usedBytes = (await bytesOf(directory)) + logBytes;
     return { totalBytes: blocks * bsize, freeBytes: bavail * bsize, usedBytes, logBytes };
   } catch {
-    // The engine reports write failures itself.
+    // The error can be ignored here. If the disk is failing, the engine reports its own write errors.
     return undefined;
   }
 }

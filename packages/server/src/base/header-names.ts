@@ -15,7 +15,7 @@ export const HOP_BY_HOP: ReadonlySet<string> = new Set([
 /** Headers that control how a request is transferred. Each sender sets its own. */
 const FRAMING: ReadonlySet<string> = new Set(["content-length", "expect", "http2-settings"]);
 
-/** Returns true if only the sender of a request may set this header. Such a header is never forwarded. */
+/** Returns true for a hop-by-hop or framing header. Each sender sets these headers itself, so they are never forwarded. */
 export function isAboutConnection(name: string): boolean {
   const lowerCase = name.toLowerCase();
   return HOP_BY_HOP.has(lowerCase) || FRAMING.has(lowerCase);

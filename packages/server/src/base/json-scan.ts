@@ -1,6 +1,6 @@
 /**
  * Validates JSON request bodies without parsing them. A body that is only stored does not need to be converted to objects,
- * which takes `JSON.parse` several times as long.
+ * and `JSON.parse` takes several times as long as this scan.
  */
 
 import { isUtf8 } from "node:buffer";
@@ -42,8 +42,8 @@ const SHORT_STRING = 32;
 const INVALID = -1;
 
 /**
- * A view of the document being checked, created at its first long string. Creating a view takes longer than scanning most
- * strings.
+ * A view of the document being checked. It is created only when the scan reaches the first long string, because creating a
+ * view takes longer than scanning most strings.
  */
 let words: DataView | undefined;
 

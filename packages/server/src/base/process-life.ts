@@ -6,8 +6,8 @@ export const EXIT_SOFTWARE_ERROR = 70;
 const INTERVAL_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Keeps the process alive until the returned function is called. The engine's own timers and threads do not, so the process
- * would otherwise exit while waiting for one of them.
+ * Keeps the process alive until the returned function is called. The engine's own timers and threads do not keep it alive,
+ * so without this call the process would exit while waiting for one of them.
  */
 export function keepProcessAlive(): () => void {
   const interval = setInterval(() => {}, INTERVAL_MS_MAX);

@@ -6,13 +6,16 @@
 import { shortText } from "@holdfast/protocol";
 
 /**
- * The maximum length of a string in a list, and of names and keys everywhere. It exceeds the longest key that the ingress
- * accepts.
+ * The maximum displayed length of a string in a list, and of names and keys everywhere. The limit is greater than the
+ * longest key that the ingress accepts.
  */
 export const LISTED_LENGTH_MAX = 4_096;
-/** The maximum length of a string in a detail view and in SQL results. It exceeds the stored length of an attempt's failure. */
+/**
+ * The maximum displayed length of a string in a detail view and in SQL results. The limit is greater than the stored length
+ * of an attempt's failure.
+ */
 export const DETAILED_LENGTH_MAX = 20_000;
-/** The approximate maximum size of a page of results. The item that exceeds it is the last one on the page. */
+/** The approximate maximum size of a page of results. A page ends with the first item that takes it over this limit. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 export function listed(text: string): string {

@@ -94,7 +94,7 @@ export class AlertsHarness {
     return this.clock.nextAlarm() - this.clock.now();
   }
 
-  /** Skips the delays of retries until the condition holds. */
+  /** Advances the clock from one retry to the next until the condition holds. */
   async retryUntil(condition: () => unknown): Promise<void> {
     await until(() => {
       if (condition()) return true;
