@@ -27,7 +27,7 @@ export type TickSource = {
   invocationIdFor(address: InvocationAddress): string;
 };
 
-/** Returns the records for timers that are due. They must be applied before anything else changes the tables. */
+/** Returns the records for timers that are due. The records must be applied before anything else changes the tables. */
 export function recordsOfTimers(source: TickSource, keys: readonly string[]): RecordBody[] {
   const { timers, schedules } = source.tables;
   const others: string[] = [];
@@ -50,7 +50,7 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
   try {
     plan = new SchedulePlan(row);
   } catch (error) {
-    // The server that accepted the schedule had different time zone data or did not validate it.
+    // The server that accepted the schedule either had different time zone data or did not validate schedules.
     return { timer, times: [], problem: error instanceof Error ? error.message : String(error) };
   }
   const now = source.now();
@@ -75,7 +75,10 @@ function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
   };
 }
 
-/** An occurrence is late after a minute, or after half the interval to the following occurrence if that is shorter. */
+/**
+ * Returns true if an occurrence is overdue by more than a minute, or by more than half the interval to the following
+ * occurrence.
+ */
 function isLate(
   { due, at }: PlannedTime,
   following: { readonly due: number } | undefined,

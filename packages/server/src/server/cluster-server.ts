@@ -1,4 +1,7 @@
-/** A server that shares its log with other servers. While another server is the leader, it follows and forwards requests. */
+/**
+ * A server that shares its log with other servers. While another server is the leader, this server follows the log and
+ * forwards requests to the leader.
+ */
 
 import { hash, randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -79,8 +82,8 @@ export async function startInCluster(options: ServerOptions, given: Prepared): P
   const tls = await openTls(values, opened);
   const directory = await openOwnDirectory(given.config);
   opened.defer(() => directory.lock.release());
-  // Use the directory that was actually opened, which differs from the configured one if that was in use. Components such as
-  // the disk watcher read it from the configuration.
+  // Put the directory that was actually opened into the configuration, where components such as the disk watcher read it. It
+  // differs from the configured directory if that one was already in use.
   const prepared = { ...given, config: { ...given.config, values: { ...values, data: directory.path } } };
   const entries = await openLog(values["log.url"], directory.path, log);
   opened.defer(() => entries.close());
@@ -187,7 +190,7 @@ class ClusterServer implements ClusterAccess {
   #serving: Handlers | undefined;
   #forwarding: Handlers | undefined;
   #engine: Engine | undefined;
-  /** The leader, if this server cannot currently reach it. */
+  /** The current leader if this server cannot reach it, and otherwise undefined. */
   #silent: Node | undefined;
   /** The last log position that `#noteEntry` recorded. */
   #noted = 0;
@@ -313,7 +316,7 @@ class ClusterServer implements ClusterAccess {
     return this.#engine;
   }
 
-  /** Returns undefined while this server is the leader. */
+  /** Returns the status that this follower reports to the leader. Returns undefined while this server is the leader. */
   #report(): Omit<Report, "name" | "address" | "version"> | undefined {
     const { role, since, position, trouble } = this.#member.state;
     if (role === "leading") return undefined;
@@ -335,12 +338,12 @@ class ClusterServer implements ClusterAccess {
       noteEntry(this.#parts.directory.path, log);
       this.#noted = log.tail();
     } catch {
-      // The disk may be full, and the write is retried in a second. The entry is used only to detect that the shared log has
-      // lost data, so a skipped write merely delays that.
+      // Ignore the error: the disk might be full, and the write is retried in a second. The recorded entry is used only to
+      // detect that the shared log has lost data, so a skipped write merely delays detection.
     }
   }
 
-  /** Returns undefined while this server is not the leader. */
+  /** Returns the HTTP handler for the given API, or undefined while this server is not the leader. */
   handlerFor(source: "ingress" | "admin"): HttpHandler | undefined {
     return this.#serving?.[source];
   }
@@ -404,7 +407,7 @@ class ClusterServer implements ClusterAccess {
 
   #receive(handlers: Handlers | undefined): void {
     const { listeners } = this.#parts;
-    // A server that is stopping closes its ports first.
+    // Do not install handlers during shutdown, because the ports are closed first.
     if (handlers === undefined || listeners.closing.aborted) return;
     const { ingress, admin } = listeners;
     ingress.reception.open(handlers.ingress);

@@ -1,7 +1,7 @@
 /**
  * Reads the configuration from defaults, a JSON file, the environment and arguments. Later sources take precedence. An
  * unknown setting is an error that suggests the closest match, because a misspelled limit must not be silently ignored. The
- * environment is shared with other programs, so a variable that resembles no setting causes only a warning.
+ * environment is shared with other programs, so a variable whose name is not close to any setting causes only a warning.
  */
 
 import { readFileSync } from "node:fs";
@@ -48,7 +48,7 @@ export type ConfigInput = {
   readonly arguments?: Readonly<Record<string, unknown>>;
 };
 
-/** Variables that have the prefix but are not server settings. */
+/** Environment variables that start with `HOLDFAST_` but are not server settings. */
 const OTHER_VARIABLES = new Set([
   "HOLDFAST_ADMIN_URL",
   "HOLDFAST_INGRESS_URL",
@@ -59,13 +59,19 @@ const OTHER_VARIABLES = new Set([
 ]);
 const FILE_DEPTH_MAX = 64;
 const PREFIX = "HOLDFAST_";
-/** A variable name at least this long, excluding the prefix, counts as a typo if it is within two letters of a known name. */
+/**
+ * The minimum length of a long variable name, excluding the prefix. A long name counts as a typo if it is within two edits
+ * of a known name. A shorter name must be within one edit.
+ */
 const LONG_NAME_LENGTH = 10;
 /** Variables that Kubernetes sets in every container if the namespace has a service named "holdfast" or "holdfast-…". */
 const KUBERNETES_NAME = /^HOLDFAST(_\w+)?_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_\w+)?)$/;
 const KUBERNETES_VALUE = /^(tcp|udp|sctp):\/\//;
 
-/** Throws `config-invalid` with the key, the value, the expected value and the source. */
+/**
+ * Loads the configuration. For an invalid value, throws `config-invalid` with the key, the value, the expected value and the
+ * source.
+ */
 export function loadConfig(input: ConfigInput = {}): LoadedConfig {
   const values: Record<string, unknown> = {};
   const sources: Record<string, ConfigSource> = {};
@@ -78,7 +84,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
     const setting = settingFor(key, where);
     values[key] = readValue(setting, key, raw, where);
     sources[key] = source;
-    // A program that passes a number is assumed to know its unit.
+    // Do not warn about a missing unit if a program passes the value as a number.
     const isComputed = source === "argument" && typeof raw === "number";
     const warning = isComputed ? undefined : doubtIn(setting, raw);
     if (warning !== undefined) warnings.push(`${where} sets "${key}" to ${warning}`);
@@ -95,7 +101,7 @@ export function loadConfig(input: ConfigInput = {}): LoadedConfig {
   if (values["restate.environment"] === "on") {
     const { found, passedOver } = readRestateEnvironment(input.environment ?? {});
     for (const [name, key, raw] of found) {
-      // A value given under the setting's own name takes precedence, whatever its source.
+      // Holdfast's own setting takes precedence over a Restate variable, wherever the setting was specified.
       if (sources[key] === "default") take("environment", `the environment variable ${name}`, key, raw);
     }
     if (passedOver.length > 0)
@@ -189,9 +195,9 @@ function environmentValues(
 }
 
 /**
- * Returns a warning for an unknown variable. Scripts and programs that run alongside the server have their own variables,
- * such as HOLDFAST_URL. A likely typo throws instead: without the intended token or directory, the server would be open to
- * everyone or start with no data.
+ * Returns a warning for an unknown variable. It is not an error, because scripts and programs that run alongside the server
+ * have their own variables, such as HOLDFAST_URL. Throws if the name is a likely typo, because without the intended token or
+ * directory, the server would be open to everyone or start with no data.
  */
 function warningOfUnknown(name: string, known: readonly string[]): string {
   const word = name.slice(PREFIX.length);

@@ -36,7 +36,7 @@ export function parseOpenFilesMax(limits: string): number | undefined {
 }
 
 export type FittedConnections = {
-  /** The configuration with connection limits that fit. */
+  /** The configuration, with its connection limits lowered if necessary to fit the open file limit. */
   readonly config: LoadedConfig;
   /** A warning for the operator if the limits were lowered. */
   readonly warning: string | undefined;
@@ -59,7 +59,10 @@ export function fitConnections(config: LoadedConfig, filesMax: number | undefine
   };
 }
 
-/** Returns how many connections to serve, given that `room` also covers connections that are accepted only to be rejected. */
+/**
+ * Returns how many connections can be served with `room` descriptors. Some descriptors are reserved for connections that are
+ * accepted only to be rejected.
+ */
 function servedOf(room: number): number {
   return room - Math.min(REFUSED_MAX, Math.ceil(room / 4));
 }

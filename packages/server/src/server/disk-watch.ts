@@ -22,7 +22,7 @@ export class DiskWatch {
     this.#timer = setInterval(() => void this.#look(), INTERVAL_MS).unref();
   }
 
-  /** Runs the first check before it resolves. */
+  /** Starts monitoring, and resolves once the first check has finished. */
   static async start(directory: string): Promise<DiskWatch> {
     const watch = new DiskWatch(directory);
     await watch.#look();

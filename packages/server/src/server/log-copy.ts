@@ -1,10 +1,10 @@
 /**
- * Moves a server's data into a shared log, and back. In-flight work continues only at the new location, because the old
- * location refuses to start.
+ * Moves a server's data into a shared log, and back. In-flight work continues only at the new location, because a server
+ * refuses to start from the old location.
  *
- * A move into a shared log copies only a checkpoint, which contains everything. The shared log starts empty, at the position
- * after the checkpoint. The order of the steps matters if the move is interrupted: an empty log that does not start at
- * position 1 is rejected without a checkpoint, so no server starts with empty data.
+ * A move into a shared log copies only a checkpoint, which contains all of the data. The shared log starts empty, at the
+ * position after the checkpoint. The order of the steps makes an interrupted move safe. A server rejects an empty log that
+ * starts after position 1 and has no checkpoint, so it never starts with empty data.
  */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -43,8 +43,8 @@ export type CopyOptions = {
 };
 
 /**
- * Fails with `DirectoryLockedError` if a server is using the directory, and with `config-invalid` if a log already exists at
- * the address.
+ * Moves the data in a directory into a new shared log. Fails with `DirectoryLockedError` if a server is using the directory,
+ * and with `config-invalid` if a log already exists at the address.
  */
 export async function copyToShared({ directory, url, onNotice }: CopyOptions): Promise<Copied> {
   if (!existsSync(join(directory, "log"))) throw invalid(`There is no data in ${directory}`);
@@ -90,7 +90,7 @@ export async function copyToDirectory({ directory, url, onNotice }: CopyOptions)
   const store = await openReplica({ place, log, files: entries.files, onNotice });
   opened.defer(() => store.close());
   const engine = await recover(log, store, opened);
-  // An earlier copy may already have ended the log before it was interrupted.
+  // An earlier, interrupted copy might already have marked the log as moved.
   for (let tries = 0; !hasMoved(log); tries++) {
     for (const batch of await log.next()) engine.follow(batch);
     if (tries > TRIES)

@@ -13,7 +13,7 @@ export function logStarted(
   log: ServerLog,
   facts: Recovery & {
     readonly ms: number;
-    /** Undefined in a cluster, where another server may have continued the work. */
+    /** True if the previous run crashed. Undefined in a cluster, where another server might have continued the work. */
     readonly wasCrash?: boolean;
     readonly ingressUrl: string;
     readonly adminUrl: string;
@@ -86,8 +86,8 @@ export function logProblem(log: ServerLog, problem: Problem, lastedMs: number | 
 export function logOperator(log: ServerLog, did: OperatorAction): void {
   const { from, outcome, reason, filter } = did;
   const isDone = outcome === "done";
-  // Suppress repeats of rejected actions, which any client can send at will. Log every completed action, because operators
-  // need each ID.
+  // Suppress repeats of rejected actions, because any client can send any number of them. Log every completed action,
+  // because operators need the ID of each affected invocation.
   const group = isDone || filter !== undefined ? NO_REPEATS : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, reason: ${reason}`;
   log.write("info", "operator", `${operatorText(did)}${isDone ? "" : ` (${outcome})`}${why}`, did, group);

@@ -1,6 +1,6 @@
 /**
  * Lists the Node versions that a server must not use on a network. All client input passes through Node's HTTP parser and
- * core, where these versions have published vulnerabilities. The packaged Node is newer.
+ * core, where these versions have published vulnerabilities. The Node version that is bundled with Holdfast is not affected.
  */
 
 import { HoldfastError } from "@holdfast/protocol";

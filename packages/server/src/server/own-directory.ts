@@ -29,8 +29,8 @@ export type OwnDirectory = {
 };
 
 /**
- * Fails with `DirectoryLockedError` if an explicitly configured directory is in use. Skips the default directory if its data
- * was copied into a shared log.
+ * Opens and locks a data directory. Fails with `DirectoryLockedError` if an explicitly configured directory is in use. Skips
+ * the default directory if its data was copied into a shared log.
  */
 export async function openOwnDirectory({ values, sources }: LoadedConfig): Promise<OwnDirectory> {
   for (let number = 1; ; number++) {
@@ -54,8 +54,9 @@ export async function openOwnDirectory({ values, sources }: LoadedConfig): Promi
 }
 
 /**
- * Rejects a directory that holds a copy of a different shared log. Using it would make the configured log appear to have
- * lost entries. The copy is not overwritten, because it may be the only remaining one if the database was lost.
+ * Rejects a directory that holds a copy of a different shared log. If the server used that directory, the configured log
+ * would appear to have lost entries. The copy is not overwritten, because it might be the only remaining copy if the
+ * database was lost.
  */
 export function requireCopyOf(logId: string, directory: string): void {
   const path = join(directory, LOG_FILE);

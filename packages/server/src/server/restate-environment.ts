@@ -1,7 +1,7 @@
 /**
  * Translates the environment variables that the test harnesses of Restate's SDKs use to configure a server, where Holdfast
- * has an equivalent. They are read only if `restate.environment` is on, because otherwise they are meant for Restate's
- * server.
+ * has an equivalent setting. The variables are read only if `restate.environment` is on. Otherwise they are assumed to be
+ * meant for Restate's server.
  */
 
 import type { SettingKey } from "./settings.ts";
@@ -51,8 +51,8 @@ export function readRestateEnvironment(
 }
 
 /**
- * Splits "0.0.0.0:8080" or "[::]:8080" into host and port. Any other string is passed as the port, whose validation rejects
- * it.
+ * Splits "0.0.0.0:8080" or "[::]:8080" into host and port. Any other string is assigned to the port setting, so that
+ * validation rejects it.
  */
 function bindAddress(host: SettingKey, port: SettingKey): (text: string) => Values {
   return (text) => {

@@ -22,7 +22,10 @@ export type ServerOptions = {
   readonly hadOtherCode?: HadOtherCode;
   /** Called after the engine's failure has been logged. The default is to exit with status 70. */
   readonly onFailed?: (reason: Error) => void;
-  /** Receives the server log. Defaults to `onWarning` if that is set, and otherwise to stderr in the `logging.format` format. */
+  /**
+   * Receives the lines of the server log. If omitted, the log goes to `onWarning` if that is set, and otherwise to stderr in
+   * the format that `logging.format` specifies.
+   */
   readonly onLog?: (line: LogLine) => void;
   /** Receives the log's warnings and errors as strings, unless `onLog` is set. */
   readonly onWarning?: (message: string) => void;
@@ -39,7 +42,7 @@ export type ClusterPart = {
 export type RunningServer = {
   readonly ingressUrl: string;
   readonly adminUrl: string;
-  /** The data directory. In a cluster, it can differ from the configured one if that was in use. */
+  /** The data directory. In a cluster, the server might use a different directory if the configured one was already in use. */
   readonly data: string;
   /** The server's current role among the servers that share a log. Undefined if the log is not shared. */
   readonly cluster: ClusterPart | undefined;
@@ -54,7 +57,7 @@ export type RunningServer = {
 /** Shuts down a server. `running` holds all of its open resources. */
 export async function closeServer(log: ServerLog, running: AsyncDisposableStack): Promise<void> {
   logStopping(log);
-  // Keep the process alive after the ports are closed. It would otherwise exit before the last records are durable.
+  // Keep the process alive after the ports are closed. Without this call, it would exit before the last records are durable.
   const letProcessEnd = keepProcessAlive();
   await running.disposeAsync().finally(letProcessEnd);
   logStopped(log);

@@ -51,7 +51,7 @@ type OperatedParts = Omit<ServedParts, "authenticate"> & {
 
 export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 
-/** Creates the ingress and admin handlers. All resources are closed with `opened`. */
+/** Creates the ingress and admin handlers. Disposing `opened` closes all of their resources. */
 export async function serveEngine(
   engine: Engine,
   parts: ServedParts,
@@ -77,8 +77,8 @@ export async function serveEngine(
 }
 
 /**
- * Creates the admin API and its dependencies. `shows` selects the settings that it lists. All resources are closed with
- * `opened`.
+ * Creates the admin API and its dependencies. `shows` selects the settings that the API lists. Disposing `opened` closes all
+ * of the resources.
  */
 export async function serveOperators(
   engine: Engine,

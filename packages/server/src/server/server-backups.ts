@@ -37,7 +37,10 @@ export class ServerBackups {
     });
   }
 
-  /** Creates a backup. Rejects while another is in progress, because its reader may have stalled and waiting would not help. */
+  /**
+   * Creates a backup. If another backup is in progress, rejects instead of waiting, because the reader of that backup might
+   * have stalled.
+   */
   async make(): Promise<PackedBackup> {
     if (this.#isMaking)
       throw new HoldfastError("backup-unavailable", { reason: "another backup is in progress" });

@@ -1,6 +1,7 @@
 /**
- * Evaluators for the cron dialects of other schedulers, written from their documented rules, and generators of expressions that are valid
- * in each. They share no code with the product: each one tests a date against the text of a field.
+ * Evaluators for the cron dialects of other schedulers, and generators of valid expressions for each dialect. The evaluators
+ * follow each scheduler's documented rules and share no code with the product. They test a date directly against the text of
+ * a field.
  */
 import fc from "fast-check";
 

@@ -9,7 +9,10 @@ import fc from "fast-check";
 
 import { Calendar } from "../calendar.ts";
 
-/** Zones with clock changes at midnight, by 30 minutes, by two hours, four times a year, backward in summer, or never. */
+/**
+ * Time zones that cover unusual clock changes: at midnight, by 30 minutes, by two hours, four times a year, and backward in
+ * summer. Some of the zones never change their clocks.
+ */
 export const ZONES = [
   "UTC",
   "Europe/Berlin",
@@ -253,8 +256,8 @@ function slowTimes(expression: Expression, zone: string): number[] {
 }
 
 /**
- * Compares all occurrences in the two years, and also the searches that start at `moments`. Each moment is a fraction of the
- * period, between 0 and 1.
+ * Asserts that `Calendar` agrees with the reference on all occurrences in the two-year period, and on searches that start at
+ * each of `moments`. A moment is a fraction of the period, between 0 and 1.
  */
 export function compareTwoYears(
   parts: readonly Expression[],
