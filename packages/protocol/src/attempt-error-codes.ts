@@ -10,7 +10,7 @@ export const PROTOCOL_VIOLATION = 571;
  * The deployed code cannot continue the invocation, although no command differs from the journal. Either a schema rejects a
  * stored value, or the handler no longer exists.
  *
- * 690 is not an HTTP status, so older servers treat it like 500. They recognize these errors by a phrase in the message, so
- * the SDK must keep that phrase (`LEGACY_INCOMPATIBLE_MESSAGE` in the server).
+ * 690 is not an HTTP status, so older servers treat it like 500. Those servers recognize these errors by a phrase in the
+ * message, so the SDK must keep that phrase (`LEGACY_INCOMPATIBLE_MESSAGE` in the server).
  */
 export const INCOMPATIBLE_CODE = 690;

@@ -48,8 +48,8 @@ const PHRASES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns the action in the past tense, worded to stand between the actor and the target. An unknown action is returned
- * unchanged.
+ * Returns the action as a past-tense phrase that goes between the actor and the target in a sentence. An unknown action is
+ * returned unchanged.
  */
 export function auditActionText(action: string): string {
   // The name of a bulk action ends with "many", and its target is a filter.

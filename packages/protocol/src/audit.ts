@@ -37,8 +37,8 @@ export type AuditFilter = {
   readonly name?: string;
   readonly action?: string;
   /**
-   * Text to find in the target, detail, ids or reason. An invocation id also matches actions that affected it in bulk or
-   * through a caller.
+   * Text to find in the target, detail, ids or reason. An invocation id also matches bulk actions that included the
+   * invocation, and actions on a caller that affected it.
    */
   readonly contains?: string;
   readonly after?: string;

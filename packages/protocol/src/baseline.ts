@@ -7,14 +7,15 @@ import { compareStepValues } from "./step-values.ts";
 import { olderSdk, type Objection, type Verdict } from "./verdict.ts";
 
 /**
- * - "incompatible": the current code cannot replay the journal, so the invocation cannot continue there.
- * - "unreachable": its deployment has been removed, or does not respond.
+ * The result of the replay check on the current code: an `Outlook`, or one of these values.
+ * - "incompatible": the current code cannot replay the journal, so the invocation cannot continue on that code.
+ * - "unreachable": the invocation's deployment has been removed, or does not respond.
  */
 export type Baseline = Outlook | "incompatible" | "unreachable";
 
 /**
- * The suggested fix for a new error. The `ctx.since` guard must be at the start of the handler. If it were next to the
- * `throw`, it would return true for an old invocation that is still waiting before that point.
+ * The suggested fix for a new error. The `ctx.since` guard must be at the start of the handler. Placed next to the `throw`,
+ * the guard would return true for an old invocation that has not reached that point yet.
  */
 export const GUARD_ERROR: string =
   'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
@@ -33,9 +34,9 @@ export function needsBaseline({ outlook }: Verdict): boolean {
 }
 
 /**
- * Returns the final verdict of a replay check with look-ahead. The SDK's verdict stands if there is no baseline.
+ * Returns the final verdict of a replay check with look-ahead. If there is no baseline, the SDK's verdict is used.
  *
- * @param isSchedule True for a schedule. None of its runs is waiting yet, so its waits are not compared.
+ * @param isSchedule True if a schedule is being checked. Its next run has not started, so waits are not compared.
  * @param repeated A second replay check of the new code, run after a verdict with `valuesDiffer`. See `compareStepValues`.
  */
 export function conclude(
@@ -106,9 +107,9 @@ function compareLookAhead(
   const objection = thrown?.kind === "stops" ? thrown : (waits ?? thrown);
   if (objection !== undefined) return { ...objection, ...kept };
   const failsAlready = failure !== undefined && !(failure.isTerminal && failure.followsTimeout);
-  // If the baseline code replaced earlier code at the same address, it may already contain the change under test, so failing
-  // in the same way proves nothing. Only a cancelled invocation is compatible despite the error, as when there is no
-  // baseline.
+  // If the baseline code replaced earlier code at the same address, it may already contain the change under test. An
+  // identical failure then proves nothing. As when there is no baseline, only a cancelled invocation counts as compatible
+  // despite the error.
   if (failsAlready && before?.isReplacement === true && verdict.kind !== "goes-on")
     return verdict.kind === "stops" ? verdict : { ...failsSinceReplacement(failure), ...kept };
   if (outlook.doubt !== undefined) return { ...outlook.doubt, ...kept };
@@ -137,7 +138,7 @@ function failureObjection(
 ): Objection | undefined {
   const old = before?.failure;
   if (old !== undefined && isSameFailure(now, old)) return undefined;
-  // These errors are certain to stop the invocation, such as a TypeError or a schema that rejects the input.
+  // The error is certain to stop the invocation. Examples are a TypeError, or a schema that rejects the input.
   if (verdict.kind === "stops") return verdict;
   const thrown = (kind: Objection["kind"], condition: string): Objection => ({
     kind,

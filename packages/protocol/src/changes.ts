@@ -7,7 +7,7 @@
 export type ChangeLine = {
   /** The counter for all changes. */
   readonly changes: number;
-  /** The counter for changes to the invocation in `?invocation=`, or to what it waits for. */
+  /** The counter for changes to the invocation given in `?invocation=`, or to anything that the invocation is waiting for. */
   readonly invocation?: number;
 };
 

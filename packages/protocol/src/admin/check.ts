@@ -26,19 +26,22 @@ export type CheckReport = {
   readonly goOn: number;
   readonly stop: number;
   readonly cannotTell: number;
-  /** The number of compatible invocations that were checked only up to a wait whose value is unknown. */
+  /** The number of compatible invocations whose check stopped at a wait, because the awaited value is not known yet. */
   readonly upToWait: number;
   /**
-   * The number of compatible invocations whose completed steps used values that could not all be compared with the current
-   * code.
+   * The number of compatible invocations for which some values used by completed steps could not be compared between the
+   * current code and the new code.
    */
   readonly valuesNotCompared: number;
   /** Compatible invocations that fail in the same way with their current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
   readonly schedules: ScheduleReport;
-  /** Incompatible groups come first, then larger ones. */
+  /**
+   * The groups of invocations that failed the check. Incompatible groups come before unknown ones, and each kind is sorted
+   * largest first.
+   */
   readonly groups: readonly CheckGroup[];
-  /** The number of in-flight invocations that were not checked because the code does not serve their service, by service. */
+  /** For each service that the checked code does not serve, the number of in-flight invocations that were therefore skipped. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
 
@@ -52,7 +55,7 @@ export type ScheduleReport = {
   readonly alreadyFailing: { readonly count: number; readonly names: readonly string[] };
   /** At most 1,000 incompatible schedules, then at most 1,000 unknown ones. */
   readonly findings: readonly ScheduleFinding[];
-  /** The number of schedules that were not checked because the code does not serve their service, by service. */
+  /** For each service that the checked code does not serve, the number of schedules that were therefore skipped. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
 

@@ -56,7 +56,7 @@ export type RegisterDeploymentRequest = {
 export type RegisterDeploymentResponse = {
   /** Absent after a dry run for a new deployment. */
   readonly deployment?: DeploymentInfo;
-  /** False if the same deployment was already registered, and after a dry run. */
+  /** False if the same deployment was already registered, or if this was a dry run. */
   readonly created: boolean;
   /** Set if the address was already registered and this registration added a new release for it. */
   readonly replaced?: true;

@@ -34,17 +34,17 @@ export type HistorySeries = {
   /** Oldest first. Intervals without activity have no point. */
   readonly points: readonly HistoryPoint[];
   /**
-   * Set if durations have been clearly longer since a release. Contains the time of the release and the means before and
-   * after it.
+   * Set if durations have increased significantly since a release. Contains the time of the release, and the mean duration
+   * before and after it.
    */
   readonly slower?: { readonly since: number; readonly beforeMs: number; readonly afterMs: number };
-  /** For "disk-free", the projected time at which the disk is full if the trend of this period continues. */
+  /** For "disk-free", the projected time at which the disk will be full if the trend in this period continues. */
   readonly emptyAt?: number;
 };
 
 /**
- * The moment at which a service's new calls were routed to a deployment, including by a rollback. `name` is absent in
- * entries that version 0.1.0 recorded.
+ * A point in time at which a service's new calls started going to a different deployment, including after a rollback. `name`
+ * is absent in entries recorded by version 0.1.0.
  */
 export type Release = {
   readonly at: number;

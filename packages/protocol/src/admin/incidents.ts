@@ -60,13 +60,16 @@ export type IncidentAcknowledgement = {
 export type AcknowledgeRequest = {
   readonly note?: string;
   /**
-   * The incident's `calls` count that the operator last saw. If the count has grown since, an acknowledgement that would
-   * close the incident is rejected.
+   * The incident's `calls` count that the operator last saw. If the acknowledgement would close the incident and the count
+   * has grown since then, the request is rejected.
    */
   readonly calls?: number;
 };
 
-/** Counts of open incidents, excluding notes. `urgent` and `canWait` count the unacknowledged pages and tickets. */
+/**
+ * Counts of open incidents, excluding those with severity "note". `urgent` and `canWait` count the unacknowledged incidents
+ * with severity "page" and "ticket", respectively.
+ */
 export type IncidentCounts = {
   readonly urgent: number;
   readonly canWait: number;
@@ -89,7 +92,7 @@ export type Incident = {
   readonly service?: string;
   readonly handler?: string;
   readonly key?: string;
-  /** Name of the alert receiver, if the incident is about its failure. */
+  /** The name of the alert receiver, if the incident reports that a receiver is failing. */
   readonly receiver?: string;
   readonly since: string;
   /**
@@ -99,7 +102,7 @@ export type Incident = {
   readonly healedAt?: string;
   /** The id of another incident that now covers some of the affected calls. Present only with `healedAt`. */
   readonly continuedIn?: string;
-  /** The incident ended because its failing calls were cancelled or killed. Only with `healedAt`. */
+  /** Set if the incident ended because its failing calls were cancelled or killed. Present only with `healedAt`. */
   readonly wasCancelled?: true;
   /** The operator's acknowledgement. It is removed if the incident gets worse. */
   readonly acknowledged?: IncidentAcknowledgement;
@@ -173,7 +176,7 @@ export function needsAttention({ severity, acknowledged }: Incident): boolean {
   return severity !== "note" && acknowledged === undefined;
 }
 
-/** "2 urgent, 1 non-urgent, 1 acknowledged incidents". Undefined if there are none. */
+/** Returns text such as "2 urgent, 1 non-urgent, 1 acknowledged incidents", or undefined if there are no incidents. */
 export function incidentCountsText(counts: IncidentCounts | undefined): string | undefined {
   const { urgent = 0, canWait = 0, acknowledged = 0 } = counts ?? {};
   const parts = Object.entries({ urgent, "non-urgent": canWait, acknowledged }).filter(([, n]) => n > 0);

@@ -29,7 +29,7 @@ export type FailureInfo = {
   readonly truncated?: boolean;
 };
 
-/** One thing that an invocation waits for, as text: {kind: "timer", detail: "sleep until 12:00"}. */
+/** A description of one thing that an invocation is waiting for, such as `{kind: "timer", detail: "sleep until 12:00"}`. */
 export type WaitInfo = {
   readonly kind:
     | "timer"
@@ -79,8 +79,8 @@ export type InvocationSummary = {
   readonly handler: string;
   readonly key?: string;
   /**
-   * The scope of the call. Keys and idempotency keys are separate in each scope, and limit rules bound how many invocations
-   * run in it.
+   * The scope of the call. Each scope has its own object keys and idempotency keys. Limit rules can restrict how many
+   * invocations run in a scope.
    */
   readonly scope?: string;
   readonly limitKey?: string;
@@ -96,7 +96,7 @@ export type InvocationSummary = {
   readonly completedAt?: string;
   readonly deployment?: string;
   readonly attempt: number;
-  /** Failed attempts since the last progress. */
+  /** The number of failed attempts since the invocation last made progress. */
   readonly retryCount: number;
   readonly nextRetryAt?: string;
   readonly lastFailure?: FailureInfo;
@@ -129,7 +129,7 @@ export type ValuePreview = {
   readonly base64?: string;
   /** True if `text` or `base64` is truncated. */
   readonly truncated?: boolean;
-  /** True if the token's role may not see the value. Only `bytes` is included then. */
+  /** True if the token's role is not allowed to see the value. In that case, only `bytes` is included. */
   readonly hidden?: boolean;
 };
 
@@ -165,8 +165,8 @@ export type JournalEntryInfo = {
   /** For a step, the number of known executions in this invocation. 0 if a restart kept its result. */
   readonly executions?: number;
   /**
-   * For a step, the number of attempts that were interrupted while it may have been running. Each may have executed it once
-   * more.
+   * For a step, the number of attempts that were interrupted while the step may have been running. Each such attempt may add
+   * one execution that `executions` does not count.
    */
   readonly executionsUnknown?: number;
   /** For a step, the number of failed executions so far, and the last failure. */
@@ -202,7 +202,7 @@ export type InvocationEvent = {
   readonly failure?: FailureInfo;
 };
 
-/** One invocation that others wait for. */
+/** An invocation that other invocations are waiting for. */
 export type Blocker = {
   /**
    * How this invocation blocks the previous one in the chain: it holds the key that the previous one needs, or the previous
@@ -221,11 +221,11 @@ export type BlockedBy = {
   readonly text: string;
   /** The chain from the directly awaited invocation to the root cause. */
   readonly chain: readonly Blocker[];
-  /** In a deadlock, the index in `chain` of the invocation that the last one waits for. */
+  /** In a deadlock, the index in `chain` of the invocation that the last element of `chain` is waiting for. */
   readonly circleFrom?: number;
 };
 
-/** An unsettled promise or awakeable that an invocation waits for, and that must be settled externally. */
+/** An unsettled promise or awakeable that an invocation is waiting for, and that must be settled externally. */
 export type DecisionInfo = {
   /** The name of the promise or the id of the awakeable. Exactly one is present. */
   readonly promise?: string;
@@ -245,7 +245,7 @@ export type InvocationDetail = InvocationSummary & {
   readonly blockedBy?: BlockedBy;
   /** While the invocation waits for a concurrency slot, up to ten of the invocations that hold one, oldest first. */
   readonly slotHolders?: readonly InvocationSummary[];
-  /** The promises and awakeables that the invocation waits for, which must be settled externally. */
+  /** The promises and awakeables that the invocation is waiting for, which must be settled externally. */
   readonly decisions?: readonly DecisionInfo[];
   /** True for an in-flight run of a workflow that declares promises. */
   readonly hasPromises?: boolean;
@@ -255,8 +255,8 @@ export type InvocationDetail = InvocationSummary & {
   readonly journalBytes: number;
   readonly events: readonly InvocationEvent[];
   /**
-   * The periods without an attempt since the invocation started. `to` is absent for an ongoing break. When there are many,
-   * some are merged.
+   * The periods during which no attempt was running, since the invocation started. `to` is absent for an ongoing period. If
+   * there are many periods, some are merged.
    */
   readonly breaks?: ReadonlyArray<{
     readonly why: "suspended" | "ready" | "backing-off" | "paused";

@@ -11,7 +11,7 @@ export type LimitRuleInfo = LimitRuleOptions & {
   readonly pattern: string;
   /** For a handler rule, its target, such as "mail/*", "mail/send" or "cart/ada/*". */
   readonly handler?: string;
-  /** During a pause, the limits that apply when it ends. `null` if the rule is then removed. */
+  /** While the rule is paused, the limits that will apply when the pause ends. `null` if the rule will be removed instead. */
   readonly afterPause?: LimitRuleOptions | null;
   readonly description?: string;
   /** A disabled rule is ignored: the next less specific one applies. */
@@ -27,7 +27,7 @@ export type LimitRuleInfo = LimitRuleOptions & {
 export type LimitRuleUse = LimitRuleInfo & {
   /**
    * The number of scopes or limit keys under this rule that have running or waiting invocations. For a handler rule, the
-   * number of scopes in its round-robin.
+   * number of scopes that currently share the rule's capacity.
    */
   readonly lanes: number;
   /** The number of invocations under this rule that are running, and the number that are waiting for a concurrency slot. */

@@ -4,7 +4,7 @@
  * field name.
  */
 
-/** One page of a list. Pass `nextCursor` as `cursor` to get the next page. It is absent on the last page. */
+/** One page of a list. Pass `nextCursor` as `cursor` to get the next page. `nextCursor` is absent on the last page. */
 export type Page<Item> = {
   readonly items: readonly Item[];
   readonly nextCursor?: string;

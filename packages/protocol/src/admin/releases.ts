@@ -24,7 +24,7 @@ export type ReleaseHealth = "healthy" | "failing" | "unproven" | "rolled-back";
 export type ReleaseInfo = {
   /** "release-3". Unique within the service. */
   readonly id: string;
-  /** The label given at registration, otherwise the name that the SDK reported, otherwise `id`. */
+  /** The label given at registration. Falls back to the name that the SDK reported, and then to `id`. */
   readonly name: string;
   readonly deployment: string;
   /** Absent if the deployment was removed, or runs in the server's process. */

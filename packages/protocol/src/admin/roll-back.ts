@@ -19,7 +19,10 @@ export type RollBackRequest = {
    * defaults to that rollback's target.
    */
   readonly to?: string;
-  /** The release or deployment that the plan showed as current. The request is rejected if another one was registered since. */
+  /**
+   * The release or deployment that the dry run reported as current. The request is rejected if another release has been
+   * registered since then.
+   */
   readonly from?: string;
   /** Allow handlers to be removed. */
   readonly breaking?: boolean;
@@ -41,7 +44,10 @@ export type RollBack = {
     readonly skipped: readonly ReleaseInfo[];
     /** The releases whose in-flight invocations are moved if they are compatible. */
     readonly sources: readonly ReleaseInfo[];
-    /** True if the target's address reported the release's name. Otherwise only its manifest could be compared. */
+    /**
+     * True if the endpoint at the target's address reported the expected release name. If false, only the endpoint's
+     * manifest could be compared.
+     */
     readonly isVerified: boolean;
   };
   /**
@@ -63,7 +69,10 @@ export type RollBack = {
     readonly waiting: number;
     /** How many have an attempt in flight. Each of these moves when its current step ends. */
     readonly running: number;
-    /** How many were paused by an operator. They stay paused. All remaining invocations are retried immediately. */
+    /**
+     * How many were paused by an operator. They stay paused. Invocations that are not waiting, running or paused are retried
+     * immediately.
+     */
     readonly held: number;
     /** How many have an unknown verdict, or completed steps whose values were not all compared. */
     readonly unchecked: number;
@@ -72,8 +81,8 @@ export type RollBack = {
   /** The number of queued calls that have not had an attempt yet and whose handler exists on `to`. They start on `to`. */
   readonly notBegun: number;
   /**
-   * The number of delayed calls that were sent since `to` was replaced. They start on `to`. Servers of version 0.1.0 omit
-   * this field.
+   * The number of delayed calls that were sent after a newer release replaced `to`. They will start on `to`. Servers of
+   * version 0.1.0 omit this field.
    */
   readonly delayed?: number;
   /** The in-flight invocations that are not moved, grouped by reason. */
@@ -84,7 +93,7 @@ export type RollBack = {
    */
   readonly failed: {
     readonly count: number;
-    /** At most 1,000, for a restart from the failed step. */
+    /** The ids of up to 1,000 of these invocations, which can be used to restart them from the failed step. */
     readonly ids: readonly string[];
     readonly tags: TagCounts;
     /** The failure message of one of them. */
@@ -94,7 +103,7 @@ export type RollBack = {
   };
   /** The pauses of these services. They remain in effect. */
   readonly pauses: readonly LimitRuleInfo[];
-  /** The requests that undo this one, in order. `to` is a deployment, and `release` identifies its release. */
+  /** The requests that would undo this rollback, in order. `to` is a deployment, and `release` identifies its release. */
   readonly undo: ReadonlyArray<{ readonly service: string; readonly to: string; readonly release?: string }>;
 };
 
@@ -205,7 +214,7 @@ export function rollBackFailures({ failed }: RollBack): string | undefined {
   return `${counted(count, "invocation has", "invocations have")} failed permanently since the release${whoseText(tags)}.${why}`;
 }
 
-/** Number of invocations that stay only because their verdict is unknown. */
+/** Returns the number of invocations that are not moved solely because their verdict is unknown. */
 export function uncheckable({ staying }: RollBack): number {
   return staying.reduce((sum, group) => sum + (isUncheckable(group) ? group.count : 0), 0);
 }

@@ -46,8 +46,8 @@ export type ScheduleInfo = ScheduleSettings & {
 export type ScheduleTime = {
   readonly due: string;
   /**
-   * For several occurrences, the last due time and their count. If `countIsMinimum` is set, there were more that were not
-   * counted.
+   * If the entry covers several occurrences, the last due time and the number of occurrences. If `countIsMinimum` is set,
+   * `count` is a lower bound.
    */
   readonly lastDue?: string;
   readonly count?: number;
@@ -57,7 +57,7 @@ export type ScheduleTime = {
   readonly reason?: string;
   /** When the outcome was decided. */
   readonly at: string;
-  /** Absent for a regular occurrence. */
+  /** The manual operation that triggered the occurrence. Absent for a regular occurrence. */
   readonly by?: "run" | "backfill";
   readonly invocationId?: string;
   /** Absent until the run has completed. "cancelled" also covers runs that were killed. */
@@ -93,7 +93,10 @@ export type BackfillRequest = {
   readonly overlap?: Overlap;
   /** Runs every occurrence in the range, including those that already ran. */
   readonly again?: boolean;
-  /** Also runs occurrences that may already have run. Without it, such a range throws `schedule-history-incomplete`. */
+  /**
+   * Also runs occurrences for which the history does not show whether they ran. Without this option, a range that contains
+   * such occurrences throws `schedule-history-incomplete`.
+   */
   readonly includeUnknown?: boolean;
   readonly dryRun?: boolean;
 };
@@ -144,7 +147,7 @@ export interface Schedules {
    * `outcome`.
    */
   run(name: string, options?: { readonly overlap?: Overlap }): Promise<ScheduleTime>;
-  /** Runs the past occurrences of the current settings that have not run. */
+  /** Runs past occurrences that have not run yet. The occurrences are computed from the schedule's current settings. */
   backfill(name: string, request: BackfillRequest): Promise<BackfillResponse>;
   /** Deletes a schedule and its history, and returns the schedule. In-flight runs continue. */
   delete(name: string): Promise<ScheduleInfo>;

@@ -59,8 +59,8 @@ export type HealthInfo = {
   /** The first few pauses of services, handlers, keys and scopes. Pauses are intentional, so they do not count as problems. */
   readonly pauses?: readonly LimitRuleInfo[];
   /**
-   * The incident counts as of the last check. They do not affect `status`. Absent if the engine does not check for
-   * incidents.
+   * The number of open incidents at the time of the last check. Incidents do not affect `status`. Absent if the engine does
+   * not check for incidents.
    */
   readonly incidents?: IncidentCounts;
   /** Includes problems outside the server, such as unreachable handlers. Those do not affect `status`. */

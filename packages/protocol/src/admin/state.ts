@@ -13,13 +13,13 @@ export type StateInfo = {
   readonly scope?: string;
   readonly version: number;
   /**
-   * A value that is not JSON has the form `{"$raw": "<base64>"}`, in both responses and requests. A value that the token's
-   * role may not see has the form `{"$hidden": <number of bytes>}`.
+   * The state entries. A value that is not JSON has the form `{"$raw": "<base64>"}`, in both responses and requests. A value
+   * that the token's role is not allowed to see has the form `{"$hidden": <number of bytes>}`.
    */
   readonly entries: Readonly<Record<string, unknown>>;
   /** Invocation that holds the key's lock. */
   readonly lockedBy?: string;
-  /** Number of invocations that wait for the lock. */
+  /** The number of invocations that are waiting for the lock. */
   readonly queued: number;
 };
 
@@ -63,7 +63,7 @@ export type PromiseInfo = {
 export type ObjectInfo = StateKeyInfo & {
   readonly service: string;
   readonly scope?: string;
-  /** The handler that holds the lock, and the time at which it acquired it. */
+  /** The handler that holds the lock, and the time at which the lock was acquired. */
   readonly heldBy?: string;
   readonly heldSince?: string;
 };
@@ -71,14 +71,14 @@ export type ObjectInfo = StateKeyInfo & {
 /** The keys that have state or are locked by an invocation, longest queue first. */
 export type ObjectList = { readonly items: readonly ObjectInfo[]; readonly hasMore: boolean };
 
-/** The lock holder of a key, and the invocations that wait for it. */
+/** The invocation that holds a key's lock, and the invocations that are waiting for the lock. */
 export type KeyQueue = {
   readonly service: string;
   readonly key: string;
   readonly scope?: string;
   /** The blocking chain, starting with the invocation that holds the key's lock. Absent if the lock is free. */
   readonly blockedBy?: BlockedBy;
-  /** Number of invocations that wait for the key. */
+  /** The number of invocations that are waiting for the key's lock. */
   readonly queued: number;
   /** The first few waiting invocations, in queue order. */
   readonly queue: readonly InvocationSummary[];

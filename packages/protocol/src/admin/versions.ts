@@ -14,7 +14,7 @@ export type SinceName = {
   readonly handlers: readonly string[];
   /** The number of in-flight invocations for which `ctx.since` returns false. */
   readonly neededBy: number;
-  /** The number of in-flight invocations whose replay ended before the result was known. */
+  /** The number of in-flight invocations whose replay ended before the result of `ctx.since` was known. */
   readonly cannotTell: number;
   /** The ids of some invocations that need the name. */
   readonly examples: readonly string[];
@@ -38,7 +38,10 @@ export function unservedHeadline(count: number): string {
   return `${who} waiting for an unavailable code version`;
 }
 
-/** Returns true if, according to its dry run, a registration may change the code that in-flight invocations run on. */
+/**
+ * Returns true if the dry run of a registration shows that the registration may change the code that in-flight invocations
+ * run on.
+ */
 export function mayConcernOpenWork({ changes }: RegisterDeploymentResponse, isForced: boolean): boolean {
   return changes.some(({ change }) => change === "updated" || (change === "unchanged" && isForced));
 }
