@@ -16,15 +16,18 @@ const self = fileURLToPath(import.meta.url);
 const root = join(dirname(self), "../../..");
 const args = process.argv.slice(2);
 
-/** The environment variable that holds the pid of the launcher, which started this process because its own Node is too old. */
+/**
+ * The environment variable that holds the pid of the launcher. The launcher is a CLI process that runs on an outdated Node
+ * and has started this process on a newer one.
+ */
 const LAUNCHER = "HOLDFAST_LAUNCHER";
 const PARENT_POLL_MS = 200;
 
 const { bun, deno, node: version } = process.versions;
 if (bun === undefined && deno === undefined && isNewEnough(version)) {
   endWithLauncher();
-  // The compile cache halves the time of later starts. Enable it before main.ts is imported, because the first uncached
-  // TypeScript file loads the compiler.
+  // The compile cache halves the startup time of later runs. Enable the cache before importing main.ts, because importing
+  // the first uncached TypeScript file loads the compiler.
   module.enableCompileCache?.();
   await import(pathToFileURL(await programFile()).href);
 } else {
@@ -48,8 +51,8 @@ function isNewEnough(version) {
 }
 
 /**
- * Returns the npm package with the Node binary for this platform. The `node` package needs an install script, which npm 12
- * does not run.
+ * Returns the name of the npm package that contains the Node binary for this platform. The generic `node` package is not
+ * used, because it needs an install script, which npm 12 does not run.
  */
 function nodePackage() {
   const system = process.platform === "win32" ? "win" : process.platform;
@@ -70,8 +73,8 @@ async function programFile() {
   const compiled = join(root, "dist/node/command.js");
   const source = join(dirname(self), "../src/main.ts");
   if (!existsSync(source)) return compiled;
-  // Only a server runs long enough for its memory use to matter. `dev` also loads handlers that import the checkout's
-  // sources.
+  // Use the compiled program only for `serve`, because only a server runs long enough for its memory use to matter. `dev` is
+  // excluded because it loads handlers that import the checkout's sources.
   if (args[0] !== "serve") return source;
   const { isCurrentBuild } = await import("./current-build.mjs");
   return isCurrentBuild(join(root, "dist"), root) ? compiled : source;

@@ -44,9 +44,9 @@ interface View {
   /** The live version, if it keeps files and therefore must stop before the next one starts. */
   readonly ending?: string;
   /**
-   * Set together with `ending`: earlier versions that are still running. They must stop too, because files move only while
-   * no version is running. Journals from older Slipway versions have neither this field nor the step that waits for long
-   * requests.
+   * The earlier versions that are still running. Set together with `ending`. These versions must stop too, because files can
+   * be moved only while no version is running. Journals from older Slipway versions have neither this field nor the step
+   * that waits for long requests.
    */
   readonly lingering?: readonly string[];
 }
@@ -76,8 +76,8 @@ export function defineEnvironment(machine: Machine) {
     },
 
     /**
-     * Stops the live deployment. After an "idle" stop, the next request restarts it. After a user's stop, clients get an
-     * offline page until a user starts it again.
+     * Stops the live deployment. After an "idle" stop, the next client request restarts the deployment. After a stop by a
+     * user, clients get an offline page until a user starts the deployment again.
      */
     stop: async (ctx, by: StoppedBy): Promise<void> => {
       const live = await ctx.run("close", () => closeEnvironment(machine, ctx.key, by));
@@ -86,11 +86,11 @@ export function defineEnvironment(machine: Machine) {
       await ctx.run("stop", () => stopLive(machine, ctx.key, live));
     },
 
-    /** Stops a preview and deletes all its data. Deployments made to it in the meantime are kept. */
+    /** Stops a preview and deletes all its data. Deployments that are created for the preview during the removal are kept. */
     remove: async (ctx, actor: string): Promise<void> => {
       const { deployments, calls } = await ctx.run("end", () => endPreview(machine, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
-      // Wait for the workflows to finish, because they write to their deployments' rows until then.
+      // Wait for the deployment workflows to finish, because a running workflow still writes to its deployment's row.
       while (await ctx.run("look", () => isWorkedOn(machine, deployments))) await ctx.sleep(LOOK_AGAIN);
       for (const deployment of deployments)
         await ctx.run(`delete ${deployment}`, () => deleteDeployment(machine, deployment));
@@ -168,8 +168,8 @@ function describeSwitch({ outcome, from, to }: Activation): string {
 }
 
 /**
- * Starts the deployment. If the live version keeps files, it is stopped first, after its long requests complete. If the new
- * version then fails, the live one is restarted with its files before this throws.
+ * Starts the deployment. If the live version keeps files, waits for its long requests and stops it first. If the new version
+ * then fails, restarts the live version with its files and rethrows the error.
  */
 async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view: View): Promise<void> {
   const { deployment } = claim.request;
@@ -204,7 +204,7 @@ async function replace(ctx: ObjectContext, machine: Machine, claim: Claim, view:
   }
 }
 
-/** Stops what the request has started, restarts the live version if it was stopped for the request, and throws `error`. */
+/** Stops the instances that the request started, restarts the live version if the request stopped it, and throws `error`. */
 async function abandon(
   ctx: ObjectContext,
   machine: Machine,
@@ -310,8 +310,8 @@ async function closeEnvironment(
 }
 
 /**
- * Stops the live version. If the environment has files, also stops earlier versions that are still running. A version that
- * started alongside them would not get the files.
+ * Stops the live version. If the environment has files, also stops the earlier versions that are still running, because the
+ * next version would not get the files while they are running.
  */
 async function stopLive(machine: Machine, environment: string, live: string): Promise<void> {
   const { database, regions, clock } = machine;
@@ -337,8 +337,9 @@ async function stopReady({ database, desired, clock }: Machine, deployment: stri
 }
 
 /**
- * Restarts the live version. If it cannot start, clients get an error page, and the next request retries. If another request
- * needs the environment, traffic stays held and that request takes over.
+ * Restarts the live version. If the version cannot start, clients get an error page, and the next client request triggers
+ * another attempt. If another request, such as a rollback, needs the environment, traffic stays held and that request takes
+ * over.
  */
 async function revive(ctx: ObjectContext, machine: Machine, live: string): Promise<void> {
   const { database, desired, clock } = machine;
@@ -390,7 +391,7 @@ async function interruptedIn({ database }: Machine, environment: string) {
   return { live: isHeld ? row.liveId : null, halfway: abandoned };
 }
 
-/** Stops the replaced version after its last requests. */
+/** Schedules the replaced version to stop after its keep-warm period and its last requests. */
 async function retire(
   ctx: ObjectContext,
   machine: Machine,

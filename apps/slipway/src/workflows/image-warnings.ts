@@ -64,7 +64,7 @@ async function linkWarnings(
     );
 }
 
-/** Returns the warnings found by running the release command and the first containers. */
+/** Returns the warnings that are known only after the release command and the first containers have run. */
 export async function warningsAfterStart(
   machine: Machine,
   deployment: string,
@@ -73,7 +73,8 @@ export async function warningsAfterStart(
   if (plan.image === undefined) return [];
   const local = machine.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
-  // Files that are left behind cause only a warning here. They fail new deployments, but a rollback must stay possible.
+  // Inaccessible files cause only a warning here. They fail a new deployment at an earlier step, but must not prevent a
+  // rollback.
   const leftBehind = (await filesLeftBehind(machine, deployment)) ?? [];
   return [leftBehind, notes, await unsavedFilesWarning(machine, deployment, plan)].flat();
 }
@@ -84,7 +85,7 @@ async function unsavedFilesWarning(
   { settings }: Plan,
 ): Promise<readonly string[]> {
   if (settings.keepsFiles === false) return [];
-  // All regions on this machine share the engine.
+  // Asking one local region is enough, because all regions on this machine share the container engine.
   const paths = (await regions.find(({ takes }) => takes !== "images")?.unsavedFiles?.(writer)) ?? [];
   return paths.length === 0 ? [] : [`${writer} ${unsavedFilesText(paths)}.`];
 }

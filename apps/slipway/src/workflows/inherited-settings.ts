@@ -1,6 +1,6 @@
 /**
- * A pushed image has no slipway.json, so it inherits the settings of the version that it replaces. Any settings that differ
- * despite this are reported as warnings.
+ * A pushed image has no slipway.json, so it inherits the settings of the version that it replaces. Settings that still
+ * differ between the two versions are reported as warnings.
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";

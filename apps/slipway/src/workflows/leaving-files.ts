@@ -12,9 +12,9 @@ export async function refuseLeavingFiles(machine: Machine, deployment: string): 
 }
 
 /**
- * Describes the files that an image deployment would leave behind. A container sees DATA_DIR but not the previous version's
- * working directory, and a pod sees neither. The application would start without that data and still appear healthy. Returns
- * undefined if the deployment has no image, needs no files, or can see all of them.
+ * Describes the files that an image deployment could not access. A container sees DATA_DIR but not the previous version's
+ * working directory, and a pod sees neither. Without this check, the application would start without that data and still
+ * appear healthy. Returns undefined if the deployment has no image, needs no files, or can access all of them.
  */
 export async function filesLeftBehind(
   { database, regions }: Machine,
@@ -37,7 +37,8 @@ export async function filesLeftBehind(
   )
     return `${row.live} stores files on this machine, in DATA_DIR or its working directory. Pods in ${cluster} cannot access them.`;
   if (parsePlan(row.livePlan)?.image !== undefined) return undefined;
-  // Once the image has started, the files have moved into its deployment directory, where no container can see them.
+  // Also check the new deployment's directory. If the image has already started, the files have been moved there, and
+  // containers cannot access them there either.
   const found = await Promise.all(
     regions.flatMap((region) =>
       [row.live, deployment].map((each) => region.filesInFolder(each, row.environmentId)),

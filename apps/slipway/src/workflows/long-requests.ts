@@ -19,8 +19,8 @@ interface HandOver {
 }
 
 /**
- * Waits for the in-flight requests of the versions that `next` replaces, up to its `drain` setting. Returns a user-facing
- * description of the result. The timeout restarts after a crash.
+ * Waits for the in-flight requests of the versions that `next` replaces. The timeout is the `drain` setting of `next`, and
+ * it restarts after a crash. Returns a user-facing description of the result.
  */
 export async function awaitRequests(
   machine: Machine,
@@ -48,7 +48,8 @@ export async function windDown(
   { environment, next, live, lingering }: HandOver,
   { signal: cancelled, idempotencyKey }: Pick<StepContext, "signal" | "idempotencyKey">,
 ): Promise<string> {
-  // Users see these as separate steps. The workflow runs them as one, because a single timeout covers them all.
+  // The waits below are shown to users as separate steps. The workflow runs them as one step, because a single timeout
+  // covers them all.
   const shown = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
     machine.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
   const workers = labelsOf((await storedPlan(machine, live))?.workers).join(", ");
@@ -70,7 +71,7 @@ export async function windDown(
     }
     await whenUnused(machine, live, signal, { isLive: true });
   });
-  if (workers !== "") await endWorkers(); // In case the timeout expired first.
+  if (workers !== "") await endWorkers(); // The workers are still running if the timeout expired.
   return note;
 }
 

@@ -61,9 +61,9 @@ export interface ShownStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
 }
 
 /**
- * Runs a step that appears on the deployment's page, with every attempt. Its result must be JSON-serializable.
+ * Runs a step, and shows the step and all of its attempts on the deployment's page. The result must be JSON-serializable.
  *
- * Steps that should not appear there use plain `ctx.run`.
+ * Use plain `ctx.run` for steps that should not be shown.
  */
 export function shownStep<Result>(
   ctx: Context,

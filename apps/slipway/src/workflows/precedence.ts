@@ -94,7 +94,10 @@ export function isInterruption(error: unknown): boolean {
   return error instanceof TerminalError && error.code === "interrupted";
 }
 
-/** Stops what a request has started. After an interruption the request can resume. After any other error it has failed. */
+/**
+ * Stops the instances that a request has started. If `error` is an interruption, the request can resume later. Any other
+ * error fails the request.
+ */
 export async function standDown(
   machine: Machine,
   { environment, request }: Claim,
@@ -109,7 +112,8 @@ export async function standDown(
     await updateRequest(change, id, { isQueued: 0, wantsRelease: 0, releasingSince: null, ...failed });
     const others = await requestsToStart(change, deployment);
     const isTakenOver = own !== undefined && others.some((row) => row.kind !== "wake" && isLater(row, own));
-    // A later request never takes over the instances of a replacement, because the live version may start again in between.
+    // If the deployment was replacing the live version, always stop its instances, even if a later request needs them. The
+    // live version may restart before that request runs.
     const place = await change
       .selectFrom("environment")
       .select("replacingId")

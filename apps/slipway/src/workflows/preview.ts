@@ -72,7 +72,10 @@ export async function deleteDeployment(
   await workspace.remove(deployment);
 }
 
-/** Returns false if a new deployment was made to the preview in the meantime. The environment is then kept. */
+/**
+ * Deletes the preview's rows. If a new deployment was created for the preview during the removal, keeps the environment and
+ * returns false.
+ */
 export async function deletePreview(
   { database, desired, clock }: Machine,
   environment: string,
@@ -96,7 +99,7 @@ export async function deletePreview(
       .select(["projectId", "name"])
       .where("id", "=", environment)
       .executeTakeFirst();
-    // An earlier execution of this step has already deleted it.
+    // An earlier execution of this step has already deleted the environment.
     if (row === undefined) return true;
     for (const table of ["variable", "domain"] as const)
       await change.deleteFrom(table).where("environmentId", "=", environment).execute();

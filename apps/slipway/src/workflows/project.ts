@@ -11,13 +11,13 @@ import { deleteDeployment } from "./preview.ts";
 import { environmentActivate, projectPurge } from "./references.ts";
 
 /**
- * The tolerance for an early purge call, in milliseconds on the machine's clock. A call that arrives even earlier means that
- * the deletion has been postponed.
+ * How early a purge call can arrive and still be carried out, in milliseconds on the machine's clock. If the call arrives
+ * earlier than this, the deletion has been postponed.
  */
 const EARLY_MS = 60_000;
 
 export interface DeletionRequest {
-  /** Chosen by the caller. Requests with the same id are the same deletion. */
+  /** The deletion's id, chosen by the caller. Requests with the same id refer to the same deletion. */
   readonly id: string;
   /** When the project is purged, in epoch milliseconds. It can be restored until then. */
   readonly dueAt: number;
@@ -208,8 +208,8 @@ async function restore(change: Change, projectId: string, actor: string, at: num
 }
 
 /**
- * Returns the deployments to delete. Returns null if the project was restored, was deleted by another call, or is now due
- * later. In the last case, `Watch` calls again when it is due.
+ * Starts the purge and returns the deployments to delete. Returns null if the project was restored, if another call has
+ * deleted it, or if the deletion was postponed. For a postponed deletion, `Watch` calls `purge` again at the new due time.
  */
 async function beginPurge(
   change: Change,

@@ -22,18 +22,21 @@ import { requireFirst, standing, until, whileFirst, type Claim, type Condition }
 /** The default for `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
 const RELEASE_GRACE_MS = 15 * 60_000;
 
-/** Runs the command, and aborts its signal when it has to yield. Settles only after the command has exited. */
+/**
+ * Runs the release command. Aborts the command's signal if the command must be stopped for a later request or a
+ * cancellation. Settles only after the command has exited.
+ */
 export type RunCommand = (
   signal: AbortSignal,
   command: (signal: AbortSignal) => Promise<void>,
 ) => Promise<void>;
 
 /**
- * Calls `step` once no other release command of the environment is running. If `step` fails, the caller must release the
- * lock with `standDown`.
+ * Acquires the environment's release lock and calls `step`. If `step` fails, the caller must release the lock with
+ * `standDown`.
  *
- * Crash safety: the lock is stored in the request's row. It must survive a Slipway crash, because a command in a cluster
- * keeps running through one.
+ * Crash safety: the lock is stored in the request's row. The lock must survive a Slipway crash, because a command in a
+ * cluster keeps running while Slipway is down.
  */
 export async function inReleaseTurn(
   ctx: Context,
@@ -149,7 +152,10 @@ async function runStoppably(
   }
 }
 
-/** Returns an error if the command must stop now, or the time at which it must stop, if there is one. */
+/**
+ * Returns an error if the command must stop now. Otherwise, returns the time at which the command must stop, or undefined if
+ * it has no deadline.
+ */
 async function reasonToStop(
   { database, clock }: Machine,
   { environment, request }: Claim,

@@ -53,7 +53,7 @@ export function defineRequest(machine: Machine) {
  * Starts a deployment and switches traffic to it, unless a later request succeeds first. The caller must call
  * `finishRequest` afterwards.
  *
- * The start runs outside the environment's exclusive handler, unless the live version has to stop for it.
+ * The deployment starts outside the environment's exclusive handler, unless the live version has to stop first.
  */
 export async function carryOut(
   ctx: Context,
@@ -159,8 +159,8 @@ async function prepareSwitch(ctx: Context, machine: Machine, claim: Claim, what:
 }
 
 /**
- * Deletes the request's row. If an earlier request stopped the live version and then yielded to this one, restarts that
- * version.
+ * Deletes the request's row. If an earlier request stopped the live version and then yielded to this request, restarts the
+ * live version.
  */
 export async function finishRequest(
   ctx: Context,

@@ -44,7 +44,7 @@ function placeOf({ database }: Machine, deployment: string) {
 
 /**
  * Returns whether `activation` is still the latest switch that replaced the deployment. If the deployment has since gone
- * live and been replaced again, a later call stops it on its own schedule.
+ * live and been replaced again, the retirement call for that later switch stops it instead.
  */
 async function isStillReplaced(
   { database }: Machine,

@@ -7,7 +7,10 @@ export const TARGET_HELP = "service/handler, or service/key/handler for objects 
 
 export type CallTarget = {
   readonly ref: HandlerRef<readonly unknown[], unknown>;
-  /** The arguments that go between the reference and the input in the client's `call` and `send`: the key, if there is one. */
+  /**
+   * The key as a one-element array, or an empty array. Pass it to the client's `call` or `send` between the reference and
+   * the input.
+   */
   readonly keyArgs: readonly string[];
   /** The address as the user wrote it. */
   readonly text: string;

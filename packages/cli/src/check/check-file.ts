@@ -22,7 +22,10 @@ const OPEN_MAX = 500;
 const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 
 export class FileCheck {
-  /** True if an invocation had no finding except that its step values were not compared. Its verdict may be unknown. */
+  /**
+   * True if, for some invocation, the check found no problem but did not compare the step values. The verdict of such an
+   * invocation may be unknown.
+   */
   hasUncomparedValues = false;
   readonly #file: string;
   readonly #environment: Environment;
@@ -30,12 +33,15 @@ export class FileCheck {
   readonly #open = new Map<string, JournalLine>();
   #openLength = 0;
   /**
-   * Handlers that have crashed or hung the child process. Checking more of their invocations would cost another process each
-   * time.
+   * The handlers that have crashed or hung the child process. Their remaining invocations are skipped, because each one
+   * would require a new process.
    */
   readonly #fatal = new Set<string>();
   #process: JudgeProcess;
-  /** Invocations that were pending in a lost process, to be sent to the next process. */
+  /**
+   * The invocations that were still waiting for a verdict when the child process crashed or hung. They are sent to the next
+   * process.
+   */
   #orphans: JournalLine[] | undefined;
   /** The lines that need a baseline. Defined only while baselines can still be requested from the source. */
   #deferred: Deferred[] | undefined;
@@ -51,8 +57,8 @@ export class FileCheck {
   }
 
   /**
-   * Checks all journals. The current code runs only for invocations whose verdict depends on it, and those are read and
-   * checked a second time.
+   * Checks all journals. If a verdict depends on a baseline from the currently deployed code, the journal is read again with
+   * that baseline and checked a second time.
    */
   async run(
     { lines, withBaselines }: JournalSource,
