@@ -52,11 +52,14 @@ export class CallLink {
   readonly #client: PeerClient;
   readonly #lead: Lead;
   readonly #unsent = new Map<number, LinkedCall>();
-  /** All open connections, including those on which the leader accepts no new requests but may still respond to pending ones. */
+  /**
+   * All open connections. They include connections on which the leader no longer accepts new requests, but may still respond
+   * to pending requests.
+   */
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
   #count = 0;
-  /** Set while a connection is being opened, and during the delay after a failure. */
+  /** Cancels the current connection attempt, or the retry delay after a failed one. Undefined at all other times. */
   #stopDialing: (() => void) | undefined;
   #isUnsupported = false;
 

@@ -13,9 +13,9 @@ import type { Engine } from "../engine/engine.ts";
 const FREE_BYTES_MIN = 1024 * 1024;
 /** The interval between measurements of timer lag, in ms. */
 const TICK_MS = 100;
-/** The stall time, in milliseconds, to subtract for each millisecond of normal execution. */
+/** Each millisecond of normal execution reduces the accumulated stall time by this many milliseconds. */
 const RUNNING_WEIGHT = 2;
-/** A server is slow once its net stall time reaches this multiple of `takeOverMs`. */
+/** A server counts as slow once its accumulated stall time reaches this multiple of `takeOverMs`. */
 const TAKE_OVERS_LOST = 8;
 /**
  * How long a server continues to count as slow, in ms. An idle server appears fast, so without this delay leadership would
@@ -39,8 +39,8 @@ export class Fitness {
   #stoodMs = 0;
   #slowUntil = Number.NEGATIVE_INFINITY;
   /**
-   * The last checkpoint failure. It outlives the engine, because the new engine after a handover has not attempted a
-   * checkpoint yet.
+   * The last checkpoint failure. It is kept here because a handover replaces the engine, and the new engine has not
+   * attempted a checkpoint yet.
    */
   #failed: { readonly reason: string; readonly position: number } | undefined;
   #stop: () => void = () => {};

@@ -28,7 +28,7 @@ const HAND_OVER_MS = 2_000;
  * off.
  */
 const KEPT_BYTES_MAX = 16 * 1024 * 1024;
-/** Identifies the origin of a request. It is only trusted on connections between servers. */
+/** The header that identifies the origin of a forwarded request. The header is trusted only on connections between servers. */
 const FORWARDED_HEADER = "x-holdfast-forwarded";
 const UNAVAILABLE = 503;
 const BAD_REQUEST = 400;
@@ -69,7 +69,10 @@ type Answer = {
   readonly drop?: () => void;
 };
 
-/** "unreachable": the leader did not receive the request. "lost": it may have received it. */
+/**
+ * The result of an attempt. "unreachable" means that the leader did not receive the request. "lost" means that the leader
+ * may have received it.
+ */
 type Outcome = Answer | "unreachable" | "lost";
 /** `until` is the deadline for getting a connection, in `Clock.elapsed` time. */
 type Attempt = (lead: Lead, request: Request, forwarded: Forwarded, until: number) => Promise<Outcome>;
@@ -105,7 +108,7 @@ async function forward(
 ): Promise<void> {
   const { req, res } = request;
   // An admin write is never retried, because it could have a different effect the second time. An admin read is retried only
-  // once. A read that stalls two leaders until they lose leadership would do the same to every other server.
+  // once: if it stalled two leaders until they lost leadership, further retries would stall every other server too.
   let repeats = source === "ingress" ? Infinity : req.method === "GET" ? 1 : 0;
   const origin = { requestId: randomBytes(10).toString("hex"), client: req.socket.remoteAddress };
   let until = clock.elapsed() + PATIENCE_MS;
@@ -188,7 +191,7 @@ function overLinks(options: ForwardingOptions): Attempt {
       return true;
     };
     return {
-      // A pause applies under any leader, so a "paused" rejection does not wait for a handover.
+      // A pause stays in effect under a new leader, so do not wait for a handover after a "paused" rejection.
       isUnavailable: status === UNAVAILABLE && refusal !== undefined && refusal !== "paused",
       refusal,
       passOn,

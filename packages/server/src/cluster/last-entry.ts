@@ -1,7 +1,7 @@
 /**
- * Records in the data directory where a server last saw the end of the shared log. This is the only way to detect that the
- * log's backend lost entries or was rolled back while all servers were stopped, because their checkpoints may predate the
- * lost entries.
+ * Stores the last shared log entry that a server saw, in its data directory. If the log's backend loses entries or is rolled
+ * back while all servers are stopped, only this file reveals it, because the servers' checkpoints may predate the lost
+ * entries.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";

@@ -40,7 +40,7 @@ export class LeaderWatch {
     for (const go of waiting) go();
   }
 
-  /** Makes pending requests retry. Call this when the leader still leads but does not respond. */
+  /** Makes pending requests retry. Call this when the leader has not changed but has stopped responding. */
   interrupt(): void {
     if (this.#lead === undefined) return;
     this.#over.abort();

@@ -18,7 +18,10 @@ const BEAT_MS = 500;
 const REST_MS = 3_000;
 /** The head start that an unfit server gives the others, in ms. */
 const UNFIT_MS = 1_500;
-/** If an unfit leader stepped down and no other server took over, it waits this long before stepping down again, in ms. */
+/**
+ * If an unfit leader stepped down and no other server took over, the unfit leader waits this long before stepping down
+ * again, in ms.
+ */
 const GIVE_WAY_MS = 60_000;
 /** The delay before a retry, in ms. */
 const RETRY_MS = 500;
@@ -29,7 +32,7 @@ const WARNED_MAX = 10;
 /** The number of entries to apply before yielding to the event loop. */
 const APPLIED_PER_TURN = 16;
 
-/** An engine that has read the log. */
+/** An engine that has read the log and is ready to follow it or to lead. */
 export interface Standby {
   follow(batch: LogBatch): void;
   /** Starts leading and serving. Rejects if that fails. `hasCrashed` is true if the previous leader did not resign. */
@@ -51,13 +54,13 @@ export type MemberOptions = {
   readonly openStandby: (log: SharedLog) => Promise<Standby>;
   /** The time without a heartbeat from the leader after which this server tries to lead, in ms. */
   readonly takeOverMs: number;
-  /** See `Fitness`. */
+  /** Returns the reason why this server should not lead, or undefined if it is fit. See `Fitness`. */
   readonly whyUnfit: () => string | undefined;
   /** Returns true if a follower is fit to lead. */
   readonly hasSuccessor: () => boolean;
   readonly onRole: (state: MemberState) => void;
   readonly onWarning: (message: string) => void;
-  /** Called when the server can continue neither as leader nor as follower. Not called if `start` rejects. */
+  /** Called when the server can no longer run as a leader or as a follower. Not called if `start` rejects. */
   readonly onFailed: (reason: Error) => void;
 };
 
@@ -103,7 +106,7 @@ export class Member {
     const end = this.#log?.end;
     const isLed = end !== undefined && end.epoch > 0 && (end.kind === "records" || end.kind === "begin");
     const leader = isLed ? nodeOf(end.writer) : undefined;
-    // Entries from this server's previous incarnation do not make it the leader.
+    // An entry that this server wrote before it restarted or stepped down does not mean that it is still the leader.
     const isPast = leader?.name === this.#options.node.name && this.#role !== "leading";
     return {
       role: this.#role,
@@ -126,7 +129,10 @@ export class Member {
     if (this.#role === "leading") this.#stop.resolve("hand over");
   }
 
-  /** Prevents this server from becoming the leader. If it already leads, it continues to. Call this before the ports close. */
+  /**
+   * Prevents this server from becoming the leader. If it is already the leader, it remains the leader. Call this before the
+   * ports close.
+   */
   retire(): void {
     this.#restUntil = Infinity;
   }
@@ -161,8 +167,8 @@ export class Member {
   async #live(): Promise<void> {
     const known = this.#log?.end;
     const log = await this.#options.openLog();
-    // If the log's backend lost entries, another leader may have continued from an earlier position than this server has
-    // read.
+    // Verify that the log still contains the last entry that this server read. If the log's backend lost entries, another
+    // leader may have continued from an earlier position.
     if (known !== undefined) await log.continues(known.position, Buffer.from(known.mark, "latin1"));
     this.#log = log;
     const standby = await this.#options.openStandby(log);
@@ -208,8 +214,8 @@ export class Member {
         }
         this.#started();
         const { end } = log;
-        // If this server wrote the last entry, its previous incarnation stopped without resigning. That process cannot still
-        // be running, because only one process can use the directory.
+        // If this server wrote the last entry, it was the leader and stopped without resigning. That earlier process cannot
+        // still be running, because only one process can use the data directory.
         const isFree = end.kind === "end" || nodeOf(end.writer)?.name === node.name;
         const overdueMs = clock.elapsed() - seenAt - (isFree ? 0 : takeOverMs);
         const isDue = overdueMs >= UNFIT_MS || (overdueMs >= 0 && whyUnfit() === undefined);

@@ -15,7 +15,7 @@ const IDENTITY = "holdfast";
 /** The key exchange provides forward secrecy: a leaked secret cannot decrypt previously recorded traffic. */
 const CIPHERS = "ECDHE-PSK-CHACHA20-POLY1305";
 const TLS = { ciphers: CIPHERS, minVersion: "TLSv1.2", maxVersion: "TLSv1.2" } as const;
-/** The client closes idle connections before the server does. */
+/** The idle timeouts. The client's is shorter, so that the client closes an idle connection before the server does. */
 const CLIENT_IDLE_MS = 20_000;
 const SERVER_IDLE_MS = 60_000;
 /** Larger than the headers that any server accepts from its clients. */
@@ -61,7 +61,7 @@ export class PeerServer {
         ...TLS,
         pskCallback: (_socket, identity) => (identity === IDENTITY ? secret : null),
         keepAliveTimeout: SERVER_IDLE_MS,
-        // Calls have no time limit, and the other server's clients may send slowly.
+        // Disable the timeout. A call can take arbitrarily long, and the other server's clients may send slowly.
         requestTimeout: 0,
         requireHostHeader: false,
         maxHeaderSize: HEADER_BYTES_MAX,

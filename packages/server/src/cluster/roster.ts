@@ -15,11 +15,11 @@ const REPORT_MS = 2_000;
 /** The number of consecutive lost reports after which the connection to the leader counts as broken. */
 const LOST_MAX = 3;
 /**
- * The number of consecutive lost reports after which operators are notified. With fewer, a normal takeover may be in
- * progress.
+ * The number of consecutive lost reports after which operators are notified. A few reports can be lost during a normal
+ * takeover.
  */
 const SILENT_COUNT = 5;
-/** The clock skew above which a problem is reported, in ms. It exceeds a report's transit time. */
+/** The clock skew above which a problem is reported, in ms. The threshold is greater than a report's transit time. */
 const CLOCKS_DIFFER_MS = 5_000;
 /**
  * The maximum lag of a successor, in log entries. A server reads this many in about a second. With a larger lag, callers

@@ -1,6 +1,6 @@
 /**
- * Checkpoints in shared storage, which outlive any server. The leader writes them. The log is trimmed only up to the older
- * of the two newest checkpoints, so one damaged checkpoint is harmless.
+ * Manages the checkpoints in shared storage, which outlive any server. The leader writes them. The log is trimmed only up to
+ * the second newest checkpoint, so one damaged checkpoint is harmless.
  */
 
 import type { PackedBackup } from "@holdfast/storage/backup";
@@ -21,8 +21,8 @@ const RETRY_MS = 30_000;
 
 export type DueLimits = {
   /**
-   * A checkpoint is due once this many bytes, and at least half the size of the last checkpoint, have been logged since the
-   * last one.
+   * A checkpoint is due once this many bytes have been logged since the last checkpoint. If half the size of the last
+   * checkpoint is larger, that value applies instead.
    */
   readonly logBytes: number;
   /** A checkpoint is also due after this many entries. A new server reads on the order of ten thousand entries per second. */
@@ -92,7 +92,10 @@ export class SharedCheckpoints {
     this.#positions = (await checkpointNames(this.#options.files)).map(positionOf).slice(-KEPT);
   }
 
-  /** Writes checkpoints while this server leads. The returned function stops this, and aborts any checkpoint in progress. */
+  /**
+   * Starts writing periodic checkpoints. Call it when this server becomes the leader. The returned function stops the
+   * checkpoints, and aborts any that is in progress.
+   */
   keep(subject: Checkpointed): () => void {
     let isOver = false;
     let stop = (): void => {};

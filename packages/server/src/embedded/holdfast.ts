@@ -188,19 +188,16 @@ export class Holdfast extends LocalClient {
 
   /**
    * Returns the in-flight invocations that are incompatible with this program's code, in groups. Each group includes a
-   * suggested code change. The invocations wait with their journals unchanged, and resume when the directory is opened with
-   * compatible code.
-   *
-   * @example
-   * for (const { count, reason, edit } of (await engine.unserved()).groups) console.log(count, reason, edit);
+   * suggested code change. These invocations are waiting with their journals unchanged. They resume when you open the
+   * directory with compatible code.
    */
   unserved(): Promise<CheckReport> {
     return this.#parts.versions.unserved();
   }
 
   /**
-   * Returns the names that the handlers pass to `ctx.since`, and the in-flight invocations that still need them. This
-   * replays their journals.
+   * Returns the names that the handlers pass to `ctx.since`, and the in-flight invocations that still need each name. To
+   * find those invocations, this method replays their journals.
    */
   sinceNames(): Promise<readonly SinceName[]> {
     return sinceNames(this.engine);
