@@ -1,4 +1,4 @@
-/** The table of all commands. Each command is loaded on demand, so that it does not slow down the others. */
+/** The table of all commands. Each command is loaded on demand, so that the CLI does not load commands that it will not run. */
 import { ACTION_NAMES, actionInfo } from "@holdfast/protocol";
 
 import type { Command } from "./command.ts";

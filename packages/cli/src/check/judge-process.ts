@@ -20,8 +20,8 @@ export type FromJudge =
   | { readonly kind: "verdict"; readonly id: string; readonly verdict: Verdict };
 
 /**
- * Milliseconds of silence after which a handler is considered to be blocking the event loop. If a handler is only waiting,
- * the SDK responds much sooner.
+ * If the child process sends nothing for this many milliseconds, a handler is considered to be blocking the event loop. If a
+ * handler is only waiting, the SDK responds much sooner.
  */
 const SILENCE_MS_MAX = 10_000;
 /** The timeout for loading the file, in milliseconds. */
@@ -29,7 +29,7 @@ const LOAD_MS_MAX = 60_000;
 
 export type JudgeListener = {
   readonly onVerdict: (id: string, verdict: Verdict) => void;
-  /** Called when the process exits or is killed. `id` is the last invocation that it started. */
+  /** Called when the process exits or is killed. `id` is the last invocation whose replay the process started. */
   readonly onLost: (id: string | undefined, how: string) => void;
 };
 
@@ -48,7 +48,7 @@ export class JudgeProcess {
     const child = spawn(program, [...args, "check-services", file], {
       cwd: environment.directory,
       env: environment.variables,
-      // Output that handlers print during replay would bury the report.
+      // Discard the child's output, so that anything that handlers print during replay does not bury the report.
       stdio: ["ignore", "ignore", "ignore", "ipc"],
     });
     this.#child = child;

@@ -1,6 +1,6 @@
 /**
- * Handles fields that are omitted from an export. A marker replaces each field, and a check detects when the code reads a
- * marker.
+ * Handles fields that are omitted from an export. Each omitted field is replaced with a marker, and the replay check detects
+ * when the handler reads a marker.
  */
 import type { Message, StartMessage } from "@holdfast/protocol";
 
@@ -117,8 +117,8 @@ export function guardMarks(value: unknown, bytes: Uint8Array): unknown {
 }
 
 /**
- * Returns true if the text contains a marker. A diff of two payloads contains one if the payloads differ in an omitted
- * field.
+ * Returns true if the text contains a marker. For example, the diff of two payloads contains a marker if they differ in an
+ * omitted field.
  */
 export function quotesMark(text: string | Buffer | undefined): boolean {
   return text?.includes(MARK_NAME) === true;

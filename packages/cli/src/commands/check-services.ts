@@ -32,7 +32,7 @@ const LEFT_OUT: Verdict = {
   edit: "Check against the server, or read the field only inside steps",
 };
 
-/** An internal command that `check` starts with an IPC channel. It exits when `check` exits. */
+/** An internal command that `check` starts in a child process with an IPC channel. The child exits when `check` exits. */
 export const checkServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
   options: {},
@@ -81,7 +81,8 @@ async function verdictOf(endpoint: HandlerEndpoint, line: JournalLine, hasCodec:
   const [start, ...journal] = messagesOf(line);
   const seen = { mark: false };
   if (quotesMark(bytes)) watchMarks([start, ...journal], () => (seen.mark = true));
-  // Journals from an older server have neither `lookAhead` nor the stored data that it needs.
+  // Add a default `lookAhead`, because journals from an older server have neither that field nor the stored data for a
+  // look-ahead.
   const trial = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
   const verdict = await judge(endpoint, trial, journal as JournalMessage[]);
   if (seen.mark || (verdict.kind === "stops" && quotesMark(verdict.detail))) return LEFT_OUT;

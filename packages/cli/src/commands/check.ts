@@ -61,8 +61,8 @@ export const check: Command = defineCommand({
     });
     out.endProgress();
     out.result(report, () => printCheck(out, report));
-    // Do not fail if the current code was unavailable for comparison. An outage must not block the deployment of its own
-    // fix.
+    // Do not fail if the currently deployed code was unavailable for comparison. Otherwise, an outage would block the
+    // deployment that fixes it.
     const isVoid = hasJudgedNothing(report) && !fileCheck.hasUncomparedValues;
     if (isVoid) out.note("The check failed because no invocation or schedule could be verified.");
     return !isVoid && passes(report, options.strict) ? ExitCode.ok : ExitCode.failed;

@@ -11,7 +11,10 @@ import { DRAIN_MS, type FromServices, type ToServices } from "../dev/messages.ts
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/read-option.ts";
 
-/** An internal command that `dev` starts with an IPC channel. It exits when `dev` exits, even if `dev` was killed. */
+/**
+ * An internal command that `dev` starts in a child process with an IPC channel. The child exits when `dev` exits, even if
+ * `dev` was killed.
+ */
 export const devServices: Command = defineCommand({
   args: [{ name: "file", help: "the services file" }],
   options: { port: { type: "string", value: "PORT", help: "port to listen on, if it is free" } },

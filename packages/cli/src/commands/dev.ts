@@ -18,7 +18,7 @@ import { exitCodeOfFailure, startFailure } from "../server/start-failure.ts";
 import { stopSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/read-option.ts";
 
-/** The file extensions of the other languages for which Restate has SDKs. */
+/** The file extensions of the languages other than TypeScript and JavaScript that have a Restate SDK. */
 const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
 
 /** The usual names of a services file. */

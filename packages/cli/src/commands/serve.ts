@@ -86,7 +86,10 @@ export const serve: Command = defineCommand({
   },
 });
 
-/** Returns true if the server has no data to start from. With a shared log, the data directory is only a copy. */
+/**
+ * Returns true if the server has no data to start from. Always false with a shared log, because the data directory is then
+ * only a copy.
+ */
 function startsEmpty({ values }: LoadedConfig): boolean {
   return (
     values["log.url"] === "" && !["log", "checkpoint.db"].some((name) => existsSync(join(values.data, name)))

@@ -33,7 +33,7 @@ export type ReadyFacts = {
 export class DevReporter {
   readonly #out: Output;
   readonly #directory: string;
-  /** The example calls that were last shown. They are shown again only if they change. */
+  /** The example calls that were last shown. The examples are printed again only if they change. */
   #shownCalls = "";
 
   constructor(out: Output, directory: string) {

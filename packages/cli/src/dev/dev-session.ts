@@ -1,6 +1,6 @@
 /**
- * Runs the services file alongside the server. Starts its process, registers it, and restarts it when the file changes or
- * the process exits.
+ * Runs the services file alongside the server. Starts the services process, registers it as a deployment, and restarts the
+ * process when the file changes or the process exits.
  */
 import { setTimeout as wait } from "node:timers/promises";
 
@@ -139,7 +139,8 @@ export class DevSession {
     });
     this.#hasBeenReady = true;
     await this.#retryNow(id);
-    // Not awaited, so that the next reload does not wait for replays. A reload or a stop may also interrupt them.
+    // Not awaited, so that the next reload does not wait for the replay checks. Errors are ignored, because a reload or a
+    // stop can interrupt the checks.
     admin.deployments.unserved().then(
       (report) => reporter.unserved(report),
       () => {},

@@ -12,9 +12,9 @@ import type { OnFile } from "../loader/projects.ts";
 /** The SDK's package name when installed, and its name in a checkout. */
 const SDK_NAMES: readonly string[] = ["holdfast", "@holdfast/sdk"];
 /**
- * A helper module that imports the user's file. A module that the executable imports directly counts as the main program
- * (`import.meta.main`), which makes many services files call `serve`. The constant is typed as `string` so that the bundler
- * does not include the module.
+ * A helper module that imports the user's file. If the executable imported the file directly, the file would count as the
+ * main program (`import.meta.main`), and many services files call `serve` in that case. The constant is typed as `string` so
+ * that the bundler does not include the module.
  */
 const IMPORTER: string = "data:text/javascript,export const load = (url) => import(url)";
 
@@ -34,15 +34,17 @@ export class UsedSdk {
 
   async load(): Promise<typeof Sdk> {
     this.#hooks.deregister();
-    // A file that is bundled with its SDK does not import one, so our own copy serves it.
+    // A file that has the SDK bundled into it does not import the SDK. Use the CLI's own copy in that case.
     return this.#url === undefined ? import("@holdfast/sdk") : ((await import(this.#url)) as typeof Sdk);
   }
 }
 
 /**
- * Imports the file and returns its services. Throws the file's own error, or one that lists its exports if there are no services
- * among them. `onFile` is called for every file that the services depend on, except for those of installed packages. Call this once
- * per process: the module hooks stay registered for dynamic imports.
+ * Imports the file and returns its services. Rethrows any error from loading the file. If the file exports no services,
+ * throws an error that lists its exports.
+ *
+ * `onFile` is called for every file that the services depend on, except the files of installed packages. Call this function
+ * only once per process, because the module hooks stay registered for dynamic imports.
  */
 export async function loadServices(file: string, onFile: OnFile = () => {}): Promise<readonly Servable[]> {
   await registerProject(file, onFile);

@@ -29,7 +29,8 @@ export const remove: Command = defineCommand({
   async run({ args, options, out, environment }) {
     const { deployments } = connectTo(options, environment).admin;
     const { id, activeInvocations } = await deployments.get(args[0] ?? "");
-    // Scripts need --yes if invocations are still bound to the deployment. If it only serves new calls, --force is enough.
+    // Scripts need --yes if invocations are still pinned to the deployment. If the deployment is in use only because it
+    // receives new calls, --force is enough.
     const asks = options.force && !options.yes && (activeInvocations > 0 || out.isInteractive);
     const inUse = asks ? await removeUnforced(deployments, id) : undefined;
     if (inUse !== undefined && !(await out.confirm(`${shownLine(inUse)}. Remove it anyway?`)))
@@ -41,8 +42,8 @@ export const remove: Command = defineCommand({
 });
 
 /**
- * Tries to remove the deployment without force. Returns the server's reason if it is in use, or `undefined` if it was
- * removed.
+ * Tries to remove the deployment without force. Returns the server's error message if the deployment is in use, or
+ * `undefined` if it was removed.
  */
 async function removeUnforced(
   deployments: Client["admin"]["deployments"],

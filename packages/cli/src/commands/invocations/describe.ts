@@ -197,7 +197,10 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
   }
 }
 
-/** Returns all waits, or none if the `reason` text already mentions them all. Older servers send no `reason`. */
+/**
+ * Returns everything that the invocation is waiting for, or an empty list if the `reason` text already mentions all of it.
+ * Older servers send no `reason`.
+ */
 function waitsOf({ reason, waitingFor = [] }: InvocationDetail): readonly WaitInfo[] {
   return reason === undefined || waitingFor.length > NAMED_IN_REASON ? waitingFor : [];
 }

@@ -59,7 +59,7 @@ export const list: Command = defineCommand({
     const selection = await selectionOf(args, options, { client, now: out.now });
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { sort, order } = options;
-    // Send these only if given, because older servers reject them.
+    // Send the sort options only if the user specified them, because older servers reject them.
     const sorting = {
       ...(sort === undefined ? {} : { sort: choiceOf(INVOCATION_SORTS, sort, "--sort") }),
       ...(order === undefined ? {} : { order: choiceOf(SORT_DIRECTIONS, order, "--order") }),

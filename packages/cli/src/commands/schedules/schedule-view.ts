@@ -28,7 +28,10 @@ export function showChanged(out: Output, info: ScheduleInfo): void {
   out.warnings(info.warnings);
 }
 
-/** Prints the summary and the next occurrences after the timing was set, so that a mistake is visible immediately. */
+/**
+ * Prints the summary and the next occurrences. Used after a schedule's timing has been set, so that the user can spot a
+ * mistake immediately.
+ */
 export function showPlanned(out: Output, info: ScheduleInfo): void {
   out.result(info, () => {
     out.print(changedLine(out, info));
@@ -89,7 +92,10 @@ function dueText({ due, lastDue }: ScheduleTime): string {
   return lastDue === undefined ? due : `${due} to ${lastDue}`;
 }
 
-/** Formats a time in the given zone. Returns undefined if the server knows the zone but this machine does not. */
+/**
+ * Formats a time in the given time zone. Returns undefined if this machine does not support the zone, even though the server
+ * does.
+ */
 function wallTime(iso: string, timeZone = "UTC"): string | undefined {
   try {
     return new Date(iso).toLocaleString("en-GB", { timeZone, dateStyle: "full", timeStyle: "medium" });
