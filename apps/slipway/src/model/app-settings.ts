@@ -119,7 +119,7 @@ type Reader<Value> = (value: unknown, fault: Fault) => Value | undefined;
 
 interface Setting<Value> {
   readonly read: Reader<Value>;
-  /** Describes a valid value. Completes the sentence "has to be …". */
+  /** A description of the valid values, which completes the error message "… must be …". */
   readonly expected: string;
 }
 

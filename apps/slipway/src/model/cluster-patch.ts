@@ -1,6 +1,6 @@
 /**
- * Types and helpers for the patch: an application's changes to the Kubernetes objects that Slipway applies. The code in
- * `patch/` parses it.
+ * Types and helpers for an application's patch, which customizes the Kubernetes objects that Slipway applies. The patch
+ * parser is in `patch/`.
  */
 
 import { TerminalError } from "@holdfast/sdk";
@@ -37,8 +37,8 @@ export interface PatchDocument {
     };
   };
   /**
-   * Other processes that also use this document, minus `SERVER_FIELDS`. "release" covers all one-off commands. Only Slipway
-   * sets this field.
+   * The other processes that this document also applies to. They get all of its fields except `SERVER_FIELDS`. "release"
+   * stands for all one-off commands. Only Slipway sets this field.
    */
   readonly sharedWith?: readonly string[];
   /** True if the process does not receive Slipway's PORT. Only Slipway sets it. */
@@ -49,13 +49,13 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** The object at a path in unchecked input. Empty if there is none. */
+/** Returns the object at `path` in unvalidated input, or an empty object if there is none. */
 export function fieldsAt(value: unknown, ...path: readonly string[]): Fields {
   const found = path.reduce((each, name) => (isFields(each) ? each[name] : undefined), value);
   return isFields(found) ? found : {};
 }
 
-/** The objects in a list of unchecked input. */
+/** Returns the elements of an unvalidated array that are objects. Returns an empty array if `value` is not an array. */
 export function itemsOf(value: unknown): readonly Fields[] {
   return Array.isArray(value) ? value.filter(isFields) : [];
 }
@@ -64,7 +64,7 @@ export function without<Value extends object>(value: Value, names: readonly stri
   return Object.fromEntries(Object.entries(value).filter(([name]) => !names.includes(name))) as Value;
 }
 
-/** The entries for the application's container, in the order in which they are merged. */
+/** Returns the documents' entries for the application's container, in merge order. */
 export function appContainersOf(documents: readonly PatchDocument[]): readonly PatchedContainer[] {
   return documents
     .flatMap(({ spec }) => spec?.template?.spec?.containers ?? [])

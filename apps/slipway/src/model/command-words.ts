@@ -33,7 +33,10 @@ export function containerCommand(
   return words.length === 0 || namesEntrypoint(commandLine, wrapper, lookup) ? words : [...wrapper, ...words];
 }
 
-/** Whether a command line starts with the program of the ENTRYPOINT, even if its variables need a shell. */
+/**
+ * Returns whether a command line starts with the ENTRYPOINT's program. Also recognizes the program if the line contains
+ * variables and would therefore run in a shell.
+ */
 export function namesEntrypoint(
   commandLine: string,
   entrypoint: readonly string[],

@@ -21,7 +21,8 @@ export type DeploymentStatus =
 
 const NEXT: Readonly<Record<DeploymentStatus, readonly DeploymentStatus[]>> = {
   awaiting_upload: ["queued", "superseded", "cancelled", "failed"],
-  // Directly to "stopped": the deployment is built, but held because its environment was rolled back in the meantime.
+  // A transition directly to "stopped" means that the deployment was built but does not go live, because its environment was
+  // rolled back in the meantime.
   queued: ["building", "deploying", "stopped", "superseded", "cancelled", "failed"],
   building: ["deploying", "stopped", "superseded", "cancelled", "failed"],
   // Back to "stopped": a previously live deployment could not be restarted.

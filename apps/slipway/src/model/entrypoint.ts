@@ -102,13 +102,13 @@ function runsArguments(script: string): boolean {
     .replaceAll(/\\\r?\n/g, " ")
     .replaceAll(/[ \t]+/g, " ")
     .replaceAll(/^ ?#.*$/gm, "");
-  // A script that always switches users must start as root. Containers never run as root, so no command could run through
-  // it.
+  // A script that always switches users must start as root. Slipway never runs containers as root, so such a script cannot
+  // be used as a wrapper.
   const needsRoot = SWITCHES_USER.test(code) && !CHECKS_USER.test(code);
   return RUNS_ARGUMENTS.test(code) && !PREPENDS_PROGRAM.test(code) && !needsRoot;
 }
 
-/** The script of `sh -c SCRIPT`. */
+/** Returns SCRIPT if the command has the form `sh -c SCRIPT`. */
 function inlineScriptOf(words: readonly string[]): string | undefined {
   const option = SHELL.test(baseName(words[0])) ? words.findIndex(isCommandOption) : -1;
   return option === -1 ? undefined : words[option + 1];

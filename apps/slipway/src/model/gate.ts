@@ -12,7 +12,7 @@ export interface GateFacts {
   /** True if the deployment is or has been live. */
   readonly wasLive: boolean;
   readonly isLive: boolean;
-  /** True if its environment was rolled back, which holds back newer deployments. */
+  /** True if the deployment's environment was rolled back, which prevents newer deployments from going live automatically. */
   readonly isHeld: boolean;
   /** True if an earlier deployment can go live again. */
   readonly hasEarlier: boolean;

@@ -14,8 +14,9 @@ export interface PortGuess {
 }
 
 /**
- * Returns the TCP ports in an image's `ExposedPorts`, in order of preference. The first is passed in PORT, because an image
- * that ignores PORT listens on one of its exposed ports. Changing the order would change the port of existing applications.
+ * Returns the TCP ports in an image's `ExposedPorts`, in order of preference. Slipway passes the first one in PORT, so that
+ * the port is correct even if the image ignores PORT and listens on its exposed port. Changing the order would change the
+ * port of existing applications.
  */
 export function exposedPorts(ports: object | null | undefined): readonly number[] {
   const exposed = Object.keys(ports ?? {})

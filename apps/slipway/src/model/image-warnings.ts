@@ -52,7 +52,7 @@ export function checkFailed(error: unknown): readonly string[] {
   return [`Slipway could not check for warnings: ${reasonOf(error)}`];
 }
 
-/** The description of a step, followed by its warnings. Each further warning starts a new line. */
+/** Returns a step's description followed by its warnings. Warnings are separated by newlines. */
 export function withWarnings(text: string, warnings: readonly string[] = []): string {
   const shown = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join("\n");
   return [text, shown].filter((part) => part !== "").join(". ");

@@ -24,7 +24,8 @@ const CAUSES = [
 export function jsonLimitFault(text: string): string | undefined {
   const scanner = createScanner(text, true);
   const open: string[] = [];
-  // A value takes at most four tokens: a key, a colon, the value and a comma. This also bounds text that is not JSON.
+  // Each value takes at most four tokens: a key, a colon, the value and a comma. Counting tokens instead of values also
+  // limits input that is not valid JSON.
   for (let tokens = 0; scanner.getPosition() < text.length; tokens++) {
     scanner.scan();
     const first = text.charAt(scanner.getTokenOffset());

@@ -7,7 +7,7 @@ import type { Tree } from "./tree-store.ts";
 
 export interface BuildRequest {
   readonly deployment: string;
-  /** The project ID. A long build blocks only builds of the same project. */
+  /** The project ID. A long-running build delays only other builds of the same project. */
   readonly project?: string;
   /** The project name, which is also the name of a built image. */
   readonly projectName?: string;
@@ -45,7 +45,7 @@ export interface Succession {
   readonly environment: string;
   /** The deployment's number in the environment. */
   readonly number: number;
-  /** Called before the build of `earlier` is stopped. Returns false if that build has to continue. */
+  /** Called before the queue stops the build of the deployment `earlier`. Returns false to keep that build running. */
   readonly supersede: (earlier: string) => Promise<boolean>;
 }
 
@@ -69,7 +69,7 @@ export interface ImageConfig {
   readonly stopSignal?: number;
   readonly healthcheck?: ImageHealthcheck;
   readonly volumes?: readonly string[];
-  /** Names in ENV that end in _URL, which a link to another project may replace. */
+  /** The names of the ENV variables that end in _URL. A link to another project can override such a variable. */
   readonly urlVariables?: readonly string[];
   /** Set if the image is known to have /bin/sh. */
   readonly hasShell?: boolean;

@@ -1,5 +1,5 @@
 /**
- * The state of a host name's TLS certificate. If it shows neither a certificate nor a problem, a certificate is being
+ * The state of a host name's TLS certificate. If neither the certificate fields nor `problem` is set, a certificate is being
  * ordered.
  */
 export interface CertificateState {

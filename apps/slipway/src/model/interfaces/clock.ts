@@ -1,4 +1,4 @@
-/** The source of time for everything that waits or measures. */
+/** The clock for all timestamps, delays and timeouts. */
 export interface Clock {
   /** Milliseconds since the Unix epoch. */
   now(): number;

@@ -47,14 +47,14 @@ export interface DrainOptions {
   readonly staysOpen?: boolean;
 }
 
-/** The public-facing proxy. Its routes are a copy of those in the durable objects. */
+/** The public-facing proxy. It holds a copy of the routes that are stored in the durable objects. */
 export interface Edge {
   route(host: string, route: EdgeRoute): void;
 
   /**
-   * Requests the host name's front page as a client would. If `deployment` is given, requests that deployment regardless of
-   * the route. Throws if no instance responded. A gRPC server without pages gets a health check instead, which yields 200 or
-   * 503. `path` replaces "/".
+   * Sends a request for `path` (default: "/") to the host name, as a client would. If `deployment` is given, sends the
+   * request to that deployment regardless of the route. Throws if no instance responded. For a gRPC server that serves no
+   * pages, performs a health check instead and returns status 200 or 503.
    */
   visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeAnswer>;
 

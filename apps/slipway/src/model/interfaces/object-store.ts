@@ -5,7 +5,7 @@ export interface ObjectFacts {
 }
 
 export interface AddressOptions {
-  /** The announced size. A store may reject any other size. */
+  /** The size that the client declared. The store is allowed to reject an upload of any other size. */
   readonly bytes: number;
   readonly expiresAt: number;
   /** The address at which the client reaches Slipway. */
@@ -22,8 +22,8 @@ export interface ObjectStore {
   /** Returns whether the object exists. False until the upload is complete. */
   has(key: string): Promise<boolean>;
   /**
-   * Downloads the object to a new file and returns its size and hash. If the key was uploaded several times, the result is
-   * any one complete upload.
+   * Downloads the object to a new file and returns its size and hash. If the key was uploaded several times, the file
+   * contains one complete upload, but which one is unspecified.
    */
   fetch(key: string, file: string): Promise<ObjectFacts>;
   /** Deletes the object. Idempotent. */

@@ -75,9 +75,9 @@ export interface DesiredInstances {
    */
   readonly releasing?: readonly string[];
   /**
-   * The live deployment of each environment, keyed by environment ID. A deployment is included if it is running, or was
-   * stopped only to make way for its successor. A region that scales instances starts the next version with the live
-   * deployment's instance count. A local region hands the live deployment's files to the next version.
+   * The live deployment of each environment, keyed by environment ID. A deployment is included if it is running, or if it
+   * was stopped only so that its successor can start. A region with autoscaling starts the next version with the live
+   * deployment's instance count. A local region transfers the live deployment's files to the next version.
    */
   readonly live?: Readonly<Record<string, string>>;
 }
@@ -100,7 +100,7 @@ export interface CheckResult {
   readonly warnings: readonly string[];
 }
 
-/** "unready": a pod runs, but its kubelet reports it as not ready. */
+/** The status of an instance. "unready" means that the pod is running but its kubelet reports it as not ready. */
 export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" | "stopping";
 
 /** An instance that a region is running. */
@@ -114,11 +114,14 @@ export interface Instance {
   /** The instance's address, once it has responded. */
   readonly address: Address | undefined;
   /**
-   * True if the instance has stopped responding to health checks. The edge proxy abandons the requests that still await its
-   * response.
+   * True if the instance has stopped responding to health checks. The edge proxy aborts the requests that are still waiting
+   * for a response from the instance.
    */
   readonly isUnresponsive?: boolean;
-  /** True if the instance may be hung or only busy. The edge proxy abandons only the requests that it can retry. */
+  /**
+   * True if the instance is slow to respond and could be either hung or busy. The edge proxy aborts only the requests that
+   * it can retry.
+   */
   readonly isStalled?: boolean;
   /** Number of restarts. */
   readonly restarts: number;
@@ -204,7 +207,7 @@ export interface Region {
   lacksCapacity?(deployment: string): boolean;
   /** Returns the readiness of a live deployment's worker whose patch defines readiness. */
   readinessOf?(deployment: string, worker: string): WorkerReadiness;
-  /** Resolves when all of the deployment's processes that are no longer wanted have exited. */
+  /** Resolves when all of the deployment's processes that are no longer in the desired state have exited. */
   whenStopped(deployment: string): Promise<void>;
   list(): readonly Instance[];
   /**
@@ -222,7 +225,8 @@ export interface Region {
   runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void>;
   /**
    * Starts a command with a deployment's directory, variables and files. The command is stopped when the deployment's web
-   * instances in this region stop, or when this process exits. Returns undefined if those instances are not wanted.
+   * instances in this region stop, or when this process exits. Returns undefined if the region's desired state does not
+   * include those instances.
    */
   startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined>;
   /** Returns a promise for the exit of each one-off command of a deployment. */

@@ -43,7 +43,10 @@ export interface TreeStore {
   put(directory: string, holder: string, leaveOut: LeaveOut, options?: PutOptions): Promise<Tree>;
   /** Returns the digest that `put` would produce, without storing the tree. */
   digestOf(directory: string, leaveOut: LeaveOut): Promise<string>;
-  /** Adds a holder to a tree, even if the store cannot be queried. Returns false if the tree is no longer stored. */
+  /**
+   * Adds a holder to a tree, which prevents the tree from being deleted. The holder is added even if the underlying store is
+   * unavailable. Returns false if the tree is no longer stored.
+   */
   hold(digest: string, holder: string): Promise<boolean>;
   /**
    * Unpacks the tree into `directory`, which must not exist. Fails if the stored data does not match its digest.

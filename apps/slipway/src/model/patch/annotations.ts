@@ -13,7 +13,7 @@ const NAMES_IN_VALUE = [
   /^vault\.hashicorp\.com\/agent-(inject-containers|copy-volume-mounts)$/,
 ];
 
-/** Updates the annotations whose format is known. */
+/** Replaces the container name `name` with `APP_CONTAINER` in the annotations that have a known format. */
 export function withAnnotationsRenamed(annotations: Fields, name: unknown): Fields {
   const renamed = (each: string): string => (each.trim() === name ? APP_CONTAINER : each);
   const entries = Object.entries(annotations).map(([key, value]) => {
