@@ -31,7 +31,7 @@ export function previewOf(given: string, kind: "branch" | "tag", all: readonly N
   const label = hostLabel(given);
   const suffix = hash("sha256", given).slice(0, HASH_CHARACTERS);
   let name = label === PRODUCTION ? `${kind}-${PRODUCTION}` : label;
-  // A branch adopts a preview that was created under its plain label.
+  // A branch can take over an existing preview that has no branch and whose given name is already the DNS label.
   const isFree = (each: NamedEnvironment): boolean =>
     ownerOf(each) === null || (kind === "branch" && each.branch === null && each.givenName === each.name);
   const isTaken = (): boolean => previews.some((each) => each.name === name && !isFree(each));
@@ -40,8 +40,8 @@ export function previewOf(given: string, kind: "branch" | "tag", all: readonly N
 }
 
 /**
- * Returns the name of the environment for `--env`. Unlike a tag, `--env` also matches an environment's listed name, and
- * ignores case.
+ * Returns the name of the environment that an `--env` value refers to. Unlike a tag, the value is matched
+ * case-insensitively, and it can also match the environment's own name.
  */
 export function environmentOf(given: string, all: readonly NamedEnvironment[]): string {
   const label = hostLabel(given);
@@ -54,7 +54,10 @@ export function environmentOf(given: string, all: readonly NamedEnvironment[]): 
   return own?.name ?? previewOf(given, "tag", all);
 }
 
-/** Returns a warning if the environment is not the one that the name suggests. `all` is the state before the deployment. */
+/**
+ * Returns a warning if `given` resolves to a different environment than the user probably expects. `all` lists the
+ * environments that existed before the deployment.
+ */
 export function nameWarning(
   given: string,
   name: string,

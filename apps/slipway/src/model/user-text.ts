@@ -53,9 +53,9 @@ function decodeNarrow(bytes: Uint8Array): UserText {
 }
 
 /**
- * Normalizes line endings to LF. Drops the byte-order marks of concatenated files and a trailing DOS Ctrl-Z. A line that
- * ends in CR CR LF is left unchanged unless every line ends that way, because many macOS `.gitignore` files list the file
- * "Icon\r".
+ * Normalizes line endings to LF. Removes the byte-order marks of concatenated files and a trailing DOS Ctrl-Z. A line that
+ * ends in CR CR LF is left unchanged unless every line ends that way. This preserves the entry "Icon\r", which many macOS
+ * `.gitignore` files contain.
  */
 export function plainLines(text: string): string {
   const lineEnd = /(?<!\r\r)\n/.test(text) ? /(?<!\r)\r\n/g : /\r\r\n|\r/g;

@@ -4,8 +4,8 @@ import type { AddressInfo } from "node:net";
 /** The number of consecutive ports to try before falling back to any free port. */
 const NEXT_PORTS_MAX = 20;
 /**
- * The listen backlog, subject to the system's limit. It is large because all streams reconnect at the same time after a
- * switch.
+ * The listen backlog, subject to the system's limit. It is large because all streaming clients reconnect at the same time
+ * after a traffic switch.
  */
 export const BACKLOG = 65_535;
 

@@ -12,7 +12,7 @@ import { openTunnel } from "./tunnel.ts";
 const AGENTS_MAX = 64;
 const IDLE_MS = 5_000;
 
-/** Certificates and keys are PEM. */
+/** The TLS settings of a connection. Certificates and keys are in PEM format. */
 export interface TlsSettings {
   /** Replaces the machine's certificate authorities. */
   readonly ca?: string;
@@ -39,7 +39,7 @@ export function outboundRequest(url: URL, route: Route, options: OutboundOptions
   return (url.protocol === "https:" ? https : http).request(url, routedOptions(url, route, options));
 }
 
-/** Adds the route to the options of a request, for a client that makes the request itself. */
+/** Returns the request options with an agent for the route. Intended for clients that create the request themselves. */
 export function routedOptions(
   url: URL,
   route: Route,

@@ -36,8 +36,8 @@ export function resolveCommands(documents: readonly ReadDocument[], built: Built
     if (complete.length > 0 && name !== "web")
       defaults.push({ kind: "Deployment", metadata: { name }, omitsPort: true });
     if (complete.length === 0 || (start && !hasCommand && !usesEntrypoint)) continue;
-    // The manifest was written for kubectl, where the command runs as PID 1, so do not share the process namespace.
-    // `command: null` removes Slipway's own command.
+    // A complete manifest is written for kubectl and expects its command to run as PID 1, so do not share the process
+    // namespace. `command: null` removes Slipway's own command.
     const spec = {
       shareProcessNamespace: false,
       ...(usesEntrypoint && { containers: [{ name: APP_CONTAINER, command: null }] }),

@@ -3,7 +3,7 @@
 import { z } from "zod";
 
 export const PATCH_KINDS = ["Deployment", "Job", "HorizontalPodAutoscaler", "PodDisruptionBudget"] as const;
-/** The limits of "instances" and "grace" in slipway.json. */
+/** These maximums match those of "instances" and "grace" in slipway.json. */
 const REPLICAS_MAX = 20;
 const GRACE_S_MAX = 3_600;
 

@@ -56,8 +56,8 @@ export class PortCandidates {
   }
 
   /**
-   * The declared ports that are likely to serve HTTP, best first. A probe may use a management port, so probed ports rank
-   * below the image's only exposed port and below exposed common HTTP ports.
+   * The declared ports that are likely to serve HTTP, most likely first. An exposed port ranks highest if it is the image's
+   * only exposed port or a common HTTP port. Probed ports come next, because a probe might use a management port.
    */
   get likelyDeclared(): readonly number[] {
     const exposed = this.#exposed;

@@ -35,7 +35,7 @@ export interface PortChoice {
 
 /**
  * Chooses the port that receives traffic. A partial patch determines the port only if neither slipway.json nor the image
- * specifies one. This keeps compatibility with earlier Slipway releases, which used the image's port.
+ * specifies one. This preserves the behavior of earlier Slipway releases, which used the image's port.
  */
 export function choosePort(
   documents: readonly ReadDocument[],
@@ -85,7 +85,7 @@ interface Selection {
   readonly port: number | undefined;
   /** The port that receives traffic. Undefined if Slipway can choose any port. */
   readonly used: number | undefined;
-  /** Set if only a probe names the port. */
+  /** The selected port, if a probe is the only source that specifies it. */
   readonly probed: number | undefined;
   /** The port that would have been selected if it did not require TLS. */
   readonly skippedTls: number | undefined;

@@ -11,10 +11,10 @@ import {
 } from "./translate.ts";
 
 /**
- * Returns the documents, renamed to the processes that they apply to.
+ * Returns the documents, each with its name replaced by the name of the process that it applies to.
  *
- * @throws TerminalError "settings_invalid" if a document matches no process. Ignoring it would drop a limit or a node
- * selector.
+ * @throws TerminalError "settings_invalid" if a document matches no process. Ignoring such a document could silently drop a
+ * resource limit or a node selector.
  */
 export function assignProcesses(read: ReadPatch, workers: readonly string[]): readonly ReadDocument[] {
   const processes = ["web", ...workers];
@@ -56,7 +56,7 @@ export function assignProcesses(read: ReadPatch, workers: readonly string[]): re
 
 /**
  * Reports workers whose complete manifest specifies a different image than the web process. Slipway runs the deployed image
- * for every process, so that image would not be used.
+ * for every process, so the worker's own image would be ignored.
  */
 export function workerImageFindings(
   documents: readonly ReadDocument[],

@@ -51,8 +51,9 @@ export function referencesOf(patch: readonly unknown[]): readonly Reference[] {
 }
 
 /**
- * Points the references to `absent` objects at a placeholder name. Otherwise a pod could read an object that another team
- * creates later, without a grant. The kubelet still treats each one as a reference to a missing optional object.
+ * Rewrites references to `absent` objects so that they use a placeholder name. Without this, if another team later created
+ * an object with the original name, the pod could read it without a grant. The kubelet treats the placeholder as a missing
+ * optional object.
  */
 export function withAbsentRenamed<Value>(value: Value, absent: readonly Reference[]): Value {
   if (absent.length === 0) return value;

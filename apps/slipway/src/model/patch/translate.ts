@@ -19,12 +19,18 @@ export interface Findings {
   readonly warnings: string[];
 }
 
-/** Metadata fields that the API server writes. They describe the original object. */
+/**
+ * Metadata fields that the API server sets. They are removed, because they describe only the object that the manifest was
+ * exported from.
+ */
 const RECORDED = "uid resourceVersion generation creationTimestamp managedFields selfLink".split(" ");
 const RECORDED_ANNOTATION =
   /^(deployment\.kubernetes\.io\/|kubectl\.kubernetes\.io\/last-applied-configuration$|meta\.helm\.sh\/)/;
 const REPLACED_IN_SPEC = ["selector", "strategy", "revisionHistoryLimit", "progressDeadlineSeconds"];
-/** Values that Slipway's pods already have. Slipway's `terminationMessagePolicy` includes the behavior of "File". */
+/**
+ * Field values that Slipway's pods already have, and that can therefore be dropped from a patch. "File" is listed because
+ * Slipway's `terminationMessagePolicy` is a superset of it.
+ */
 const IMPLIED: Readonly<Record<"spec" | "pod" | "container", Readonly<Record<string, readonly unknown[]>>>> =
   {
     spec: { paused: [false] },
@@ -160,7 +166,8 @@ function translatePod(
 ): Fields {
   const { serviceAccount, ...others } = withoutImplied(given, IMPLIED.pod);
   const account = others["serviceAccountName"] ?? serviceAccount;
-  // A pod that names no account uses the default one. Naming it explicitly would require a grant.
+  // A pod without a service account name uses the default account. Drop an explicit "default", because naming any account
+  // requires a grant.
   const isDefault = isComplete && (account === "default" || account === "");
   const pod = {
     ...without(others, ["serviceAccountName"]),

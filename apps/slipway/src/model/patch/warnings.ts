@@ -1,4 +1,4 @@
-/** Warnings about parts of a valid patch that may not do what their author expects. */
+/** Produces warnings about parts of a valid patch that might not behave as their author expects. */
 
 import {
   APP_CONTAINER,
