@@ -305,8 +305,9 @@ export class LocalClient {
   }
 
   /**
-   * Resolves an awakeable with a value. Returns false, and changes nothing, if the awakeable was already settled. If its
-   * schema would definitely reject the value, throws `input-invalid` and leaves the awakeable pending.
+   * Resolves an awakeable with a value. Returns false, and changes nothing, if the awakeable was already settled. If the
+   * engine can determine that the value violates the awakeable's schema, throws `input-invalid` and leaves the awakeable
+   * pending.
    */
   resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     return this.#settleAwakeable(id, { kind: "value", value: encodeValue(value, "value of the awakeable") });
@@ -474,7 +475,7 @@ export class LocalClient {
 function startTime(now: number, delay: string | number | undefined): number {
   if (delay === undefined) return 0;
   const ms = typeof delay === "number" ? delay : parseDuration(delay);
-  // Round up to whole milliseconds, and reject times beyond the range of `Date`. The log cannot store other values.
+  // The log stores only whole milliseconds within the range of `Date`, so round up, and reject times beyond that range.
   const at = Math.ceil(now + (ms ?? Number.NaN));
   if (!(at >= now && at <= TIME_MAX)) throw new HoldfastError("delay-invalid", { delay });
   return at;
@@ -491,8 +492,8 @@ export class LocalPromise<Input = unknown> {
   }
 
   /**
-   * Resolves the promise. Returns false, and changes nothing, if it was already settled. If its schema would definitely
-   * reject the value, throws `input-invalid` and leaves the promise pending.
+   * Resolves the promise. Returns false, and changes nothing, if the promise was already settled. If the engine can
+   * determine that the value violates the promise's schema, throws `input-invalid` and leaves the promise pending.
    */
   async resolve(...[given]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
     const value = encodeValue(given, "promise");

@@ -7,8 +7,8 @@ import { summaryOf } from "../admin/invocations/invocation-view.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
 /**
- * Describes an invocation. It does not query a running handler for what it is awaiting, so the result is a point-in-time
- * snapshot.
+ * Returns a snapshot of an invocation. The snapshot is read from the tables only: a running handler is not asked what it is
+ * waiting for.
  */
 export function describeInvocation(engine: EngineAccess, id: string): InvocationSummary | undefined {
   const { tables } = engine;

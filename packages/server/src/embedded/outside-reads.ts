@@ -1,6 +1,6 @@
 /**
- * Reports reads of the clock and of randomness in this process. The built-in functions are patched only while there is a
- * listener.
+ * Notifies listeners when code in this process reads the clock or a random number. The built-in functions are patched only
+ * while there is a listener.
  */
 
 import crypto from "node:crypto";

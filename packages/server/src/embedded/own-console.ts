@@ -33,7 +33,10 @@ export type ConsoleOptions = {
 
 export type OwnConsole = {
   readonly url: string;
-  /** Starts serving requests. The resources that this opens are closed with `opened`, starting with the port. */
+  /**
+   * Starts serving requests. Resources that this method opens are added to `opened`. When `opened` is disposed of, the port
+   * closes first.
+   */
   serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
 };
 
@@ -43,8 +46,8 @@ type ServedWith = Pick<ServedParts, "store" | "processMeter"> & {
 };
 
 /**
- * Binds the port until `opened` is disposed of. Call this before opening the engine, so that no step starts in a program
- * that then fails because the port is in use. Rejects with `config-invalid`.
+ * Binds the port, and keeps it bound until `opened` is disposed of. Call this before opening the engine. Otherwise steps
+ * could start in a program that then fails because the port is in use. Rejects with `config-invalid`.
  */
 export async function openConsole(
   options: ConsoleOptions,

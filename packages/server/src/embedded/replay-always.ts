@@ -25,8 +25,8 @@ import { listenToReads, type OutsideRead } from "./outside-reads.ts";
 const { queueMicrotask } = globalThis;
 
 /**
- * Matches a stack frame in a dependency or in Node. Loggers read the clock constantly, so such a read is only reported if a
- * replay differs.
+ * Matches a stack frame in a dependency or in Node. Loggers read the clock constantly, so a read from such a frame is
+ * reported only if a replay differs.
  */
 const FOREIGN_FRAME = /[/\\]node_modules[/\\]|\(?node:|<anonymous>\)?$/;
 
@@ -46,7 +46,10 @@ export class ReplayAlways {
   #finding: ReplayError | undefined;
   #isTold = false;
   readonly #endpoints: HandlerEndpoint[] = [];
-  /** Marks engine and log code, which runs in the async context of the calling handler. */
+  /**
+   * Set while engine or logging code is running. That code runs in the async context of the handler that called it, but its
+   * reads must be ignored.
+   */
   readonly #inEngine = new AsyncLocalStorage<true>();
   /**
    * Per-invocation state: the number of commands recorded before this engine started, and the last clock or random read made

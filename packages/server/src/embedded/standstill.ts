@@ -22,7 +22,7 @@ export class StandstillWarning {
   readonly #engine: Engine;
   readonly #clock: VirtualClock;
   readonly #log: LogSink;
-  /** The results that the test is awaiting and has not been warned about. */
+  /** The results that the test is awaiting and for which no warning has been logged yet. */
   readonly #awaited = new Set<{ readonly id: string }>();
   #timer: NodeJS.Timeout | undefined;
   #progress = -1;
@@ -52,7 +52,7 @@ export class StandstillWarning {
     this.#awaited.clear();
   }
 
-  /** Restarts the timer. The timer keeps the process alive, so that it does not exit before the warning is logged. */
+  /** Restarts the timer. The timer keeps the process alive, so that the process does not exit before the warning is logged. */
   #arm(): void {
     clearTimeout(this.#timer);
     this.#progress = this.#engine.progress;
@@ -65,7 +65,8 @@ export class StandstillWarning {
     if (!hasMoved && this.#engine.isQuiet) this.#warn();
     if (this.#awaited.size === 0) return;
     this.#arm();
-    // The remaining results depend on the test or on a step. If those have no pending work either, let the process exit.
+    // The remaining results depend on the test or on a running step. Unref the timer, so that the process can exit if
+    // neither has pending work.
     if (!hasMoved) this.#timer?.unref();
   }
 

@@ -54,9 +54,9 @@ export type TestEngineOptions = {
   /** Receives the handlers' log entries, and messages about failed attempts. Default: the global `console`. */
   readonly log?: LogSink;
   /**
-   * With "always", the handler is replayed from the start after every step, sleep and call, as it would be after a crash. If
-   * it reads the clock or randomness outside of a step, or if two replays differ, the call that the test awaits throws a
-   * `ReplayError` that identifies the location.
+   * With "always", each handler is replayed from the start after every step, sleep and call, as it would be after a crash.
+   * If a handler reads the clock or a random number outside of a step, or if two replays differ, the call that the test is
+   * awaiting throws a `ReplayError` that identifies the location.
    */
   readonly replay?: "always";
 };
@@ -80,7 +80,7 @@ export function createTestEngine(options: TestEngineOptions): Promise<TestEngine
   return TestEngine.open(options);
 }
 
-/** Prints a warning about a schedule or a limit rule. The engine's own warnings fail the test instead. */
+/** Prints a warning about a schedule or a limit rule. Warnings from the engine itself are not printed, but fail the test. */
 function printWarning(message: string): void {
   console.warn(`holdfast: ${shownLine(message)}`);
 }
@@ -121,7 +121,7 @@ export class TestEngine extends LocalClient {
     this.#standstill = new StandstillWarning(engine, parts.clock, embeddedFailures(parts.options.log).log);
   }
 
-  /** Starts a test engine. `internals` is only for tests of the engine itself. */
+  /** Starts a test engine. `internals` is only for Holdfast's own tests. */
   static async open(options: TestEngineOptions, internals: TestEngineInternals = {}): Promise<TestEngine> {
     const clock = new TestClock(options.startTime ?? DEFAULT_START);
     return TestEngine.#start({

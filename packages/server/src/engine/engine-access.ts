@@ -34,8 +34,8 @@ export interface EngineAccess {
   /** Returns the partition's time, in epoch milliseconds. See `EngineClock`. */
   now(): number;
   /**
-   * Yields to calls during long background work. Call it between small steps, and await the promise if it returns one. See
-   * `SpareTime`.
+   * Lets long-running background work yield to request processing. Call it between small units of work, and await the
+   * promise if it returns one. See `SpareTime`.
    */
   pause(): Promise<void> | undefined;
   /**
@@ -58,9 +58,9 @@ export interface EngineAccess {
     documents?: readonly DocumentChange[],
   ): void;
   /**
-   * Calls `tell` as soon as everything that is currently in `tables` is durable. Wait for it before responding from
-   * `tables`, because a crash could undo newer changes. Calls `refuse` instead if the wait may never end ("disk-full",
-   * "shutting-down").
+   * Calls `tell` as soon as everything that is currently in `tables` is durable. Wait for that call before responding with
+   * data from `tables`, because a crash could undo changes that are not durable. Calls `refuse` instead if the wait might
+   * never end ("disk-full", "shutting-down").
    */
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void;
   /**
@@ -69,8 +69,9 @@ export interface EngineAccess {
    */
   whenLeading(act: () => void, refuse: (error: HoldfastError) => void): void;
   /**
-   * Calls `listener` once, when the invocation has completed durably. Earlier completions are not replayed, so register
-   * before proposing, or read `tables` right after registering. The returned function removes the listener.
+   * Calls `listener` once, when the invocation has completed durably. The listener is not called for an invocation that has
+   * already completed, so register it before proposing, or read `tables` right after registering. The returned function
+   * removes the listener.
    */
   onCompleted(id: string, listener: (result: Result) => void): () => void;
   /**
@@ -93,10 +94,11 @@ export interface EngineAccess {
   askDeployment(id: string, path: string, body: Uint8Array): Promise<WholeAnswer>;
   /**
    * Asks the handlers of running invocations what they are waiting for, for display. Without `ids`, asks up to a thousand
-   * handlers that have been idle briefly. The result omits handlers that cannot report this or do not respond quickly.
+   * handlers that have been idle for at least a short time. The result omits handlers that cannot report this or do not
+   * respond quickly.
    */
   askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
-  /** Asks the handler of a running invocation to suspend as soon as it is only waiting. */
+  /** Asks the handler of a running invocation to suspend as soon as it has nothing to do but wait. */
   askToSuspend(id: string): void;
   /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */
   trialsOn(code: Code): Trials;
@@ -124,7 +126,7 @@ export type EngineHealth = {
   /** The number of callers that are waiting for an invocation to complete. */
   readonly waitingCallers: number;
   readonly deploymentsUnreachable: readonly string[];
-  /** For each unreachable deployment that is running but rejects this engine, the reason, by deployment ID. */
+  /** The reason for each deployment that counts as unreachable because it rejects this engine's requests, by deployment ID. */
   readonly deploymentRefusals?: ReadonlyMap<string, string>;
   /** How far the engine's clock is ahead of the system clock, in ms. See `EngineClock`. */
   readonly clockAheadMs: number;

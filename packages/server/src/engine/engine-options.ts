@@ -42,13 +42,19 @@ export type EngineOptions = {
   readonly sharedLogId?: string;
   /** The callers in this process that are already waiting for invocations to complete. Default: none. */
   readonly completions?: Completions;
-  /** True if the previous process on this data crashed. Default: false, meaning that it closed its engine. */
+  /**
+   * True if the previous process that used this data crashed. Default: false, meaning that the previous process closed its
+   * engine cleanly.
+   */
   readonly wasCrash?: boolean;
-  /** How long `close` waits for running steps, in ms. Default: it aborts them immediately. */
+  /** How long `close` waits for running steps, in ms. Default: `close` aborts them immediately. */
   readonly drainMs?: number;
   /** The interval between retention sweeps, in ms. */
   readonly retentionIntervalMs?: number;
-  /** True if an outbox feeds this engine. Idempotency keys and workflow runs then expire only as far as `releaseKeys` allows. */
+  /**
+   * True if an outbox feeds this engine. Idempotency keys and workflow runs then do not expire until `releaseKeys` allows
+   * it.
+   */
   readonly hasOutbox?: boolean;
   /** Called with the recovered tables before the engine starts. For assertions in tests. */
   readonly onRecovered?: (tables: Tables) => void;
@@ -62,8 +68,9 @@ export type EngineOptions = {
    */
   readonly failures?: FailureLogOptions | FailureListener;
   /**
-   * Returns true if an invocation may have been started by different code. Such an invocation waits if the current code is
-   * incompatible with its journal. By default, its retry policy applies instead.
+   * Returns true if an invocation may have been started by different code. If the current code is incompatible with its
+   * journal, such an invocation waits for compatible code. Without this option, the invocation's retry policy applies
+   * instead.
    */
   readonly hadOtherCode?: HadOtherCode | undefined;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */

@@ -1,4 +1,4 @@
-/** Generates random transaction bodies as trees. The same seed and order produce the same body in every process. */
+/** Generates random transaction bodies as trees. A given seed and order number produce the same body in every process. */
 import { seededRandom } from "@holdfast/testkit";
 
 export const ACCOUNTS = 3;
@@ -6,7 +6,7 @@ export const ACCOUNTS = 3;
 export type Body =
   /** Inserts the ledger row `item`. "late" inserts it from a timer, while the transaction is ending or after it has ended. */
   | { kind: "insert" | "late"; item: number }
-  /** Adds 1 to an account. Concurrent orders lock the accounts in different orders, so they deadlock. */
+  /** Adds 1 to an account. Concurrent transactions lock the accounts in different sequences, so they deadlock. */
   | { kind: "lock"; account: number; isIgnored: boolean }
   /** Faults that occur only in some executions. They change no data. */
   | { kind: "fail"; isIgnored: boolean }
@@ -21,8 +21,8 @@ export function bodyOf(seed: number, order: number): Body {
   const random = seededRandom(seed * 100_003 + order);
   const below = (limit: number) => Math.floor(random() * limit);
   let items = 0;
-  // A background chain awaits nothing but statements. A chain that ignores its failure gets no faults, because the program
-  // itself would then drop the rest of the chain.
+  // A background group awaits only statements. An "unawaited" group gets no injected faults, because it ignores its failure,
+  // so the test program itself would skip the group's remaining statements.
   const draw = (depth: number, chain?: string): Body => {
     const groups = [
       "sequence",

@@ -1,6 +1,6 @@
 /**
- * Runs one workflow with a random transaction for each order, a few at a time, and kills itself at a random point. It
- * resumes the work left by its predecessors. A process that finishes all orders prints their results as JSON.
+ * Runs one workflow with a random transaction for each order, a few at a time, and kills its own process at a random point.
+ * It resumes the work left by earlier processes. A process that finishes all orders prints their results as JSON.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 
