@@ -33,7 +33,8 @@ import { spanExporterOf } from "./tracing-settings.ts";
  */
 export async function startServer(options: ServerOptions): Promise<RunningServer> {
   const { "log.url": log, "outbox.url": url, "outbox.table": table } = options.config.values;
-  // Check this now, because a follower would otherwise notice an invalid address only when it has to take over.
+  // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
+  // leader.
   if (url !== "") await checkOutbox({ url, table });
   return await (log === "" ? startAlone(options) : startInCluster(options, prepare(options)));
 }
@@ -47,7 +48,8 @@ async function startAlone(options: ServerOptions): Promise<RunningServer> {
   opened.defer(() => log.close());
   const tls = await openTls(values, opened);
   const spans = spanExporterOf(values, systemClock, log.warn);
-  // Closed last, so that releasing the directory does not wait for a trace collector.
+  // The span exporter is closed after the data directory, so that releasing the directory does not wait for a trace
+  // collector.
   opened.defer(() => spans?.close());
   const directory = await openDataDirectory(values.data, {
     segmentBytes: values["log.segmentBytes"],

@@ -84,7 +84,7 @@ function count(defaultValue: number, meaning: string, code?: ErrorCode): NumberS
   return { type: "number", unit: "count", default: defaultValue, meaning, ...range, ...(code && { code }) };
 }
 
-/** Defines a limit with a minimum below which nothing would work. */
+/** Defines a time or size limit. Its minimum excludes values that are too small to work at all. */
 function limit(unit: "bytes" | "ms", defaultValue: number, meaning: string, code: ErrorCode): NumberSetting {
   const [min, max] = unit === "ms" ? [100, HOUR] : [128 * MIB, 64 * GIB];
   return { type: "number", unit, default: defaultValue, meaning, min, max, code };

@@ -27,7 +27,10 @@ const SYSTEMS: readonly System[] = [
   },
 ];
 
-/** The shared log's backend is not responding. This may be temporary, so a supervisor should restart the server. */
+/**
+ * Thrown if the shared log's backend is not responding. The outage might be temporary, so a supervisor should restart the
+ * server.
+ */
 export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
 }
@@ -68,7 +71,7 @@ export async function reached<Answer>(asking: Promise<Answer>): Promise<Answer> 
   }
 }
 
-/** Rejects with `LogUnreachableError`, or with `config-invalid` and a suggested fix. */
+/** Connects to the shared log at `address`. Rejects with `LogUnreachableError`, or with `config-invalid` and a suggested fix. */
 export async function openEntries(address: string): Promise<EntryStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
   const system = SYSTEMS.find(({ schemes }) => schemes.includes(scheme));

@@ -6,7 +6,10 @@
 import { AUTHORITY } from "../http/access.ts";
 
 const SCHEME = /^[a-z][a-z\d+.-]*:\/\//i;
-/** These ports are dropped. Clients omit their scheme's default port, and a proxy in front may use another scheme. */
+/**
+ * The ports that are removed from a host. Clients omit their scheme's default port, and behind a reverse proxy the client's
+ * scheme can differ from the server's.
+ */
 const UNSAID_PORTS = new Set(["80", "443"]);
 
 /** Normalizes a host. For example, "https://Jobs.example.com/" becomes "jobs.example.com". */

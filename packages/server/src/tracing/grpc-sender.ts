@@ -25,7 +25,7 @@ export class GrpcSender implements SpanSender {
     try {
       await this.#call(session, message, signal);
     } catch (error) {
-      // Close the connection after any error: it may be dead, and the next batch must not depend on it.
+      // Close the connection after any error. The connection might be dead, so the next batch opens a new one.
       session.destroy();
       throw error;
     }

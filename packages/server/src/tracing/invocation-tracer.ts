@@ -121,7 +121,10 @@ export class InvocationTracer {
     };
   }
 
-  /** Reports only newly created invocations, because commands can also refer to existing ones. */
+  /**
+   * Returns a function that reports the invocations that these calls created. Ids that already exist are skipped, because
+   * commands can also refer to existing invocations.
+   */
   #calls({ id: caller }: Row, span: string, ids: readonly string[]): () => void {
     const { invocations } = this.#tables;
     const unknown = ids.filter((id) => invocations.get(id) === undefined);

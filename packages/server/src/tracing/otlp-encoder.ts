@@ -54,7 +54,7 @@ function encodeSpan(span: Span): void {
   writer.end(mark);
 }
 
-/** Numbers must be non-negative integers. */
+/** Writes one attribute. A numeric value must be a non-negative integer. */
 function attribute(field: number, name: string, value: string | number): void {
   const pair = writer.begin(field);
   writer.string(1, name);

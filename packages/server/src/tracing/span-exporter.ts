@@ -75,12 +75,15 @@ export class SpanExporter implements SpanSink {
     });
   }
 
-  /** Sends one batch, and continues while batches are full and succeed. An unavailable collector is tried once per interval. */
+  /**
+   * Sends one batch, and continues as long as requests succeed and a full batch is waiting. As a result, an unavailable
+   * collector is retried only once per interval.
+   */
   async #sendFullBatches(): Promise<void> {
     while ((await this.#sendBatch()) && this.#waiting.length >= BATCH_MAX && !this.#isClosed);
   }
 
-  /** Never rejects. */
+  /** Sends the next batch and returns true if the collector accepted it. Never rejects. */
   async #sendBatch(): Promise<boolean> {
     const batch = this.#waiting.splice(0, BATCH_MAX);
     const signal = AbortSignal.any([AbortSignal.timeout(REQUEST_TIMEOUT_MS), this.#end.signal]);

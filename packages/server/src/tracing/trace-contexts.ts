@@ -12,8 +12,8 @@ export type TraceHeaders = { readonly traceparent?: string; readonly tracestate?
 /** The maximum length of a caller chain to follow, because a handler can send to itself indefinitely. */
 const CALLERS_MAX = 32;
 /**
- * The number of invocations whose context, or lack of one, is cached. A caller can have many callees, and reading its input
- * may require a disk access.
+ * The maximum number of invocations whose trace context is cached, including invocations that have none. The cache helps
+ * because a caller can have many callees, and reading the caller's input can require a disk access.
  */
 const REMEMBERED_MAX = 10_000;
 
@@ -40,8 +40,8 @@ export class TraceContexts<Row extends Caller = Readonly<Invocation>> {
   readonly #remembered = new Map<string, TraceHeaders>();
 
   /**
-   * `untraced` creates a context for an invocation that has none, from the id of its earliest known caller. By default, such
-   * an invocation has no context.
+   * `untraced` creates a context for an invocation that has none. It receives the id of the invocation's earliest known
+   * caller. By default, no context is created.
    */
   constructor(tables: Callers<Row>, untraced: (root: string) => TraceHeaders = () => NONE) {
     this.#tables = tables;

@@ -18,7 +18,10 @@ export type SpanOf = "start" | "end" | number;
 
 export type TraceParent = { readonly traceId: string; readonly spanId: string; readonly flags: number };
 
-/** Returns the trace id for an invocation without a trace context. A workflow's repeated `run` has the same id as the first. */
+/**
+ * Returns the trace id for an invocation without a trace context. If a workflow's `run` is repeated, it gets the same trace
+ * id as the first run.
+ */
 export function traceIdOf(invocation: string): string {
   return hash("sha256", `trace ${invocation}`, "hex").slice(0, TRACE_ID_LENGTH);
 }

@@ -21,7 +21,7 @@ const NAME_WIDTH = 14;
 
 export type SimulateOptions = {
   readonly seeds?: string | undefined;
-  /** Skips the seeds that an earlier batch of this size would have run. */
+  /** The number of seeds to skip, for example because an earlier batch already ran them. */
   readonly skipped?: number;
   readonly minutes?: string | undefined;
   readonly jobs?: string | undefined;

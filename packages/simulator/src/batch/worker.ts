@@ -25,7 +25,10 @@ export type Share = {
   readonly repeats: boolean;
 };
 
-/** A worker reruns its first passing seed and then one in this many. It reruns every failing seed. */
+/**
+ * The interval, in passing seeds, at which a worker runs a seed twice, starting with the first. Failing seeds are always run
+ * twice.
+ */
 const REPEAT_EVERY = 100;
 
 export async function runShare(

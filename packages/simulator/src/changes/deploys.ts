@@ -54,14 +54,17 @@ export type Comparison = {
 const START = 1_893_456_000_000;
 /** The number of event-loop ticks without a durable write after which the engine is considered idle until the clock advances. */
 const IDLE_TURNS = 3;
-/** The possible lifetimes of a version. Even the shortest exceeds the SDK's delay before it reports a mismatch. */
+/**
+ * The possible lifetimes of a code version. Even the shortest is longer than the time that the SDK waits before it reports a
+ * mismatch.
+ */
 const LIFETIMES_MS = [500, 2_000, 20_000, 300_000];
 /** The number of steps in which the clock advances through a version's lifetime. */
 const TICKS = 6;
 
 /**
- * The timers for replay checks, which wait only before reporting a mismatch. Nothing in these programs takes real time, so
- * short timers fire after one tick.
+ * The timers for replay checks. A check uses a timer only to wait before it reports a mismatch. Nothing in these programs
+ * takes real time, so short timers fire after one tick.
  */
 const TRIAL_TIMERS = {
   set(ms: number, callback: () => void): () => void {
@@ -92,6 +95,15 @@ function isBeyondLookAhead(message: Message): boolean {
     return message.name !== "now" && !message.name?.startsWith(UNDO_PREFIX);
   if (message.type === MessageType.Signal) return message.note === undefined;
   return UNKNOWN_RESULTS.has(message.type);
+}
+
+function hasPendingStep(journal: readonly Message[]): boolean {
+  const pending = new Set<number>();
+  for (const message of journal) {
+    if (message.type === MessageType.Run) pending.add(message.completionId);
+    else if (message.type === MessageType.RunCompletion) pending.delete(message.completionId);
+  }
+  return pending.size > 0;
 }
 
 export class Deploys extends PlainHost {
@@ -148,8 +160,8 @@ export class Deploys extends PlainHost {
       left: new LeftExecutions(),
     };
     const name = `version-${this.#version}`;
-    // A cancelled invocation that mismatches its journal completes instead of failing its attempt. Only the SDK's log
-    // reports why.
+    // If a cancelled invocation does not match its journal, it completes instead of failing its attempt. The mismatch is
+    // reported only in the SDK's log.
     const log = ({ invocationId, message }: LogEntry): void => {
       if (message.startsWith("not retrying, because the invocation was cancelled"))
         this.#stops.set(invocationId, message);
@@ -158,7 +170,10 @@ export class Deploys extends PlainHost {
     return name;
   }
 
-  /** Starts this many programs, lets them run, and deploys a change. Omits invocations that got no attempt on the new code. */
+  /**
+   * Starts the given number of programs, lets them run, and deploys a change. Returns a comparison for each invocation that
+   * had an attempt on the new code.
+   */
   async deploy(programs: number): Promise<Comparison[]> {
     await Promise.all(Array.from({ length: programs }, () => this.submit(changeableProgram(this.#random))));
     await this.#settle();
@@ -202,12 +217,15 @@ export class Deploys extends PlainHost {
   }
 
   /**
-   * Detects breakage that does not fail an attempt. Breakage counts only if the invocation has had no step, call result or
-   * signal since the check, because the look-ahead cannot see past those.
+   * Describes a problem that the change caused without failing an attempt, or returns undefined. The look-ahead cannot see
+   * past a step, call result or signal, so problems are ignored if the invocation has had one of those since the check.
    */
   #stopOf(row: Readonly<Invocation>, { name, checked }: Changed): string | undefined {
-    const since = this.#engine.tables.journal(row).slice(checked.journalLength);
-    if (since.some((entry) => isBeyondLookAhead(decodeMessage(entry.type, entry.body)))) return undefined;
+    const journal = this.#engine.tables.journal(row).map((entry) => decodeMessage(entry.type, entry.body));
+    const since = journal.slice(checked.journalLength);
+    if (since.some(isBeyondLookAhead)) return undefined;
+    const hasTimerFired = since.some(({ type }) => type === MessageType.SleepCompletion);
+    if (hasTimerFired && hasPendingStep(journal.slice(0, checked.journalLength))) return undefined;
     if (row.result?.kind === "failure") {
       const { message } = row.result.failure;
       return message.includes(`${name}.`) ? message : undefined;

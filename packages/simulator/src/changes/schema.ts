@@ -8,7 +8,10 @@ import type { WithDefault } from "../programs/schemas.ts";
 export const SCHEMA_CHANGES = ["requires a field", "adds a default", "converts a field"] as const;
 export type SchemaChange = (typeof SCHEMA_CHANGES)[number];
 
-/** `changes` is keyed by the JSON of the input that each change applies to. */
+/**
+ * Returns the input schema of a code version. `changes` maps the JSON of an input to the schema change that applies to that
+ * input.
+ */
 export function changedSchema(
   version: number,
   changes: ReadonlyMap<string, SchemaChange>,

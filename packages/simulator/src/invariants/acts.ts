@@ -3,7 +3,7 @@
  * comes from a process that has exited (LOG-9). An attempt must go to the deployment that its record specifies (CFG-1).
  *
  * Each effect of a durable record may be performed once. The effects of records that are replayed during recovery must not
- * be performed, because their proposers are gone.
+ * be performed, because the process that proposed those records has exited.
  */
 
 import type { JournalEntry } from "@holdfast/engine";

@@ -3,7 +3,7 @@
  *
  * - SDK-1: Neither reports a protocol violation by the other. A replay of an unchanged program never diverges from its
  *   journal. Attempts fail only with errors that their program throws.
- * - SDK-2: Steps are undone in the reverse order of their starts.
+ * - SDK-2: Steps are undone in the reverse of the order in which they started.
  */
 
 import { isCommandType, MessageType, type Result } from "@holdfast/protocol";
@@ -82,8 +82,8 @@ export class AgreementMonitor implements Monitor {
   }
 
   /**
-   * Checks that an undo was skipped only because the program itself refused it. Nothing else may prevent an undo, not even a
-   * second cancel.
+   * Checks that every step that was not undone is one that the program itself made irreversible. Nothing else may prevent an
+   * undo, not even a second cancellation.
    */
   #checkUndone(id: string, result: Result): void {
     const metadata = result.kind === "failure" ? result.failure.metadata : undefined;

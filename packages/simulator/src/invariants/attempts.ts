@@ -3,8 +3,8 @@
  *
  * - INV-6: Only the newest attempt receives messages.
  * - INV-7: An attempt that does not match its journal records nothing.
- * - INV-8: A new attempt continues the failure count of a step.
- * - INV-10: A replay repeats the order of notifications.
+ * - INV-8: The failure count of a step carries over to a new attempt.
+ * - INV-10: A replay delivers notifications in their original order.
  */
 
 import type { RecordBody } from "@holdfast/engine";

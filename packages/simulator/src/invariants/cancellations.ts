@@ -1,7 +1,7 @@
 /**
- * CAN-4: A cancellation takes effect. An attempt that has received one is retried only if a step failed, or if its replay
- * did not reach a step that may have to be undone. An invocation that ends as cancelled has started the undo of every such
- * step.
+ * CAN-4: A cancellation takes effect. An attempt that has received a cancellation is retried in only two cases: a step
+ * failed, or the replay did not reach a step that might have to be undone. An invocation that ends as cancelled has started
+ * to undo every step that needs it.
  */
 
 import { isCancel } from "@holdfast/engine";
@@ -38,7 +38,8 @@ export class CancellationMonitor implements Monitor {
     if (end.type === MessageType.End && result?.kind === "failure") this.#checkEnd(account, result.failure);
     if (end.type !== MessageType.Error || !THROWN.has(end.code)) return;
     if (cancel.attempt === body.attempt && end.sawCancel !== true) return;
-    // A simulated library fails only after the cancellation, which no replay delivers before the recorded steps.
+    // An error from the simulated library is no reason to retry. The library fails only after the cancellation, and a replay
+    // always reaches the recorded steps before it delivers the cancellation.
     const isBlocked = end.message.includes("may have to be undone") && !end.message.includes("the library");
     this.#judge.holds(
       "CAN-4",
@@ -50,8 +51,8 @@ export class CancellationMonitor implements Monitor {
   #checkEnd({ id, entries }: Account, { metadata }: Failure): void {
     const fields = new Map(metadata);
     if (fields.get("holdfast.name") !== "CancelledError") return;
-    // A cancellation also ends a replay that diverges from its journal, so check the cause. The mismatch would otherwise be
-    // hidden.
+    // A cancelled invocation also ends as cancelled if its replay diverges from the journal. Check the cause, so that such a
+    // mismatch does not go unnoticed.
     const cause = fields.get("holdfast.cause");
     // Allow one kind of mismatch. If an earlier attempt failed and started to undo, a replay that succeeds at that point
     // encounters the recorded undo step.
