@@ -31,7 +31,7 @@ export function commandDifference(recorded: Command, now: Command): CommandDiffe
     return { field: "type", recorded: messageTypeName(recorded.type), now: messageTypeName(now.type) };
   }
   if (recorded.type === MessageType.Input) return undefined;
-  // An empty name is not stored.
+  // Treat an empty name as absent, because empty names are not stored.
   return (
     differentText("name", recorded.name || undefined, now.name || undefined) ?? differentFields(recorded, now)
   );
@@ -149,7 +149,7 @@ function differInFieldOrder(a: string, b: string): boolean {
   try {
     return withSortedFields(a) === withSortedFields(b);
   } catch {
-    // A custom codec may write anything.
+    // A custom codec may produce text that is not JSON.
     return false;
   }
 }

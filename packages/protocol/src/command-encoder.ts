@@ -15,7 +15,10 @@ import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { queueText } from "./queue-options.ts";
 import { EMPTY_BYTES, writeMeta, writePairs, writeResult, type ResultFields } from "./result-codec.ts";
 
-/** In every command that specifies a time, the field that holds that time as a duration. */
+/**
+ * The number of the field that holds a command's time as a relative duration. It is the same in every command that specifies
+ * a time.
+ */
 export const AFTER_FIELD = 100;
 /** A Holdfast extension: the queueing options of a call, as a string. */
 export const QUEUE_FIELD = 130;

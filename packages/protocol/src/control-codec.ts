@@ -32,7 +32,10 @@ import {
 } from "./result-codec.ts";
 import { readNestedTags, readTags, writeTags } from "./tags-codec.ts";
 
-/** The Restate service protocol version whose Start fields the native protocol includes alongside its own. */
+/**
+ * The native protocol's Start message contains the Start fields of this Restate protocol version, in addition to its own
+ * fields.
+ */
 const NATIVE_RESTATE_VERSION = 6;
 
 /** The Start field that holds the number of entries in a replay check. */
@@ -409,7 +412,7 @@ function behaviorOf(value: number): ErrorBehavior {
   throw new ProtocolError("value-invalid", `The Error message has an unknown behavior: ${value}`);
 }
 
-/** The value of a proposal is raw bytes, unlike everywhere else. */
+/** Writes a step's proposed result. Unlike in other messages, the value is encoded as raw bytes instead of a sub-message. */
 function writeProposal(writer: ProtobufWriter, proposal: ProposeRunCompletionMessage): void {
   writer.uint32(1, proposal.completionId);
   if (proposal.result.kind === "value") writer.presentBytes(14, proposal.result.value);

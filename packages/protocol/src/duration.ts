@@ -1,4 +1,4 @@
-/** Durations as users write them. Everywhere else a duration is a whole number of milliseconds. */
+/** Parses and formats human-readable durations. Internally, a duration is always a whole number of milliseconds. */
 
 /** A number with its unit, e.g. "500ms", "30s", "90m", "12h", "3d", "2w". */
 export type Duration = `${number}${"ms" | "s" | "m" | "h" | "d" | "w"}`;
@@ -56,8 +56,9 @@ export function parseDuration(text: string | undefined): number | undefined {
 }
 
 /**
- * Many libraries write months as "M". It is unambiguously minutes only after another unit ("1H30M") or before seconds
- * ("1M30S"). A leading "m" before days or weeks ("1m 15d") could also mean months.
+ * Matches durations whose unit could mean either minutes or months. Many libraries use "M" for months, so "M" clearly means
+ * minutes only after another unit ("1H30M") or before seconds ("1M30S"). A leading "m" before days or weeks ("1m 15d") could
+ * also mean months.
  */
 const MAYBE_MONTHS = /^\s*([\d.]+)\s*(?:(M)(?![a-zA-Z]|\s*[\d.]+\s*(?:[mM]?[sS]))|(m)\s*[\d.]+\s*[dDwW])/;
 

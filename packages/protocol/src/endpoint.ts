@@ -10,7 +10,7 @@ import type { EngineMessage, SdkMessage, StartMessage } from "./message.ts";
 export interface EngineEnd {
   /** Messages of one session arrive in the order in which they were sent. Nothing may follow Suspension, Error or End. */
   receive(message: SdkMessage): void;
-  /** The SDK's side has ended without a Suspension, Error or End. Called at most once. */
+  /** Reports that the SDK's side of the session has ended without a Suspension, Error or End message. Called at most once. */
   closed(reason: string): void;
 }
 
@@ -22,8 +22,8 @@ export interface SdkEnd {
    */
   receive(message: EngineMessage): void;
   /**
-   * The engine has ended the attempt (killed, paused, aborted, shut down): abort signals fire, and messages sent later are
-   * ignored.
+   * Reports that the engine has ended the attempt because of a kill, pause, abort or shutdown. The attempt's abort signals
+   * fire, and any messages sent afterward are ignored.
    */
   abort(reason: string): void;
 }
@@ -67,13 +67,13 @@ export interface EndpointHost {
   /** Receives log entries. Defaults to the console. */
   readonly log?: LogSink;
   /**
-   * The endpoint adds the promises that it awaits outside of steps, such as asynchronous schema validations, so that a
-   * virtual clock can wait for them.
+   * A set to which the endpoint adds the promises that it awaits outside of steps, such as asynchronous schema validations.
+   * A virtual clock uses the set to wait for those promises.
    */
   readonly awaitedSchemas?: Set<unknown>;
   /**
-   * Set together with `clock` if the host uses `callingAttempt`. When it is set, `callingAttempt` also returns undefined
-   * inside schema validation.
+   * Set this together with `clock` if the host uses `callingAttempt`. It makes `callingAttempt` also return undefined inside
+   * schema validation.
    */
   readonly isWatched?: boolean;
 }

@@ -7,7 +7,10 @@ interface Registry {
   readonly names: WeakMap<object, string>;
 }
 
-/** The classes registered with any installed copy of this package. A library may register its classes with its own copy. */
+/**
+ * The registry shared by all installed copies of this package. It is needed because a library may register its classes
+ * through a different copy.
+ */
 const shared = sharedRegistry();
 /** The classes registered with this copy. They take precedence over those of other copies. */
 const own = new Map<string, ErrorConstructor>();

@@ -1,4 +1,7 @@
-/** The server's errors, as exceptions internally and as problem documents over HTTP. The catalog is in `error-catalogue.ts`. */
+/**
+ * Defines the server's errors, which are exceptions internally and problem documents over HTTP. The catalog is in
+ * `error-catalogue.ts`.
+ */
 
 import { errorCatalogue, type ErrorCode } from "./error-catalogue.ts";
 import type { ErrorEntry, ErrorSource } from "./error-entry.ts";

@@ -1,4 +1,4 @@
-/** The part of the error catalog for attempts and their handlers. These errors are shown on invocations. */
+/** The error catalog entries for failures of attempts and handlers. These errors appear in an invocation's details. */
 import type { ErrorEntry } from "./error-entry.ts";
 
 export const executionErrors = {

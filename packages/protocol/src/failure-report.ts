@@ -10,7 +10,7 @@ export type FailureReport = {
   readonly until: string;
   /** The largest group first. */
   readonly items: readonly FailureGroupInfo[];
-  /** The newest deployment, unless it is the first one. */
+  /** The newest deployment. Absent if there is no earlier deployment. */
   readonly lastDeployment?: { readonly id: string; readonly at: string };
   /** Set if there are too many failures to scan. Failures before this time are counted only if they are still being retried. */
   readonly completeSince?: string;
@@ -18,7 +18,10 @@ export type FailureReport = {
   readonly isOld?: boolean;
 };
 
-/** Failures at the same place in the same handler with the same message, ignoring ids, numbers, addresses and quoted values. */
+/**
+ * A group of failures that occurred at the same place in the same handler and have the same message. Ids, numbers, addresses
+ * and quoted values in the message are ignored.
+ */
 export type FailureGroupInfo = {
   /** The value for the `failureGroup` filter. */
   readonly id: string;
@@ -34,7 +37,7 @@ export type FailureGroupInfo = {
   readonly count: number;
   /** How many of them are retrying or paused. The others have completed. */
   readonly open: number;
-  /** How many of them have completed and were restarted since. */
+  /** How many of them have completed and have since been restarted. */
   readonly repeated: number;
   /** The tags of the counted invocations. For each tag, the number of distinct values and the five most frequent ones. */
   readonly tags?: Readonly<Record<string, TagValues>>;
@@ -49,14 +52,17 @@ export type FailureGroupInfo = {
     readonly count: number;
     readonly since: string;
   }>;
-  /** The deployment that introduced the failure. Before it, the handler either ran without this failure or did not exist. */
+  /**
+   * The deployment that introduced the failure. On earlier deployments, the handler either ran without this failure or did
+   * not exist.
+   */
   readonly newWith?: { readonly id: string; readonly at: string };
 };
 
 /**
- * Returns the bulk actions that retry failed invocations, to be run in order. The first restarts completed invocations from
- * their failed step. The second resumes those that are retrying or paused. In the reverse order, invocations that failed
- * permanently after the resume would also be restarted.
+ * Returns the bulk actions that retry failed invocations. Run them in order. The first restarts completed invocations from
+ * their failed step. The second resumes invocations that are retrying or paused. If the order were reversed, an invocation
+ * that failed permanently after being resumed would also be restarted.
  */
 export function tryAgain(filter: InvocationFilter): readonly BulkRequest[] {
   return [

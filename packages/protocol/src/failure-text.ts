@@ -17,7 +17,10 @@ const PREFIX = /^(?:step "(?:[^"\\]|\\.)*"(?: failed [^,]{1,30}, at last with)?:
 /** Like `PREFIX`, for a `StepExhaustedError`. Matches any text between the step name and the next colon. */
 const EXHAUSTED_PREFIX = /^step "(?:[^"\\]|\\.)*"[^:]*: (?:Error: )?/i;
 
-/** Matches quoted values. A truncated message may lack the closing quote, and the apostrophe in "can't" is not a quote. */
+/**
+ * Matches quoted values, including one whose closing quote was lost to truncation. An apostrophe, as in "can't", is not
+ * treated as a quote.
+ */
 const QUOTED = /"(?:[^"\\]|\\.)*(?:"|$)|(?<!\w)'[^']*'(?!\w)|`[^`]*`/g;
 const UNKNOWN_HOST = /\b(ENOTFOUND|EAI_AGAIN) \S+/g;
 const WORD = /\S+/g;

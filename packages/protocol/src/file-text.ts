@@ -3,8 +3,8 @@
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true });
 
 /**
- * Decodes a file in UTF-8, or in UTF-16 with a byte order mark as PowerShell writes it. The mark is dropped. Returns
- * undefined for any other encoding, because characters would be lost.
+ * Decodes a file in UTF-8, or in UTF-16 with a byte order mark (which PowerShell writes). The byte order mark is dropped.
+ * Returns undefined for any other encoding, because decoding it would lose characters.
  */
 export function decodeText(bytes: Uint8Array): string | undefined {
   const [first, second] = bytes;

@@ -10,7 +10,10 @@ const PATTERN_PARTS_MAX = 1 + LIMIT_KEY_PARTS_MAX;
 /** Matches any single part in the pattern of a limit rule. */
 const ANY_PART = "*";
 
-/** The prefix of the pattern of a rule for a service, a handler or a key. A scope cannot contain ":". */
+/**
+ * The prefix that marks a pattern as a rule for a service, a handler or a key. It cannot be confused with a scope, because a
+ * scope cannot contain ":".
+ */
 export const HANDLER_RULE = "handler:";
 const RULE_KEY_CHARACTERS_MAX = 1_024;
 

@@ -30,7 +30,7 @@ import { ProtocolError } from "./protocol-error.ts";
 export const FRAME_HEADER_BYTES = 16;
 /** The default size limit of one body. Larger bodies are rejected before anything is buffered. */
 export const FRAME_BODY_BYTES_MAX: number = 32 * 1024 * 1024;
-/** Bytes of bodies that a sender may send in a new session before the receiver returns credit. */
+/** The number of body bytes that a sender may send in a new session before the receiver returns credit. */
 export const INITIAL_SESSION_CREDIT_BYTES: number = 1024 * 1024;
 
 /** The types of frames that apply to the connection or to a whole session. No message type uses these codes. */
@@ -40,9 +40,9 @@ export const FrameType = {
   Pong: 0xfc01,
   /** The session ends without a result: the engine aborts the attempt, or the SDK has lost it. Body `{1: reason}`. */
   CloseSession: 0xfc02,
-  /** The receiver grants that many more bytes of bodies in this session (0: on the connection). Body `{1: bytes}`. */
+  /** Grants the sender additional body bytes in this session, or on the connection if the session is 0. Body `{1: bytes}`. */
   Credit: 0xfc03,
-  /** Session 0: no new sessions on this connection; running ones continue. Body `{1: reason}`. */
+  /** Session 0. Announces that no new sessions may start on this connection. Running sessions continue. Body `{1: reason}`. */
   GoAway: 0xfc04,
   /**
    * Session 0, from the SDK. Lists the invocations whose step functions the SDK's process is executing, because a step
@@ -70,8 +70,8 @@ const EMPTY = new Uint8Array(0);
 /** Byte fields above this size are sent without copying. For smaller ones, a copy is cheaper than sending another buffer. */
 const COPIED_BYTES_MAX = 16 * 1024;
 /**
- * The maximum number of ids in one AtWork frame. This keeps the frame below 1 KiB, and so below any usable message size
- * limit.
+ * The maximum number of ids in one AtWork frame. This keeps the frame below 1 KiB, which is smaller than any practical
+ * message size limit.
  */
 const AT_WORK_IDS_MAX = 32;
 
@@ -91,8 +91,8 @@ export function checkWord(length: number, typeAndFlags: number, session: number)
 }
 
 /**
- * Splits a byte stream into frames. After it has thrown, the connection is unusable, because the start of the next frame is
- * unknown.
+ * Splits a byte stream into frames. Once the decoder has thrown, the connection is unusable, because the start of the next
+ * frame is unknown.
  */
 export class FrameDecoder {
   readonly #bodyBytesMax: number;
@@ -116,8 +116,8 @@ export class FrameDecoder {
   }
 
   /**
-   * Returns the frames that `chunk` completes, in order. Throws ProtocolError, in which case the chunk's earlier frames are
-   * lost too.
+   * Returns the frames that `chunk` completes, in order. Throws `ProtocolError` on invalid input. In that case, earlier
+   * frames in the same chunk are discarded too.
    */
   push(chunk: Uint8Array): readonly Frame[] {
     const frames: Frame[] = [];
@@ -132,7 +132,7 @@ export class FrameDecoder {
     return frames;
   }
 
-  /** True if the stream may end here. */
+  /** True if no partial frame is buffered, so that the stream can end cleanly here. */
   get isBetweenFrames(): boolean {
     return this.#headerFilled === 0;
   }
@@ -236,7 +236,10 @@ export interface FrameSink {
 /** Collects frames for one socket write. Large byte fields are not copied: they must not change after they were appended. */
 export class FrameWriter {
   readonly #writer: ProtobufWriter;
-  /** The data that precedes the content of `#writer`: its earlier content, and byte fields that were not copied. */
+  /**
+   * The output that precedes the current content of `#writer`. It consists of bytes taken from `#writer` earlier, and byte
+   * fields that were not copied.
+   */
   #pieces: Uint8Array[] = [];
   #pieceBytes = 0;
   readonly #bodyBytesMax: number;

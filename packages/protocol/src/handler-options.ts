@@ -21,8 +21,8 @@ type DurationOption = {
 };
 
 /**
- * Keyed by the SDK's option names. Everywhere else the names end in "Ms". Stored manifests and settings list them in this
- * order.
+ * The duration options, keyed by the SDK's option names. Outside the SDK, the names end in "Ms". Stored manifests and
+ * settings list the options in this order.
  */
 const DURATION_OPTIONS = {
   inactivityTimeout: {
@@ -81,8 +81,8 @@ export type RetryPolicy = {
 export type HandlerOptions = Partial<HandlerDurations & HandlerFlags> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
   /**
-   * The versioning policy. Defaults to "pinned". The state machine does not read it. With "newest", the server moves the
-   * invocations that the new code reports as compatible.
+   * The versioning policy. Defaults to "pinned". With "newest", the server moves in-flight invocations to the newest
+   * deployment if they are compatible with its code. The state machine does not read this option.
    */
   readonly versioning?: Versioning;
 };

@@ -35,8 +35,8 @@ export type ArgsOf<Ref extends AnyHandlerRef> = Ref["~args"];
 export type OutputOfRef<Ref extends AnyHandlerRef> = Ref["~output"];
 
 /**
- * The arguments of a workflow for a caller that has already specified its key. If the workflow derives the key from its
- * input, `ArgsOf` has no key.
+ * The arguments for submitting a workflow whose key the caller has already specified: `ArgsOf` without the key. If the
+ * workflow derives its key from the input, `ArgsOf` has no key and is used unchanged.
  */
 export type SubmitArgs<Ref extends AnyHandlerRef> =
   ArgsOf<Ref> extends readonly [key: string, ...input: infer Input]

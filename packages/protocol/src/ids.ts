@@ -81,7 +81,10 @@ export function newUlid(timeMs: number, random: Uint8Array): Uint8Array {
   return ulid;
 }
 
-/** Returns the id of an invocation's awakeable number `signalIndex`. Anyone who has the id can settle the awakeable. */
+/**
+ * Returns the id of the awakeable that has the given signal index in an invocation. Anyone who has the id can settle the
+ * awakeable.
+ */
 export function formatAwakeableId(invocationId: string, signalIndex: number): string {
   const invocation = parseInvocationId(invocationId);
   if (invocation === undefined) throw new TypeError(`Not an invocation id: ${invocationId}`);
