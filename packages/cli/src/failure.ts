@@ -78,7 +78,10 @@ export function failureLines(failure: Failure, paint: Paint = plain): string[] {
   return lines;
 }
 
-/** Continuation lines are indented, so a caller's message cannot forge a labeled line. */
+/**
+ * Prefixes the text with a label. Continuation lines are indented, so that a message from a caller cannot forge a labeled
+ * line.
+ */
 function labeled(label: string, text: string): string[] {
   return shownLines(text)
     .split("\n")

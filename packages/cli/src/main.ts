@@ -1,8 +1,8 @@
 /** The CLI entry point. Runs the command given in the arguments of this process. */
 import module from "node:module";
 
-// Node caches the compiled form of each source file, so that the next start is several times faster. bin/holdfast.mjs has already
-// enabled this; the line is for programs that start this file directly.
+// Enable Node's compile cache, which makes the next start several times faster. bin/holdfast.mjs has already enabled it, but
+// other programs may start this file directly.
 module.enableCompileCache?.();
 const { processEnvironment } = await import("./environment.ts");
 const { runCommandLine } = await import("./run.ts");
@@ -13,7 +13,7 @@ for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", (error: NodeJS.ErrnoException) => {
     if (process.listenerCount("SIGTERM") > 0) return;
     if (error.code === "EPIPE") process.exit();
-    // A result that could not be written is a failure. A note on stderr that could not be written is dropped.
+    // Fail if the result cannot be written to stdout. Ignore write errors on stderr.
     if (stream === process.stdout) throw error;
   });
 }

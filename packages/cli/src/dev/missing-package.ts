@@ -10,7 +10,10 @@ import type { FailedImport } from "../loader/module-hooks.ts";
 const PACKAGE_NAME = /^(?:@[a-z\d][\w.-]*\/)?[a-z\d][\w.-]*$/i;
 /** Also matches files such as tsconfig.base.json, which other configs extend or reference. */
 const CONFIG_NAME = /^[tj]sconfig(?:\..+)?\.json$/;
-/** Matches an entry of `paths` and its first target. The files may contain comments, so they are searched instead of parsed. */
+/**
+ * Matches an entry of `paths` and its first target. A tsconfig may contain comments, so it is searched with a pattern
+ * instead of being parsed as JSON.
+ */
 const PATH_ENTRY = /"([^"\n]+)"\s*:\s*\[\s*"([^"\n]*)"/g;
 
 /** Returns the hint, or undefined if the import is a path. */

@@ -1,7 +1,10 @@
 import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 
-/** Returns the command that starts another instance of the CLI. The single executable is its own runtime. */
+/**
+ * Returns the command that starts another instance of the CLI. The single executable includes Node, so it needs no script
+ * argument.
+ */
 export function selfCommand(): { readonly file: string; readonly args: readonly string[] } {
   if (isSea()) return { file: process.execPath, args: [] };
   const program = fileURLToPath(import.meta.resolve("#command"));
@@ -9,7 +12,7 @@ export function selfCommand(): { readonly file: string; readonly args: readonly 
     file: process.execPath,
     // These warnings (a package.json without "type", an experimental feature) do not help a user of `dev`.
     args: [
-      // The command may be running inside a test. Drop the test flags, or the child would write over the test report.
+      // The command may be running inside a test. Drop the test flags, or the child's output would corrupt the test report.
       ...process.execArgv.filter((word) => !word.startsWith("--test")),
       "--disable-warning=MODULE_TYPELESS_PACKAGE_JSON",
       "--disable-warning=ExperimentalWarning",

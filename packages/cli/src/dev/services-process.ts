@@ -1,4 +1,7 @@
-/** Manages the process that runs the user's services file. It can crash, hang or be replaced while the server keeps running. */
+/**
+ * Manages the process that runs the user's services file. That process can crash, hang or be replaced while the server keeps
+ * running.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";

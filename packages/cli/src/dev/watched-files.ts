@@ -1,6 +1,6 @@
 /**
- * Watches the files of a program. It watches directories instead of files, because many editors save by replacing the file,
- * and a file watch would stay on the old one.
+ * Watches a program's source files for changes. The watchers are set on directories, because many editors save by replacing
+ * the file, and a watcher on the file would keep watching the replaced copy.
  */
 import { watch, type FSWatcher } from "node:fs";
 import { dirname, join } from "node:path";

@@ -8,8 +8,8 @@ export type Manifest = Readonly<Record<string, unknown>> & {
 };
 
 /**
- * The keys that `npm install` writes in an empty directory. A project with only these keys does not depend on a module type
- * yet.
+ * The keys that `npm install` writes to package.json in an empty directory. A project with only these keys is new, so it is
+ * safe to set its module type.
  */
 const DEPENDENCIES_ONLY = /^(private|(dev)?[dD]ependencies)$/;
 /** Matches the placeholder test script that `npm init` writes. */

@@ -15,7 +15,7 @@ export type Project = {
   readonly commands: { readonly dev: string; readonly test: string };
 };
 
-/** Adds whatever the project directory is missing. Nothing is replaced, so it is safe to run again. */
+/** Adds the missing files and settings to a project directory. Nothing is replaced, so it is safe to call this again. */
 export function writeProject(directory: string): Project {
   const manifestFile = join(directory, "package.json");
   const manifestText = read(manifestFile);

@@ -37,7 +37,10 @@ type SelectionValues = ValuesOf<typeof selectionOptions>;
 /** An action as entered on the command line, with the client and output that it uses. */
 type Action = {
   readonly name: InvocationAction;
-  /** The fields that were given, whether they apply to a single or a bulk request. */
+  /**
+   * The action's fields from the command line, including those that apply only to a single request or only to a bulk
+   * request.
+   */
   readonly fields: Readonly<Record<string, unknown>>;
   readonly client: Client;
   readonly out: Output;
@@ -195,8 +198,8 @@ async function namedJob(action: Action, ids: readonly string[]): Promise<Job> {
     }
   };
   for (let at = 0; at < ids.length; at += LOOKUPS) await Promise.all(ids.slice(at, at + LOOKUPS).map(lookUp));
-  // Sort oldest first, so that callers precede their callees. The server can then skip a callee that its restarted caller
-  // will call again.
+  // Sort oldest first, so that callers precede their callees. The server can then skip a callee if restarting its caller
+  // repeats the call anyway.
   const wholeIds = found.toSorted((a, b) => (a.createdAt < b.createdAt ? -1 : 1)).map(({ id }) => id);
   const requests: BulkRequest[] = [];
   for (let at = 0; at < wholeIds.length; at += IDS_MAX)
@@ -228,7 +231,7 @@ async function onEach(action: Action, job: Job): Promise<ExitCode> {
   const report = await runBulk(client, out, requests, unknown);
   if (report.matched === 0 && !out.isJson) return nothing(action, job);
   out.result(report, () => {
-    // If ids were given, each result is shown.
+    // Print each restarted invocation only if the user specified ids.
     const isNamed = requests.every(({ filter }) => filter.ids !== undefined);
     for (const { id, newInvocationId } of (isNamed ? report.restarted : undefined) ?? [])
       out.print(`${id} ${pastOf(action)} as ${newInvocationId}`);

@@ -16,7 +16,7 @@ import { relativeTime } from "../output/time.ts";
 export type ExtraColumn = "duration" | "reason" | "deployment";
 type Extra = { readonly column: Column; readonly cell: (summary: InvocationSummary) => string };
 
-/** Optional columns, shown only if the list is sorted or filtered by them. */
+/** Optional columns. Each is shown only if the list is sorted or filtered by that column. */
 const EXTRAS: Readonly<Record<ExtraColumn, Extra>> = {
   duration: {
     column: { title: "DURATION", align: "right" },

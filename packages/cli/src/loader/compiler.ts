@@ -118,8 +118,8 @@ export class Compiler {
 
   /**
    * Returns the file that the compiler should read for an import. Declaration files can be large, so they are read only if
-   * the output depends on whether a name is a type. Without them, the compiler removes any import that is not used as a
-   * value.
+   * the output depends on whether a name is a type. Without the declaration file, the compiler removes any import that is
+   * not used as a value.
    */
   #visibleFile(
     literal: TypeScript.StringLiteralLike,

@@ -1,7 +1,7 @@
 /** ES modules that stand in for files whose named exports Node cannot determine. */
 import type { ExportedNames } from "./compiler.ts";
 
-/** The name of these modules in stack traces. Their lines would otherwise be attributed to the real file. */
+/** The name of the generated modules in stack traces. Without this name, their lines would be attributed to the real file. */
 export const GENERATED_SOURCE = "holdfast:generated";
 
 /**

@@ -55,8 +55,8 @@ class Hooks {
   }
 
   /**
-   * Resolves an import and, if needed, probes whether Node can run it natively. A native file can dynamically import another
-   * native file that the initial probe did not cover.
+   * Resolves an import and, if needed, probes whether Node can run the imported file without the compiler. The extra probe
+   * is needed because the initial probe does not cover dynamic imports.
    */
   readonly resolve: ResolveHookSync = (specifier, context, next) => {
     const resolved = this.#resolve(specifier, context, next);
@@ -106,7 +106,7 @@ class Hooks {
     enableSourceMaps(path);
     const format = this.#sources.format(path);
     if (isImported && format === "commonjs") {
-      // Node detects the exported names in `module.exports = { … }` without our help.
+      // No facade is needed, because Node itself detects the exported names in `module.exports = { … }`.
       if (this.#sources.assignsExports(path)) return next(url, context);
       const source = commonJsFacade(path, this.#compiler.exportedNames(path));
       return { format: "module", source, shortCircuit: true };

@@ -1,6 +1,7 @@
 /**
- * Determines whether Node can run a file without a compiler. Such a project may also run uncompiled in production, so it
- * must not be compiled here: a compiler removes unused imports and can initialize class fields differently.
+ * Determines whether Node can run a file without a compiler. A project that Node can run directly may also run uncompiled in
+ * production, so it must not be compiled here. Compiling can change behavior, because a compiler removes unused imports and
+ * can initialize class fields differently.
  */
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 
@@ -8,10 +9,11 @@ import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_thread
 const BLOCKED_MS_MAX = 60_000;
 
 /**
- * A script that links the module graph without running it. It runs in a worker thread, because Node caches failed imports.
- * The first import throws, so no user code is evaluated. CommonJS files are never listed, because Node does not parse them
- * while linking. The probe also rejects a file that Node detects as an ES module but that uses CommonJS variables, because
- * such a file links and then fails at run time.
+ * A script that links the module graph without running it. The script runs in a worker thread, because Node caches failed
+ * imports. The graph's first import throws on purpose, so no user code is evaluated.
+ *
+ * CommonJS files are never listed, because Node does not parse them while linking. The probe also rejects a file that Node
+ * detects as an ES module but that uses CommonJS variables, because such a file links and then fails at run time.
  */
 const PROBE = String.raw`
 const { enableCompileCache, registerHooks } = process.getBuiltinModule("node:module");
@@ -58,8 +60,8 @@ export async function nativeFiles(url: string): Promise<readonly string[]> {
 }
 
 /**
- * A synchronous version for module hooks, which cannot await. Call it only after `nativeFiles` has found files, because it
- * cannot detect that a thread failed to start.
+ * A synchronous version of `nativeFiles` for module hooks, which cannot await. This version cannot detect that its thread
+ * failed to start, so call it only after `nativeFiles` has returned at least one file.
  */
 export function nativeFilesSync(url: string): readonly string[] {
   const { worker, port, done } = startProbe(url);

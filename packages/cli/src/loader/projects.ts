@@ -7,7 +7,7 @@ import type TypeScript from "typescript";
 import { sourceError } from "./source-error.ts";
 import { typescript } from "./typescript.ts";
 
-/** Called with every file that influences the result, before the file is read. The file may not exist. */
+/** Called with each file that can affect the compiled output, before the file is read. The file might not exist. */
 export type OnFile = (path: string) => void;
 
 export type Project = {

@@ -23,8 +23,8 @@ export function sourceError({ file, start, messageText }: Problem, path: string)
 }
 
 /**
- * Throws the syntax errors that only Node finds, such as a duplicate declaration, with their position in `file`. Node would report the
- * position in `code`, which ends with an inline source map.
+ * Throws if `code` has a syntax error that only Node detects, such as a duplicate declaration. The error has the position in
+ * the original `file`. Without this check, Node would report the position in `code`, which ends with an inline source map.
  */
 export function assertValidScript(code: string, file: TypeScript.SourceFile): void {
   try {

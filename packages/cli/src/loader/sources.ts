@@ -7,7 +7,7 @@ import { cached, type OnFile, type Projects } from "./projects.ts";
 import type { Format, Resolver } from "./resolver.ts";
 import { typescript } from "./typescript.ts";
 
-/** Returns true for files that Node may not be able to run without a compiler. */
+/** Returns true for files that might need a compiler before Node can run them. */
 export function isCompilable(path: string): boolean {
   return /\.([cm]?ts|[jt]sx)$/.test(path);
 }
