@@ -63,8 +63,8 @@ import { SpareTime } from "./spare-time.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
 /**
- * How long the leader of a shared log waits for steps that it can hand over, in ms. Callers on all servers are blocked
- * during that time.
+ * When the leader of a shared log shuts down, it waits this long for steps that the next leader could take over, in ms.
+ * Callers on all servers are blocked during that time.
  */
 const SHARED_HAND_OVER_MS = 500;
 
@@ -245,9 +245,9 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * Stops the attempt from starting more steps, and records the steps that have started. A pause rejects the attempt's later
-   * messages immediately, but aborts the attempt only once the pause is durable. A step that started in between would not be
-   * recorded, so a cancellation could not undo it.
+   * Prepares for a pause by stopping the attempt from starting more steps, and recording the steps that have started. A
+   * pause rejects the attempt's later messages immediately, but aborts the attempt only once the pause is durable. Without
+   * this call, a step that started in between would not be recorded, so a cancellation could not undo it.
    */
   #beforePause(id: string): void {
     if (this.#processor.refusal !== undefined) return;
@@ -357,7 +357,7 @@ export class Engine implements EngineAccess {
     return this.#processor.recovery;
   }
 
-  /** The position of the newest checkpoint, and the error of any later checkpoint that is being retried. */
+  /** The position of the newest checkpoint, and the error if a later checkpoint failed and is being retried. */
   get checkpoints(): { readonly position: number; readonly failure: string | undefined } {
     return { position: this.#processor.checkpointPosition, failure: this.#processor.checkpointFailure };
   }
@@ -418,15 +418,15 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * Probes the unreachable deployments that have in-flight invocations. The next attempt may be days away, and their
-   * recovery would go unnoticed until then.
+   * Probes the unreachable deployments that have in-flight invocations. The next attempt may be days away, so without a
+   * probe the engine would not notice until then that a deployment has recovered.
    */
   lookForHandlers(): void {
     for (const [id, { wire }] of this.#wires)
       if (!wire.isReachable && (this.tables.deployments.get(id)?.live ?? 0) > 0) wire.lookAgain?.();
   }
 
-  /** The clock behind `now` and the engine's timers. */
+  /** The clock that `now` and the engine's timers use. */
   get clock(): Clock {
     return this.#processor.clock;
   }
@@ -527,8 +527,8 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * Lets running steps finish, waits until accepted records are durable, and then stops. Crashing instead would not lose any
-   * data.
+   * Lets running steps finish, waits until accepted records are durable, and then stops. No data is lost if the process
+   * crashes without calling this.
    */
   async close(): Promise<void> {
     this.#retention.close();
@@ -548,7 +548,7 @@ export class Engine implements EngineAccess {
     });
   }
 
-  /** Stops immediately, like a crash. For recovery tests. */
+  /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
     this.#retention.close();
     this.#invoker.close();

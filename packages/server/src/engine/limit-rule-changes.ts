@@ -54,8 +54,9 @@ export function requireRule(
 }
 
 /**
- * Applies changes, and returns the new or removed rule for each effective change. A rule that is set while its pattern is
- * paused takes effect after the pause, because a script that sets limits on every release must not lift an operator's pause.
+ * Applies changes, and returns the new or removed rule for each change that had an effect. A rule that is set while its
+ * pattern is paused takes effect only when the pause is lifted. This prevents a script that sets limits on every release
+ * from lifting an operator's pause.
  */
 export function changeRules(
   engine: Proposer,

@@ -16,7 +16,10 @@ export function unmatchedRuleWarning(tables: Tables, pattern: string): string | 
   );
 }
 
-/** Returns the warning for a rule that is being set. It also covers a scope pattern that looks like a handler. */
+/**
+ * Returns the warning for a rule that is being set. In addition to `unmatchedRuleWarning`, it detects a scope pattern that
+ * looks like "service/handler".
+ */
 export function newRuleWarning(tables: Tables, pattern: string): string | undefined {
   const [scope = "", ...limitKey] = pattern.split("/");
   if (limitKey.length !== 1 || tables.service(scope) === undefined)

@@ -7,7 +7,7 @@ export type LimitWaitText = {
   /** A description of the condition that the invocation is waiting for. */
   readonly detail: string;
   readonly sentence: string;
-  /** The time at which the rate limits allow it to start, unless other invocations overtake it. */
+  /** The time at which the rate limits will let the invocation start, unless other invocations overtake it. */
   readonly until?: number;
   /** The invocation that must complete first. */
   readonly invocationId?: string;

@@ -16,7 +16,7 @@ import { acceptedAt, OTHER, type HandlerMeters } from "../metrics/handler-meters
 import { sample, type Sample } from "../metrics/sample.ts";
 
 /**
- * The wait reasons that can be derived from an invocation's status, whose counts are always up to date. All waits of
+ * The wait reasons that can be derived from an invocation's status. The counts by status are always up to date. All
  * suspended invocations are reported as "event". The "no-process" reason is omitted, because deployments have their own
  * metrics.
  */
@@ -92,8 +92,8 @@ async function oldestIn(
 }
 
 /**
- * Measures the schedules. The counts come from the tables, so they include occurrences that were missed before a new process
- * was first scraped.
+ * Measures the schedules. The counts come from the tables, so they include occurrences that were missed before Prometheus
+ * first scraped this process.
  */
 export function measureSchedules({ schedules: { totals } }: Tables): Sample[] {
   return [
@@ -135,7 +135,8 @@ export function measureDeployments(tables: Tables, unreachable: ReadonlySet<stri
       blocked.reduce((sum, { live }) => sum + live, 0),
     ),
     ...shown.map(({ row, value }) => sample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
-    // Unreachable deployments sort first, so the first remaining one shows whether any of the rest is unreachable.
+    // The remaining deployments share one series. Unreachable deployments sort first, so the first of them is unreachable if
+    // any of them is.
     ...others.slice(0, 1).map(({ value }) => sample("holdfast_deployment_reachable", value, OTHER, OTHER)),
   ];
 }

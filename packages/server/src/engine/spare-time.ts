@@ -19,7 +19,7 @@ export type SpareTimeOptions = {
 
 export class SpareTime {
   readonly #options: SpareTimeOptions;
-  /** The work that is waiting for a slice, in order. */
+  /** The background tasks that are waiting for a slice, in order. */
   readonly #waiting: Array<() => void> = [];
   /** True while the next slice is scheduled but has not started. */
   #isCalled = false;
@@ -72,7 +72,8 @@ export class SpareTime {
     this.#begun = clock.elapsed();
     this.#progress = progress();
     this.#waiting.shift()?.();
-    // Work does not signal when it finishes, so end the slice here to account for its last steps.
+    // A task does not signal when it finishes, so end its slice here. This accounts for the time spent after its last call
+    // to `pause`.
     clock.soon(() => {
       if (this.#isInSlice) this.#endSlice();
       this.#callNext();

@@ -178,8 +178,8 @@ function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
 }
 
 /**
- * Returns the time at which the invocation acquired the lock. Its first attempt starts at that time, unless it is still
- * waiting for a concurrency slot.
+ * Returns the time at which the invocation acquired the lock. This is the start of its first attempt. If the invocation is
+ * still waiting for a concurrency slot, the time of its last modification is used instead.
  */
 function heldSince({ startedAt, modifiedAt }: Readonly<Invocation>): number {
   return startedAt === 0 ? modifiedAt : startedAt;
@@ -203,7 +203,7 @@ function slotWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait
   return { info: until === undefined ? info : { ...info, until: iso(until) }, sentence };
 }
 
-/** Returns a wait if the deployment is missing or unreachable, in which case nothing can run. */
+/** Returns a "deployment" wait if the invocation's deployment is missing or unreachable, so that no attempt can run. */
 function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Invocation>): Wait[] {
   const { deployment } = row;
   const wait = (detail: string, sentence = detail): Wait[] => [
@@ -225,8 +225,8 @@ function everythingOpen({ open }: Readonly<Invocation>): AwaitingSet {
 }
 
 /**
- * Lists the newest operations first. An operation with a timeout comes before the timeout's own sleep. A wait that lost a
- * race stays in the list, because the handler may await it again.
+ * Lists what the handler is waiting for, newest operations first. An operation with a timeout comes before the sleep that
+ * implements the timeout. An operation that lost a race stays in the list, because the handler may await it again.
  */
 function awaitedWaits(
   { now }: WaitContext,

@@ -12,8 +12,8 @@ type Handler = { readonly service: string; readonly handler: string };
 export type BreakingChange = "removed" | "input" | "output";
 
 /**
- * Returns the manifest that the release's deployment currently serves. For an overwritten release, that is the manifest of
- * later code.
+ * Returns the service's manifest as the release's deployment currently serves it. If the release was overwritten, the
+ * manifest belongs to the code that replaced it.
  */
 export function serviceOn(
   tables: Tables,

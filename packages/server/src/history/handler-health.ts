@@ -8,9 +8,9 @@ import type { HandlerOutcomes, OutcomeCounts } from "@holdfast/engine";
 export type HandlerHealth = {
   readonly outcomes: Readonly<HandlerOutcomes>;
   /**
-   * "waiting": calls have reached a wait and the failure rate is normal, but the code after the wait may never have run.
-   * "unproven": there are too few outcomes, or there is a high rate of terminal errors and no earlier release to compare it
-   * with.
+   * The rating. "waiting" means that calls have suspended and the failure rate is normal, but the code after the suspension
+   * point might never have run. "unproven" means that there are too few outcomes, or that the rate of terminal errors is
+   * high and there is no earlier release to compare it with.
    */
   readonly verdict: "healthy" | "failing" | "waiting" | "unproven";
   /** The counts against which later releases are compared. Present only for a healthy handler with successes. */
@@ -26,7 +26,7 @@ export type HandlerHealth = {
 const CALLS_MIN = 3;
 /**
  * If a release starts with at least this many successes, any number of later failures is attributed to an outage rather than
- * to the release. With fewer, each initial success excuses up to ten consecutive failures.
+ * to the release. With fewer successes, up to ten consecutive failures per initial success are attributed to an outage.
  */
 const OPENING_PROVEN = 20;
 const STREAK_PER_SUCCESS_MAX = 10;
@@ -91,7 +91,7 @@ function abnormalKind(
     const usualTotal = totalOf(usual);
     const increase = share - usual[kind] / usualTotal;
     if (increase < MARGINS[kind]) return false;
-    // A baseline with few samples must not excuse a rate that would be abnormal without a baseline.
+    // An increase this large is abnormal even if the baseline has too few samples for the significance test below.
     if (increase >= SHARES_WITHOUT_BASELINE[kind]) return true;
     const pooled = (counts[kind] + usual[kind]) / (total + usualTotal);
     return increase >= Z_MIN * Math.sqrt(pooled * (1 - pooled) * (1 / total + 1 / usualTotal));

@@ -24,7 +24,7 @@ const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<
 /** Returns the release changes, oldest first. */
 export function releaseMarks(tables: Tables): readonly Release[] {
   const read = sampledDocument.tryRead(SAMPLED_KEY, documentText(tables, SAMPLED_KEY) ?? "[]");
-  // Without the document, the reconstructed times are shown.
+  // If the document is unreadable, fall back to the reconstructed times.
   const sampled = read instanceof HoldfastError ? [] : read.marks;
   const hasSampled = new Set(sampled.map(({ service }) => service));
   const marks: Release[] = sampled.map(({ at, service, deployment }) => ({ at, service, deployment }));

@@ -23,7 +23,10 @@ export type JudgedRelease = {
   readonly handlers: readonly HandlerHealth[];
   /** The identifier to use in a command: the release's name if it is unique, otherwise its ID. */
   readonly reference: string;
-  /** True if the release is reconstructed and was followed by an older deployment, which may have been a rollback. */
+  /**
+   * True if the release was reconstructed from data that predates the release history, and the service then moved to an
+   * older deployment. That move may have been a rollback.
+   */
   readonly mayBeRolledBack: boolean;
 };
 
@@ -47,7 +50,7 @@ export function nameOfRelease({ number, label, reported }: StoredRelease): strin
 export function releasesOf(engine: ReleaseSource, service: string): ServiceReleases | undefined {
   const history = releaseHistory(engine.tables, service);
   if (history === undefined) return undefined;
-  // Copy the changes, because a rollback reads them after its own record has extended the row.
+  // Copy the changes, because a rollback still reads this snapshot after its own record has appended to the row.
   const changes = [...history.changes];
   const { rolledBack, isRolledBack } = rollbacksIn(history);
   const baselines = new Map<string, OutcomeCounts>();

@@ -1,4 +1,7 @@
-/** Detects trends in time series: slowdowns after a release, and when a level will reach zero. */
+/**
+ * Detects trends in time series: slowdowns after a release, and the time at which a falling value, such as free disk space,
+ * will reach zero.
+ */
 
 import type { HistoryPoint, HistorySeries } from "@holdfast/protocol";
 
@@ -29,7 +32,8 @@ export function slowerSince(
   stepMs: number,
 ): HistorySeries["slower"] {
   const bounds = [-Infinity, ...releases, Infinity];
-  // An interval that contains a release has values from both sides, so it counts for neither.
+  // An interval in which a release occurred has values from before and after the release, so it is excluded from both
+  // periods.
   const periods =
     releases.length === 0
       ? []

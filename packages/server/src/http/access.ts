@@ -81,7 +81,7 @@ function checkOrigin(rules: AccessRules, req: HttpRequest): void {
   throw new HoldfastError("origin-not-allowed", { origin: origin ?? `another site (${site})` });
 }
 
-/** Accepts both schemes, because a reverse proxy may terminate TLS. */
+/** Returns true if `origin` matches `host`. Both HTTP and HTTPS are accepted, because a reverse proxy may terminate TLS. */
 function isOwnOrigin(origin: string, host: string): boolean {
   return origin.replace(/^https?:\/\//, "").toLowerCase() === host.toLowerCase();
 }

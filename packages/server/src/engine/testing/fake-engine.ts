@@ -68,7 +68,7 @@ export class FakeEngine implements EngineAccess {
   healthNow: Partial<EngineHealth> = {};
   /** If true, `whenDurable` waits for one event-loop tick, as if the newest record were not durable. */
   isBehind = false;
-  /** Number of reads that had to wait. */
+  /** The number of `whenDurable` calls that had to wait. */
   waited = 0;
   time = Date.parse("2030-01-01T00:00:00Z");
   readonly #partition: Partition;
