@@ -56,7 +56,10 @@ function asksForHelp({ rest }: FoundCommand): boolean {
   return rest.some((word) => word === "--help" || word === "-h");
 }
 
-/** Shows the help for a command group, which cannot be run itself. Naming only a group without --help is an error. */
+/**
+ * Shows the help for a command group, which cannot be run itself. It is a usage error to specify a group with neither a
+ * subcommand nor --help.
+ */
 async function showGroup(
   found: FoundCommand,
   entry: CommandEntry | undefined,

@@ -27,7 +27,10 @@ function asCell(value: Cell | number | undefined): Cell {
   return typeof value === "number" ? String(value) : (value ?? "");
 }
 
-/** A placeholder for the escape character in painted text, replaced when the text is written. A caller cannot guess it. */
+/**
+ * A placeholder for the escape character in colored text. It is replaced when the text is written. The placeholder is
+ * random, so text from a caller cannot contain it.
+ */
 const OWN_ESCAPE = `<${randomUUID()}>`;
 const painted: Paint = (style, text) => coloured(style, text, OWN_ESCAPE);
 
@@ -97,7 +100,7 @@ export class Output {
     this.#environment.stderr.write(`${lines.map(safeLine).join("\n")}\n`);
   }
 
-  /** Clears the terminal before a result that replaces the previous one. */
+  /** Clears the terminal, so that the next result replaces the previous one. */
   clear(): void {
     this.#clearProgress();
     if (!this.isJson && this.#environment.stdout.isTTY === true)

@@ -50,7 +50,7 @@ export function formatFields(
   });
 }
 
-/** Shrinks columns from the right, because the last ones matter least. */
+/** Shrinks the columns to fit the terminal, starting with the rightmost, because the last columns matter least. */
 function shrink(columns: readonly Column[], widths: number[], total: number): void {
   const used = widths.reduce((sum, width) => sum + width, COLUMN_GAP.length * (columns.length - 1));
   let excess = used - total;

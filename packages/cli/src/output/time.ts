@@ -3,8 +3,8 @@ import { formatDuration } from "@holdfast/protocol";
 const SECOND = 1_000;
 
 /**
- * Formats a time relative to now, such as "3m ago" or "in 2d 23h". Returns undefined if there is no time. Future times are
- * more precise, because users wait for them.
+ * Formats a time relative to now, such as "3m ago" or "in 2d 23h". Returns undefined if `iso` is undefined. Future times are
+ * shown more precisely, because the user may be waiting for the event.
  */
 export function relativeTime(iso: string | undefined, now: number): string | undefined {
   if (iso === undefined) return undefined;

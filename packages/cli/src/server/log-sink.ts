@@ -5,7 +5,7 @@ import { logTo, type LogLine } from "@holdfast/server";
 import type { Environment } from "../environment.ts";
 import type { Output } from "../output/output.ts";
 
-/** The log kinds that the command reports itself, on a terminal or as JSON events. */
+/** The kinds of log lines that the command already reports in its own way, either on a terminal or as JSON events. */
 const ANNOUNCED = new Set(["started", "stopping", "stopped"]);
 
 export type LogSink = {

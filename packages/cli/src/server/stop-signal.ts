@@ -5,8 +5,8 @@ const SIGNALLED = 128;
 export type StopSignal = AbortSignal & Disposable;
 
 /**
- * Returns an `AbortSignal` that aborts on the first signal. Dispose of it once the program has stopped. Until then, a second
- * signal exits the process immediately.
+ * Returns an `AbortSignal` that aborts when the process receives its first termination signal. A second termination signal
+ * exits the process immediately. Dispose of the result once the program has stopped, to remove the signal handlers.
  */
 export function stopSignal(onFirst: () => void): StopSignal {
   const controller = new AbortController();

@@ -8,7 +8,7 @@ const COLUMNS = [
   { title: "REASON", shrinks: true },
 ] as const;
 
-/** Prints a chain of invocations with their ids. Each invocation waits for the next one. */
+/** Prints a chain of invocations with their ids. Each invocation is waiting for the next one. */
 export function showBlockers({ chain, circleFrom }: BlockedBy, out: Output): void {
   out.heading(circleFrom === undefined ? "Blocking chain" : "Blocking chain (deadlock)");
   const rows = chain.map(({ invocation }) => rowOf(invocation));

@@ -9,7 +9,7 @@ export type CheckedBackup = {
   readonly manifest: Promise<BackupManifest>;
 };
 
-/** Streams a backup through while verifying it. Reading `contents` throws if the backup is damaged or truncated. */
+/** Verifies a backup while it is being streamed. Reading `contents` throws if the backup is damaged or truncated. */
 export function checkedBackup(contents: AsyncIterable<Uint8Array>): CheckedBackup {
   const seen = new PassThrough({ highWaterMark: 1 });
   const manifest = unpackBackup(seen, { onManifest: () => undefined, onFile: () => () => undefined });

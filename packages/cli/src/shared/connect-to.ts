@@ -24,8 +24,9 @@ export function connectTo(
 }
 
 /**
- * Returns the admin token, or an empty string if there is none. Inside a server's container, the server's own token is used
- * as a fallback. That token must not be sent to any other address.
+ * Returns the admin token, or an empty string if there is none. Falls back to the server's own HOLDFAST_ADMIN_TOKEN, which
+ * is set inside a server's container. The fallback applies only if no admin URL is given, so that this token is never sent
+ * to another address.
  */
 export function adminTokenFor(adminUrl: string | undefined, variables: Environment["variables"]): string {
   const { HOLDFAST_TOKEN, HOLDFAST_ADMIN_TOKEN } = variables;

@@ -53,7 +53,7 @@ export function shownLimit(rule: LimitRuleInfo): string {
   return rule.afterPause === null ? pause : `${pause}; after resuming: ${ruleText(rule.afterPause)}`;
 }
 
-/** A rule that has only a concurrency limit is shown as that number. */
+/** Formats a rule. If the rule has only a concurrency limit, returns just that number. */
 function plainText(rule: LimitRuleInfo): string {
   const { concurrency = 0 } = rule;
   const text = ruleText(rule);

@@ -24,8 +24,8 @@ export const promiseArgs: readonly ArgumentSpec[] = [
 ];
 
 /**
- * Returns the arguments for commands that also settle awakeables. An awakeable is identified by its id alone, followed by
- * the value.
+ * Returns the argument specs for commands that accept either a promise or an awakeable. For an awakeable, the arguments are
+ * just its id and the value.
  */
 export function settledArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
   return [

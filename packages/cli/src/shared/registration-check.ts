@@ -1,4 +1,4 @@
-/** Reports how a registration would affect in-flight invocations before it is applied. */
+/** Reports how a registration would affect in-flight invocations, before the registration is applied. */
 import { HoldfastClientError, type AdminClient, type RegisterDeploymentRequest } from "@holdfast/client";
 import {
   hasVerdicts,
@@ -14,8 +14,8 @@ import type { Output } from "../output/output.ts";
 import { printCheck } from "./check-view.ts";
 
 /**
- * Runs the replay check and then registers the deployment. Throws early if the server would reject the registration. A check
- * that cannot run does not prevent the registration.
+ * Runs the replay check and then registers the deployment. Throws before the check if a dry run shows that the server would
+ * reject the registration. If the check cannot run, the registration continues.
  */
 export async function registerChecked(
   { deployments }: AdminClient,

@@ -15,7 +15,7 @@ const AGAIN_MS = 1_000;
 export type Watched = {
   readonly client: Client;
   readonly out: Output;
-  /** Watch only this invocation. By default, any change triggers a refresh. */
+  /** The id of the only invocation to watch. By default, any change triggers a refresh. */
   readonly invocation?: string;
 };
 

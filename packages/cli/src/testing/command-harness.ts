@@ -1,6 +1,6 @@
 /**
  * A test harness with a server in its own process. Commands run in the test process, because starting a process for each
- * would take a second.
+ * command would take about a second.
  */
 import assert from "node:assert/strict";
 import { after } from "node:test";

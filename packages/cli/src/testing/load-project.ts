@@ -30,7 +30,10 @@ export function writeFiles(root: string, files: Files): void {
   }
 }
 
-/** `entry` is relative to `folder`, the working directory. */
+/**
+ * Writes the files and loads the services file `entry` in a new process. `entry` is relative to `folder`, the working
+ * directory.
+ */
 export async function loadProject(files: Files, entry = "services.ts", folder = "."): Promise<Loaded> {
   using directory = new TemporaryDirectory();
   const root = realpathSync(directory.path);

@@ -4,8 +4,10 @@
  *
  *     node_modules/.bin/node packages/cli/src/testing/work-under-way.ts DIR
  *
- * Run it in a checkout of the first version that writes a given format. It must therefore use nothing that the oldest
- * version lacks. Do not change the handlers, because the existing directories contain their journals.
+ * To create the directory for a data format, run the program in a checkout of the first version that writes that format.
+ * This
+ * file must therefore use only APIs that exist in the oldest version. Do not change the handlers, because the existing
+ * directories contain their journals.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -126,8 +126,8 @@ export class AdminClient {
   }
 
   /**
-   * Checks whether the server is "live" (its process does not need to be replaced) or "ready" (it accepts work). If it is
-   * not, throws a HoldfastClientError with the code `not-ready` and the reason. No token is required.
+   * Checks whether the server is "live" (its process does not need to be restarted) or "ready" (it is accepting work). If
+   * the check fails, throws a HoldfastClientError with the code `not-ready` and the reason. No token is required.
    */
   async probe(state: "live" | "ready"): Promise<void> {
     await this.#transport.send([state === "live" ? "livez" : "readyz"]);
@@ -184,14 +184,14 @@ export class AdminClient {
   }
 
   /**
-   * Acknowledges an incident to show that it is being handled. If the incident has `requiresAcknowledgement` set, this also
-   * closes it.
+   * Acknowledges an incident to show that it is being handled. If the incident has `requiresAcknowledgement` set,
+   * acknowledging also closes the incident.
    */
   acknowledgeIncident(id: string, request: AcknowledgeRequest = {}): Promise<Incident> {
     return this.#transport.exchange("POST", ["incidents", id, "acknowledge"], request);
   }
 
-  /** Removes an acknowledgement. This reopens an incident that the acknowledgement closed. */
+  /** Removes an acknowledgement. If the acknowledgement had closed the incident, the incident is reopened. */
   unacknowledgeIncident(id: string): Promise<Incident> {
     return this.#transport.exchange("POST", ["incidents", id, "unacknowledge"], {});
   }
@@ -302,7 +302,7 @@ export class AdminClient {
     };
   }
 
-  /** Settles a promise as an operator. This also works if callers cannot reach the workflow. */
+  /** Settles a promise as an operator. This works even if the workflow is not accessible to callers. */
   settlePromise(
     workflow: string,
     key: string,
