@@ -29,8 +29,8 @@ export interface Branch {
 }
 
 /**
- * Returns a project's branches by name. A project that is pending deletion reports no branches. Git then sends every push
- * instead of skipping it, so Slipway can reject the push with an explanation.
+ * Returns a project's branches by name. Returns no branches for a project that is pending deletion. As a result, Git never
+ * skips a push as up to date, and Slipway can reject the push with an explanation.
  */
 export async function branchesOf(reader: Reader, project: string): Promise<ReadonlyMap<string, Branch>> {
   const environments = await environmentsOf(reader, project);
@@ -53,7 +53,7 @@ export async function branchesOf(reader: Reader, project: string): Promise<Reado
   return branches;
 }
 
-/** Returns the environment that a branch deploys to, creating it if needed, and assigns it to the branch. */
+/** Returns the environment that a branch deploys to. Creates the environment if needed, and records the branch on it. */
 export async function ensureBranch(
   change: Change,
   to: Destination,

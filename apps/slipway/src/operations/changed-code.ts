@@ -8,11 +8,11 @@ const JOURNAL_MISMATCH = "journal-mismatch";
 const STARTED = ["ready", "running", "backing-off", "suspended", "paused"] as const;
 
 /**
- * Restarts, from their input, the workflows whose journals are incompatible with the code after a Slipway upgrade. No side
- * effect is repeated: finished builds are recorded in their rows, and every other step first checks whether it has already
- * been done.
+ * Finds the workflows whose journals became incompatible with the code after a Slipway upgrade, and restarts them from the
+ * beginning with their original input. The engine does not retry such invocations itself.
  *
- * The engine does not retry such invocations, so this function searches for them. Must not be called concurrently.
+ * A restart repeats no side effects: finished builds are recorded in the database, and every other step first checks whether
+ * it has already been done. This function must not be called concurrently.
  */
 export async function restartIncompatible(core: Core): Promise<void> {
   const ids: string[] = [];
@@ -23,9 +23,9 @@ export async function restartIncompatible(core: Core): Promise<void> {
 
 async function restart(core: Core, invocationId: string): Promise<void> {
   const failed = core.engine.describe(invocationId);
-  if (failed === undefined || failed.result !== undefined) return; // It was killed along with its caller.
-  // A caller would see the kill as a failure, so restart the outermost invocation together with everything that it has
-  // called.
+  if (failed === undefined || failed.result !== undefined) return; // An earlier restart killed it along with its caller.
+  // Killing only this invocation would make its caller fail. Instead, kill and restart the outermost caller, which also
+  // restarts everything that it called.
   const { id } = outermost(core, failed);
   const handle = core.engine.handle(id);
   await handle.act("kill");

@@ -65,7 +65,7 @@ export class Deployments {
     const { database, clock, desired } = this.#core;
     if (wanted.source.kind === "image") {
       requireContainers(this.#core.images);
-      // Check access before creating the row, because a project can read the images that its deployments reference.
+      // Check access before creating the row, because the row itself gives the project read access to the image.
       await this.#core.images.requireAccess(wanted.scope, storedImageName(wanted.source.image));
     }
     const { begun, replaced } = await database.change(async (change) => {
@@ -203,7 +203,10 @@ export class Deployments {
     }
   }
 
-  /** Cancels a deployment in flight, or the rollback, promotion or restart that is starting it. Instances that were starting stop. */
+  /**
+   * Cancels an in-flight deployment, or the rollback, promotion or restart that is starting the deployment. Stops any
+   * instances that were starting.
+   */
   async cancel(id: string, actor: string): Promise<void> {
     const { database, clock, desired, engine } = this.#core;
     const message = `Cancelled by ${actor}.`;
@@ -310,7 +313,10 @@ export class Deployments {
   }
 }
 
-/** Records a first step that explains why the deployment went to its environment, unless that is obvious. */
+/**
+ * Records an initial step that explains how the deployment's environment was chosen. Does nothing unless there are warnings
+ * or a tag created a new preview.
+ */
 async function notePlace(
   change: Change,
   begun: BegunDeployment,
@@ -411,8 +417,8 @@ async function findByKey(
 }
 
 /**
- * Supersedes the environment's waiting deployments. In a burst of pushes, only the one being built and the newest one
- * continue.
+ * Supersedes the environment's waiting deployments. After a burst of pushes, only the deployment that is already building
+ * and the newest deployment continue.
  */
 async function supersedeWaiting(
   change: Change,

@@ -79,7 +79,8 @@ export class Environments {
         "conflict",
         "The production environment cannot be removed. Stop it, or delete the project.",
       );
-    // Record completed workflows now. The removal waits for those records, and `Watch` writes them only every ten seconds.
+    // Record which workflows have completed. The removal waits for this information, and `Watch` would otherwise record it
+    // only every ten seconds.
     await endAbandoned(this.#core);
     const invocationId = await this.#submit({ environmentId, kind: "remove", deploymentId: null, actor });
     return {
@@ -179,7 +180,7 @@ export class Environments {
     const facts = await factsOf(this.#core.database.read, deployment);
     if (facts === undefined) throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
     const why = obstacle(action, facts);
-    // Requesting the current state is not an error.
+    // The obstacles in `allowed` mean that the deployment is already in the requested state, which is not an error.
     if (why !== undefined && !allowed.includes(why)) {
       throw new RefusedError(
         "conflict",
@@ -197,7 +198,7 @@ export class Environments {
     return submitRequest(this.#core, id);
   }
 
-  /** Accepts the request, which fixes its position, and waits for its result. */
+  /** Records the request, which determines its order relative to other requests, and waits for its result. */
   async #activate(
     environmentId: string,
     kind: "promote" | "rollback" | "wake",

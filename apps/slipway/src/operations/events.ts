@@ -50,7 +50,8 @@ export class Events {
         yield* visible.map(({ event }) => event);
         last = page.at(-1)?.event.seq ?? last;
         if (page.length < PAGE) await changed.promise;
-        // Filtered events cause no backpressure from the reader, so yield to the event loop.
+        // The reader applies no backpressure for events that were filtered out, so yield to the event loop before reading
+        // the next page.
         else if (visible.length < page.length) await nextTick();
       }
     } finally {

@@ -13,8 +13,8 @@ export interface FollowOptions {
 }
 
 /**
- * Polls a deployment until it finishes, with no timeout. Polling misses nothing, even if a process restarts in the meantime.
- * Resolves with undefined if the deployment is deleted or the signal aborts.
+ * Polls a deployment until it finishes, with no timeout. Polling is used because it cannot miss an update if a process
+ * restarts. Resolves with undefined if the deployment is deleted or the signal aborts.
  */
 export async function follow({
   read,
@@ -52,7 +52,10 @@ export function pendingWorkers({ workers = [] }: DeploymentDetail): NonNullable<
   return workers.filter(({ readiness }) => readiness?.status === "pending");
 }
 
-/** Returns whether the deployment has finished: it is live, is held, or will never go live. */
+/**
+ * Returns whether the deployment has finished. A finished deployment has gone live, has been held back by a rollback, or
+ * will never go live.
+ */
 export function hasEnded({ status }: Pick<DeploymentDetail, "status">): boolean {
   return !UNDER_WAY.includes(status);
 }

@@ -22,15 +22,18 @@ export interface Destination {
   /** The source's location: a directory on this machine or a repository URL. */
   readonly origin: string;
   /**
-   * The project that the user specified. If omitted, the application's name selects the project, provided that the origin is
-   * one the project has used before.
+   * The project that the user specified. If omitted, the project is selected by the application's name. An existing project
+   * is used in that case only if it has been deployed from this origin before.
    */
   readonly project?: string;
   /** Default: production. */
   readonly environment?: string;
   /** The projects that the caller may use. */
   readonly scope?: Scope;
-  /** How to interpret `environment`: as a tag, or as an environment's listed name. By default it is an `--env` value. */
+  /**
+   * How to interpret `environment`: as an image tag ("tag") or as the exact name of an environment ("listed"). By default,
+   * it is interpreted as an `--env` value.
+   */
   readonly naming?: "tag" | "listed";
 }
 
@@ -62,8 +65,8 @@ export async function ensurePlace(
     naming === "listed" ? given : naming === "tag" ? previewOf(given, "tag", all) : environmentOf(given, all);
   const place = await ensureEnvironment(change, project, name, at);
   if (naming === "listed") return { ...place, warnings };
-  // Record which spelling owns the preview, except when only setting variables under the plain label. Such variables apply
-  // to whichever spelling is deployed first.
+  // Record the name that the user gave as the preview's `givenName`. Skip this if the caller is only setting variables and
+  // used the DNS label itself, so that the variables apply to the first deployment whose name has that label.
   if (name !== PRODUCTION && (to.origin !== undefined || given !== name)) {
     await change
       .updateTable("environment")
@@ -131,7 +134,7 @@ async function ensureEnvironment(
   return made;
 }
 
-/** Returns the listed name of the environment that `--env` refers to. A preview can also be named by its branch or tag. */
+/** Returns the name of the environment that an `--env` value refers to. The value can also be a preview's branch or tag. */
 export async function environmentNamed(reader: Reader, project: string, name: string): Promise<string> {
   return hostLabel(name) === name ? name : environmentOf(name, await namedEnvironments(reader, project));
 }

@@ -27,7 +27,10 @@ export async function pendingViews(reader: Reader): Promise<ReadonlyMap<string, 
   return new Map([...groups].map(([environment, own]) => [environment, own.map(viewOf)]));
 }
 
-/** Returns the request that blocks a deployment from starting: a later request, or one whose release command runs first. */
+/**
+ * Returns the request that is blocking a deployment from starting. This is either a later request or a request whose release
+ * command must finish first.
+ */
 export async function waitsFor(
   { database, clock }: Core,
   environment: string,

@@ -15,8 +15,8 @@ export async function submitRequest({ engine, services, database }: Core, id: st
 }
 
 /**
- * Submits requests that a crash left without a workflow, and deletes requests whose workflows were killed. Both would
- * otherwise block earlier requests.
+ * Submits requests that a crash left without a workflow, and deletes requests whose workflows were killed. Without this
+ * recovery, earlier requests would yield to these requests forever.
  */
 export async function recoverRequests(core: Core): Promise<void> {
   const { database, engine, clock } = core;

@@ -45,8 +45,8 @@ export class UploadRequests {
   }
 
   /**
-   * Returns a new URL for the same upload, with the same expiry. A bucket URL becomes invalid when the credentials that
-   * signed it expire.
+   * Returns a new URL for the same upload, with the same expiry. This is needed because a signed bucket URL becomes invalid
+   * when the signing credentials expire.
    */
   async renew(upload: string, api: string): Promise<NewUpload> {
     const { bytes, expiresAt } = await this.require(upload);

@@ -47,7 +47,7 @@ export interface VariableChange {
 
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const NAME_CHARACTERS_MAX = 191;
-/** Linux does not accept longer values. */
+/** The maximum size of a value. It follows from Linux's size limit for one environment variable. */
 const VALUE_BYTES_MAX = 128 * 1024 - NAME_CHARACTERS_MAX - 2;
 /**
  * Matches the variable names that are safe to quote in messages. Any other text may be a secret value that was passed in
@@ -141,7 +141,10 @@ export class Variables {
     });
   }
 
-  /** Records and returns the names of the changed variables, never their values. */
+  /**
+   * Records the change as an event and an audit entry, and returns it. Only the names of the variables are included, never
+   * their values.
+   */
   async #record(
     change: Change,
     { table, project, projectId, environment, environmentId }: VariableLocation,
