@@ -53,8 +53,8 @@ export interface EnvironmentView {
   readonly latest?: DeploymentView;
   readonly isStopped: boolean;
   /**
-   * The incoming deployment that HTTP requests are being held for. The live deployment has been stopped to make way for it,
-   * because both use the same files.
+   * The ID of the deployment that is replacing the live one. The live deployment has already been stopped, because both use
+   * the same files. HTTP requests are held until the new deployment is ready.
    */
   readonly awaited?: string;
   /** Rollbacks, promotions and restarts in flight, oldest first. */
@@ -77,15 +77,15 @@ export interface DeploymentView {
   readonly status: DeploymentStatus;
   readonly isLive: boolean;
   /**
-   * The successor's ID, if this deployment is live but has been stopped to make way for it. HTTP requests are held until the
-   * successor is ready.
+   * The successor's ID, if this deployment is live but was stopped so that the successor can start. HTTP requests are held
+   * until the successor is ready.
    */
   readonly awaited?: string;
   /** True if the deployment should be running but none of its instances responds. */
   readonly isDown?: true;
   /** The problem, if the deployment is running but not working. */
   readonly unwell?: InstanceTrouble;
-  /** The host name that reaches only this version while it runs. */
+  /** A host name that routes directly to this deployment while it is running. */
   readonly host: string;
   readonly source: DeploymentSource;
   readonly sourceDigest?: string;
@@ -140,8 +140,8 @@ export interface DeploymentDetail extends DeploymentView {
   /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
   readonly againstLive?: readonly Difference[];
   /**
-   * The project that this directory was deployed to before the application was renamed, if that project still serves
-   * traffic. No longer set once an earlier deployment of the new project has gone live.
+   * If the application was renamed, the project that this directory was previously deployed to. Set only if that project
+   * still serves traffic and no earlier deployment of the new project has gone live.
    */
   readonly earlierProject?: string;
   readonly trouble?: WorkflowTrouble;

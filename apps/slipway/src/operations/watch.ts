@@ -13,8 +13,8 @@ import { deleteOld } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
 /**
- * The delay before the first check. It is long enough for in-flight journals to be replayed. It is kept short because HTTP
- * requests may be held for a workflow that needs a restart.
+ * The delay before the first check. It must be long enough for the engine to replay the in-flight journals. It is no longer
+ * than that, because HTTP requests might be held until a workflow is restarted.
  */
 const AFTER_START_MS = 1_000;
 /** If a deletion is overdue by this much, its delayed call is assumed to be lost. */
@@ -87,8 +87,8 @@ export class Watch {
   }
 
   /**
-   * Sends `settle` to environments with an unfinished switch. The call waits until the environment is free, and is sent once
-   * per environment state.
+   * Sends `settle` to each environment that has an unfinished traffic switch. The call is queued until the environment's
+   * exclusive handler is free. The idempotency key ensures one call per environment state.
    */
   async #settleInterrupted(): Promise<void> {
     const { database, engine, services } = this.#core;
@@ -112,8 +112,8 @@ export class Watch {
       )
       .execute();
     for (const { id, routeVersion, statusVersion, nextStatus, nextLiveAt } of rows) {
-      // Skip an environment whose replacement is still in flight, because a workflow that is restarted after an upgrade
-      // resumes it. The live version must not start on half-migrated files in the meantime.
+      // Skip the environment if the replacing deployment is still in flight. After an upgrade, its restarted workflow
+      // resumes the switch. Until then, the live version must not start, because its files might be half migrated.
       if (nextStatus !== null && nextLiveAt === null && UNDER_WAY.includes(nextStatus)) continue;
       const idempotencyKey = `settle:${id}:${routeVersion}:${statusVersion ?? 0}`;
       await engine.send(services.environment.settle, id, undefined, { idempotencyKey });
@@ -154,7 +154,10 @@ export class Watch {
   }
 }
 
-/** Ends deployments whose workflows have completed, and cancels workflows whose deployments have ended. */
+/**
+ * Reconciles deployments with their workflows. Fails in-flight deployments whose workflows have already completed, and
+ * cancels workflows whose deployments have ended.
+ */
 export async function endAbandoned(core: Core): Promise<void> {
   const { database, engine } = core;
   const rows = await database.read
@@ -166,13 +169,13 @@ export async function endAbandoned(core: Core): Promise<void> {
     const row = engine.describe(invocationId ?? "");
     const isOver = row === undefined || row.result !== undefined;
     if (!isOver) {
-      // Do not cancel a workflow whose deployment has failed or that was already cancelled. It may be restarting the
-      // previously live version, and it completes on its own.
+      // Do not cancel the workflow if its deployment has failed or if cancellation was already requested. Such a workflow
+      // might be restarting the previously live version, and it completes on its own.
       const isUnaware = status !== "failed" && row.cancelRequested !== true;
       if (isFinal(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;
     }
-    // A promotion may be starting a deployment that was held.
+    // Do not fail the deployment if a promotion is starting it. That can happen to a deployment that a rollback held back.
     if (
       liveAt === null &&
       UNDER_WAY.includes(status) &&

@@ -81,7 +81,7 @@ export interface Setting<Value> {
   readonly help: string;
   /** Returns undefined if the text is not valid. */
   readonly read: (text: string) => Value | undefined;
-  /** Describes a valid value. Completes the sentence "it has to be …". */
+  /** A description of the valid values, which completes the error message "… must be …". */
   readonly expected: string;
   readonly standard: Value;
 }
@@ -275,7 +275,7 @@ export function commandFlags({ dataDirectory }: Pick<Config, "dataDirectory">): 
   return ` --data ${/[$`!]/.test(dataDirectory) ? shellWord(dataDirectory) : JSON.stringify(dataDirectory)}`;
 }
 
-/** Returns the default for an empty text. Throws `UsageError` if it is not valid. */
+/** Parses a setting. Returns the default if `text` is empty. Throws `UsageError` if `text` is invalid. */
 export function readSetting<Value>(
   { flag, read: parse, expected, standard }: Setting<Value>,
   text = "",

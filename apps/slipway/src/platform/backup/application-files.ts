@@ -36,7 +36,7 @@ interface Created {
   readonly paths: readonly string[];
 }
 
-/** Snapshots an environment's files. None of them may be moved in the meantime. */
+/** Snapshots an environment's files. The caller must ensure that none of them is moved during the snapshot. */
 export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
   const { dataDirectory, environment, scratch, goOn } = wanted;
   const apps = join(dataDirectory, "apps");
@@ -81,8 +81,8 @@ export async function snapshotFiles(wanted: FilesWanted): Promise<Snapshot> {
 async function createdIn(files: EnvironmentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
   const waiting = join(files.path, "app");
   const paths = (await entriesOf(waiting)).map(({ name }) => name);
-  // After a crash during a move, some files have reached the version that owns them and the rest are still in the waiting
-  // directory.
+  // After a crash during a move, some files are already in the directory of the version that owns them, and the rest are
+  // still in `waiting`.
   const all: Created[] = [{ by: files.owner ?? "unknown", root: waiting, paths }];
   for (const version of versions)
     all.push({ by: version.deployment, root: version.app, paths: await lookInto(version) });

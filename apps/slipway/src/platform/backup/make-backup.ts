@@ -51,8 +51,8 @@ export interface Backup extends PackedBackup {
 }
 
 /**
- * Creates a backup. Resolves when all snapshots are taken, after which Slipway may change or delete anything while the
- * contents are read.
+ * Creates a backup. Resolves once all snapshots have been taken. After that, changes to Slipway's data no longer affect the
+ * backup's contents.
  */
 export async function makeBackup(source: BackupSource): Promise<Backup> {
   const { dataDirectory } = source;
@@ -139,8 +139,8 @@ async function snapshotOwn(
   for (const name of [ENGINE, ROWS]) await snapshot.add(bytesOf(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
-  // A tree is first held, then stored, and only then referenced by a row. A held tree that no row references may therefore
-  // not be stored yet.
+  // Slipway first adds a holder for a tree, then stores the tree, and only then references it from a row. A tree that has a
+  // holder but no referencing row might therefore not be stored yet.
   const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageStore(blobs).keysOf(images))];
@@ -159,8 +159,8 @@ async function snapshotOwn(
 }
 
 /**
- * Snapshots an environment's files. Yields to a version that needs to start, because requests may be waiting for that
- * version.
+ * Snapshots an environment's files. If a version needs to start, aborts the snapshot and retries it afterward, because
+ * requests might be waiting for that version.
  */
 async function filesOf(source: BackupSource, scratch: string, environment: string, live: string | null) {
   const { dataDirectory, signal } = source;

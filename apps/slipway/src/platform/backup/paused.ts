@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 
 /**
- * A script that stops the processes and resumes them when its input closes. They therefore resume even if this process is
- * killed.
+ * A shell script that suspends the processes and resumes them when its standard input closes. This ensures that they resume
+ * even if the current process is killed.
  */
 const PAUSE = `trap '' HUP INT TERM PIPE; kill -STOP "$@"; echo; read -r _; kill -CONT "$@"`;
 
@@ -29,8 +29,8 @@ export async function whilePaused<Result>(
 }
 
 /**
- * Resumes the processes if the pausing shell was killed. A paused supervisor does not respond, so its program could not even
- * be stopped.
+ * Resumes the processes directly. This is needed if the pausing shell was killed, because a supervisor that stayed suspended
+ * could not even stop its program.
  */
 export function resume(pids: readonly number[]): void {
   for (const pid of pids) {

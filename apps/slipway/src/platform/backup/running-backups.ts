@@ -13,7 +13,10 @@ import { findRows, ROWS } from "../rows/whereabouts.ts";
 import { ENGINE, makeBackup, servedIn, type Backup } from "./make-backup.ts";
 import { beginReading } from "./sqlite-copy.ts";
 
-/** A client that reads nothing for this long is considered gone. It would otherwise block all other backups. */
+/**
+ * A client that reads nothing for this long is treated as disconnected. Without this timeout, a stalled client would block
+ * all other backups.
+ */
 const READER_MS_MAX = 10 * 60_000;
 const TRIES_MAX = 3;
 
@@ -76,8 +79,9 @@ export class RunningBackups {
   }
 
   /**
-   * Snapshots the engine and the database in one transaction, which blocks other transactions. The transaction only pins the
-   * two snapshots, which are written to disk afterwards. MySQL rows are the exception and are copied inside the transaction.
+   * Snapshots the engine and the database inside one transaction, which blocks other transactions. To keep it short, the
+   * transaction only pins the two snapshots, and they are written to disk afterward. With MySQL, however, the rows are
+   * copied inside the transaction.
    */
   async #cut(scratch: string): Promise<void> {
     const { dataDirectory, database } = this.#machine;
@@ -122,7 +126,10 @@ export class RunningBackups {
   }
 }
 
-/** Returns the error for an aborted backup. No client receives it, and it is not a Slipway failure. */
+/**
+ * Returns the error for a backup whose client has disconnected. It is a `RefusedError`, so that it is not reported as an
+ * internal error.
+ */
 function givenUp(): RefusedError {
   return new RefusedError("conflict", "The backup was cancelled.");
 }

@@ -68,8 +68,8 @@ export async function copyDatabase(
 }
 
 /**
- * Copies an idle database without locking it or creating files next to it. Returns true if it was not written in the
- * meantime.
+ * Copies an idle database without locking it or creating files next to it. Returns true if the copy is valid, that is, if
+ * the database was idle before and during the copy.
  */
 async function copyAtRest(file: Buffer, copy: string): Promise<boolean> {
   const hasJournal = (): boolean => JOURNALS.some((ending) => existsSync(beside(file, ending)));

@@ -14,9 +14,9 @@ export interface FarBlobs {
 }
 
 /**
- * Returns the blobs in `keys` that are not in the data directory. They stream from the bucket into the backup without
- * touching the disk, under the paths that they would have in the directory, so a restore needs no bucket. Blobs in
- * `arriving` are handled the same way, but may not exist yet.
+ * Returns the blobs in `keys` that are not in the data directory. They are streamed from the bucket directly into the
+ * backup. Each gets the path that it would have in the data directory, so a restore needs no bucket. Blobs in `arriving` are
+ * handled the same way, but might not exist yet.
  */
 export async function farBlobs(
   dataDirectory: string,

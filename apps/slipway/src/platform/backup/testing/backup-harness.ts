@@ -1,4 +1,4 @@
-/** Runs Slipway in separate processes, with an application that keeps every kind of file. */
+/** A test harness that runs Slipway in separate processes, with an application that writes every kind of persistent file. */
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
