@@ -30,7 +30,7 @@ const CLIENT_MARKERS = [
   "run: handlers crashed but the engine did not",
 ] as const;
 
-/** A record that is ahead of the machine's clock by more than this shows that the clock was set back. */
+/** If a record's timestamp is ahead of the machine's clock by more than this, the clock must have been set back. */
 const AHEAD_MS = 1_000;
 
 type Marker = WorldMarker | LogMarker | (typeof CLIENT_MARKERS)[number];

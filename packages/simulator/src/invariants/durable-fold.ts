@@ -43,8 +43,8 @@ export type Step = {
   /** The entries appended to the journals of the affected invocations since those journals were last read. */
   readonly appended: ReadonlyArray<{ readonly account: Account; readonly entry: JournalEntry }>;
   /**
-   * True if the batch became durable while its engine was running, so that the engine acts on it. False if recovery found
-   * it.
+   * True if the batch became durable while its engine was running, in which case the engine performs the effects. False if
+   * the batch was found during recovery.
    */
   readonly isLive: boolean;
 };
@@ -62,7 +62,7 @@ const NAMING: ReadonlySet<number> = new Set([
 ]);
 
 export class DurableFold {
-  /** The invocations that the current record created. The same record may also complete and remove them. */
+  /** The invocations that the current record created. The same record might also complete and remove them. */
   readonly #born = new Map<string, Readonly<Invocation>>();
   readonly #partition = new Partition(new Tables(new MemoryRows()), {
     created: (row) => this.#born.set(row.id, row),
@@ -135,8 +135,8 @@ export class DurableFold {
   }
 
   /**
-   * Returns the id of a workflow's current run. If that run ended before it started, the workflow's next call removes it.
-   * That call has a different id, so the run must be looked up separately.
+   * Returns the id of a workflow's current run. If that run ended before its first attempt, the next call to the workflow
+   * removes it. The new call has a different id, so the old run must be looked up separately.
    */
   #runOf(workflow: ObjectName): string[] {
     const run = runOf(this.tables, workflow);
@@ -233,7 +233,7 @@ export class DurableFold {
 
   /**
    * Reads an invocation's final commands from the record instead of the journal. With zero retention, the record that
-   * contains them also removes the journal, but the commands have still taken effect.
+   * contains those commands also removes the journal, although the commands have taken effect.
    */
   #readUnkept(
     { body, at }: LogRecord,
@@ -264,8 +264,9 @@ export class DurableFold {
 }
 
 /**
- * Returns true if the row belongs to a different invocation than the account. If an invocation ended before it started, the
- * next call with the same key reuses its id. The removal and the creation happen in one record, so the row is never missing.
+ * Returns true if the row belongs to a different invocation than the account. If an invocation ended before its first
+ * attempt, the next call with the same key reuses its id. One record both removes the old row and creates the new one, so
+ * the row never appears to be missing.
  */
 function isAnother({ outcome }: Account, { status, completedAt }: Readonly<Invocation>): boolean {
   return outcome !== undefined && (status !== "completed" || completedAt !== outcome.at);

@@ -3,8 +3,8 @@
  *
  * - INV-5: No step runs twice concurrently, either in one process or in two reachable processes behind one address.
  * - EXT-1: A step is not executed again without a reason.
- * - SDK-4: An undo waits for the step that it undoes to finish. The steps of an object's next call wait for those of a
- *   failed call.
+ * - SDK-4: An undo waits until the step that it undoes has finished. After a call to an object fails, the steps of the
+ *   next call wait until the failed call's steps have finished.
  * - SDK-5: Fencing tokens increase.
  * - SDK-6: A process that is stopping starts no step.
  *
@@ -29,7 +29,10 @@ const THROWN: ReadonlySet<number> = new Set([500, 690]);
 /** A tolerance for rounding errors, because virtual time is fractional and its sums are inexact. */
 const ROUNDING_MS = 0.01;
 
-/** A point in time on both the monotonic clock and the wall clock, in milliseconds. Either clock may end a wait. */
+/**
+ * A point in time on both the monotonic clock and the wall clock, in milliseconds. A wait can end when its timeout expires
+ * on either clock.
+ */
 type Moment = { readonly elapsed: number; readonly at: number };
 
 type Execution = {
@@ -49,10 +52,13 @@ export class ExecutionMonitor implements Monitor {
   readonly #executions = new Map<number, Execution>();
   /** The newest execution of each step in each process, by process and key. */
   readonly #newest = new Map<string, Execution>();
-  /** True once the engine may have been unable to reach two processes at the same time. */
+  /** True once a fault has occurred that might keep the engine from reaching a live handler process. */
   #isDivided = false;
   readonly #stopping = new Set<number>();
-  /** Executions that had no attempt when their process started to stop. The engine cannot send that process a new attempt. */
+  /**
+   * The executions whose attempt had already failed when their process started to stop. The engine cannot send a new attempt
+   * to that process.
+   */
   readonly #unreachable = new WeakSet<Execution>();
   /** The executions that are currently running. */
   readonly #open = new Set<Execution>();
@@ -176,8 +182,8 @@ export class ExecutionMonitor implements Monitor {
   }
 
   /**
-   * Checks that a re-execution is justified: the previous execution failed, or it was abandoned for a reason other than a
-   * failure elsewhere in its attempt.
+   * Checks that a step was executed again for a valid reason: the previous execution failed, timed out or expired unclaimed,
+   * or an attempt was lost. A failure elsewhere in the attempt is not a valid reason.
    */
   #checkReason(execution: Execution, last: Execution): void {
     const { begun, stopped, end } = last;

@@ -39,7 +39,7 @@ export class Invariants {
   readonly #tally: Tally;
   readonly #log: LogMonitor;
   readonly #fold: DurableFold;
-  /** The most specific monitors come first, because one fault may violate several invariants. */
+  /** The monitors, most specific first. One fault can violate several invariants, and only the first violation is reported. */
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 

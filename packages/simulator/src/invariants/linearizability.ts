@@ -4,7 +4,10 @@
  * of visited states.
  */
 
-/** An operation without a known response has an infinite `returned` and an undefined `result`. It may or may not have run. */
+/**
+ * One operation in a history. If its response is unknown, `returned` is infinite, `result` is undefined, and the operation
+ * might or might not have taken effect.
+ */
 export type Operation<Op> = {
   readonly op: Op;
   readonly called: number;

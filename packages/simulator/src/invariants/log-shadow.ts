@@ -77,7 +77,10 @@ export class LogShadow {
     this.tail = tail;
   }
 
-  /** Records a recovered batch. It may be one that an earlier recovery missed, provided that nothing was acknowledged since. */
+  /**
+   * Records a recovered batch. A batch that an earlier recovery missed is allowed to reappear, provided that no write has
+   * been acknowledged since that recovery.
+   */
   #find(batch: LoggedBatch, life: number): void {
     const { position, hash } = batch;
     if (position <= this.#taken) return;

@@ -76,8 +76,8 @@ export class LogMonitor implements Monitor {
     const goesOn = position === shadow.tail + 1;
     const what = (): string =>
       `incarnation ${life} appended position ${position}, but the log ends at ${shadow.tail}`;
-    // Recovery has either found or lost every append with an unknown outcome. A new incarnation continues after what it
-    // found.
+    // After recovery, every append with an unknown outcome is known to be either stored or lost. The first append of a new
+    // incarnation must directly follow the last recovered batch.
     if (this.#appending !== life) this.#judge.holds("LOG-11", goesOn, what);
     else if (!goesOn) this.#judge.breaks("LOG-11", what());
     this.#appending = life;

@@ -1,8 +1,8 @@
 /**
  * Checks restarts by operators.
  *
- * - OPS-1: A callee is not restarted together with a caller whose restart calls it again. A workflow is the exception,
- *   because its caller joins the newest run.
+ * - OPS-1: A callee is not restarted together with its caller if the restarted caller will call it again. Workflows are
+ *   exempt, because the caller attaches to the newest run.
  * - OPS-2: A restart from the failed step keeps neither the failure that ended the run nor a step that was undone.
  * - OPS-4: A bulk restart skips invocations that were cancelled or killed.
  */
@@ -27,7 +27,10 @@ export class OperatorMonitor implements Monitor {
     this.#fold = fold;
   }
 
-  /** Simulated operators never specify a command index, so a restart that keeps commands and results is from the failed step. */
+  /**
+   * Checks restarts from the failed step. Simulated operators never specify a command index, so any restart that keeps
+   * commands and supplies no result is a restart from the failed step.
+   */
   follow({ record: { body }, outcome }: Step): void {
     if (body.kind !== "restart" || !outcome.ok || body.fromCommand === 0 || body.result !== undefined) return;
     const account = this.#fold.account(body.id);

@@ -86,8 +86,8 @@ export class OutsideMonitor implements Monitor {
   }
 
   /**
-   * An acknowledged invocation must be found until it is removed. Once a client has seen it complete, no client may see it
-   * as unfinished.
+   * Checks that an acknowledged invocation can be looked up until it is removed, and that no client sees it as unfinished
+   * after a client has seen it complete.
    */
   #checkStays(
     { acknowledged: account, ended, event: { verb } }: Sent,

@@ -71,8 +71,8 @@ export class RecoveryMonitor implements Monitor {
 }
 
 /**
- * Returns true if two instances hold the same data. It reports no differences, but is several times faster than comparing
- * dumps.
+ * Returns true if two sets of tables hold the same data. This is several times faster than comparing dumps, but does not
+ * identify the differences.
  */
 function isSame(a: Tables, b: Tables): boolean {
   if (!isSameValue(a.meta, b.meta) || !isSameRows(a.deployments, b.deployments)) return false;

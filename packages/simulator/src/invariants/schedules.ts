@@ -33,7 +33,10 @@ export class ScheduleMonitor implements Monitor {
   #schedules = new Map<string, Before>();
   /** The last occurrence that became due, by schedule name. */
   readonly #last = new Map<string, number>();
-  /** The invocation of each started occurrence, by schedule name and time. The theme's backfills never request a repeat. */
+  /**
+   * The invocation of each started occurrence, by schedule name and time. Each occurrence has only one, because simulated
+   * backfills never ask to rerun an occurrence.
+   */
   readonly #runs = new Map<string, string>();
 
   constructor(judge: Judge, fold: DurableFold) {

@@ -2,7 +2,7 @@
  * Checks the idempotency keys that steps pass to external systems (docs/concepts/idempotency.md).
  *
  * - EXT-1: A step has the same key in every execution.
- * - EXT-4: Another invocation reuses a key only if it continues the first invocation or serves the same request.
+ * - EXT-4: Two invocations share a key only if the second continues the first or serves the same request.
  * - OPS-3: A restart keeps the key of a step whose outcome is unknown. A restart from the failed step also keeps the key of
  *   a step that succeeded, unless that step was undone.
  */

@@ -146,7 +146,10 @@ export class StepMonitor implements Monitor {
     );
   }
 
-  /** Checks that an invocation's steps used no more distinct keys externally than its journal has steps. */
+  /**
+   * Checks that, for each step name, an invocation used no more distinct step keys than its journal has steps with that
+   * name.
+   */
   atRest(): void {
     const keys = new Map<string, number>();
     for (const owner of this.#owners.values()) keys.set(owner, (keys.get(owner) ?? 0) + 1);
@@ -173,8 +176,8 @@ export class StepMonitor implements Monitor {
 }
 
 /**
- * Returns true if this is the undo of a step that failed. The step's result can arrive after the undo has started. There is
- * then nothing to undo, and the undo function is not called.
+ * Returns true if `completionId` belongs to the undo of a step that failed. The step's failure can arrive after the undo has
+ * started. In that case there is nothing to undo, and the undo function is not called.
  */
 function hadNothingToUndo({ entries }: Account, completionId: number): boolean {
   const names = new Map<number, string>();

@@ -41,7 +41,7 @@ export type WorldEvent =
       readonly batches: readonly LoggedBatch[];
       readonly tables: Tables;
     }
-  /** The checkpoint store durably reflects this position. */
+  /** A checkpoint at this position has become durable. */
   | { readonly kind: "checkpointed"; readonly life: number; readonly position: number }
   /** The log was allowed to drop all batches up to and including `upTo`. `head` is the first batch that remains. */
   | { readonly kind: "trimmed"; readonly life: number; readonly upTo: number; readonly head: number }
@@ -114,18 +114,18 @@ export type WorldEvent =
     }
   /** A handler process has closed its endpoint. */
   | { readonly kind: "handlers-stopping"; readonly process: number }
-  /** A handler process died along with its running executions. Those have a "step-began" event but no "step-ended" event. */
+  /** A handler process died. The executions that were running in it have a "step-began" event but no "step-ended" event. */
   | { readonly kind: "handlers-died"; readonly process: number }
   /** A fault started that may prevent the engine and live handler processes from communicating. */
   | { readonly kind: "divided" }
   /**
-   * A client started an operation. `invocation` is the invocation that it refers to, if the client knows the id. For a call
-   * or send whose effect on an object can be checked, `detail` is the output of `describeObjectOperation`, and nothing else
-   * may write to that object. Otherwise `detail` is free text.
+   * A client started an operation. `invocation` is the invocation that the operation refers to, if the client knows the id.
+   * For a call or send whose effect on an object can be checked, `detail` is the output of `describeObjectOperation`. Only
+   * such operations may write to that object. For other operations, `detail` is free text.
    *
    * The following verbs are checked, but others may occur:
    * - call, which waits for the outcome, and send, which does not
-   * - attach and output, which request the outcome of an earlier submission with and without waiting
+   * - attach, which waits for the outcome of an earlier submission, and output, which requests it without waiting
    * - status, whose response body is the status
    * - signal, cancel and kill
    */
