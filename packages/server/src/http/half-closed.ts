@@ -19,9 +19,9 @@ const LOOK_MS_MAX = 10_000;
 export function watchHalfClosed(socket: Socket): void {
   const lookAfter = (waitMs: number, sent: string): void => {
     setTimeout(() => {
-      // No response is outstanding.
+      // The socket has been closed or ended, so no response is outstanding.
       if (socket.destroyed || socket.writableEnded) return;
-      // If the client's system rejected the byte, the next write fails, even an empty one.
+      // If the client's operating system responded to the early byte with a reset, the next write fails, even an empty one.
       Socket.prototype.write.call(socket, sent);
       if (sent !== "") leaveOutBeginning(socket);
       lookAfter(Math.min(2 * waitMs, LOOK_MS_MAX), "");

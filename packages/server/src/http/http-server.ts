@@ -69,7 +69,10 @@ export class HttpServer {
   readonly #tls: TlsFront | undefined;
   readonly #sweeper: NodeJS.Timeout;
   #connections = 0;
-  /** True if no connection has been accepted since the last failure. Used to log the failure only once. */
+  /**
+   * True if accepting a connection failed and none has been accepted since. This ensures that the failure is logged only
+   * once.
+   */
   #isAcceptFailing = false;
 
   private constructor(options: HttpServerOptions) {
@@ -192,15 +195,15 @@ export class HttpServer {
       this.#tls?.destroy();
     }, graceMs);
     await closed;
-    // Node's server reports that it is closed before its last sockets are.
+    // Node's server reports that it has closed before its last sockets have closed.
     for (const connection of this.#plain) connection.destroy();
     clearTimeout(timer);
     clearInterval(this.#sweeper);
   }
 
   /**
-   * Reports an accept failure, which is usually caused by a lack of file descriptors. The client can retry, and the server
-   * keeps serving its other connections.
+   * Reports a failure to accept a connection, which is usually caused by a lack of file descriptors. The client can retry,
+   * and the server keeps serving its other connections.
    */
   #onAcceptFailed(error: Error): void {
     if (this.#isAcceptFailing) return;
@@ -347,8 +350,8 @@ function tooManyHeaders(limit: number): HoldfastError {
 }
 
 /**
- * Returns true if a response written now belongs to the bad request, and cannot be mistaken for the response to an earlier
- * one.
+ * Returns true if the client would take a response written now as the response to the bad request, and not to an earlier
+ * request.
  */
 function mayAnswer(socket: Socket): boolean {
   const pending: unknown = Reflect.get(socket, "_httpMessage");

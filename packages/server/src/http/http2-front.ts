@@ -78,7 +78,7 @@ export class Http2Front {
   take(socket: Socket, bytes: Uint8Array): void {
     // The session reads these bytes in the next tick. Nothing else may read them first.
     socket.pause();
-    // Otherwise a client that disconnects would go unnoticed.
+    // If half-open connections were allowed, a client that disconnects would go unnoticed.
     socket.allowHalfOpen = false;
     socket.unshift(bytes);
     this.#server.emit("connection", socket);

@@ -1,6 +1,7 @@
 /**
- * A connection that uses Holdfast's own parser for as long as all of its requests are plain (see plain-request.ts). The
- * first other request hands the connection over to Node's server permanently, along with all unprocessed bytes.
+ * A connection that uses Holdfast's own parser for as long as all of its requests are plain (see plain-request.ts). At the
+ * first request that is not plain, the connection is permanently handed over to Node's server, along with all unprocessed
+ * bytes.
  *
  * Requests are handled one at a time. Pipelined requests wait in a buffer. The connection stops reading while that buffer is
  * full.
@@ -80,8 +81,8 @@ export class PlainConnection implements PlainResponseSink {
   }
 
   /**
-   * How long the connection has been waiting for the client to send a request or the rest of one, in sweeps. Undefined if it
-   * is waiting for something else.
+   * How long the connection has been waiting for the client to send a request or the rest of one, measured in calls to
+   * `sweep`. Undefined if the connection is waiting for something else.
    */
   get owed(): { readonly sweeps: number; readonly what: "request" | "rest" | "next request" } | undefined {
     if (this.#phase === "body") return { sweeps: this.#age, what: "rest" };
@@ -118,7 +119,8 @@ export class PlainConnection implements PlainResponseSink {
     }
     this.#received = this.#received === undefined ? chunk : Buffer.concat([this.#received, chunk]);
     if (this.#phase === "idle") this.#readRequests();
-    // Read ahead up to a limit, because a paused socket does not report that its client has disconnected.
+    // Pause the socket only when the read-ahead buffer is full, because a paused socket does not report that its client has
+    // disconnected.
     else if (this.#received.length > AHEAD_BYTES_MAX) this.#options.socket.pause();
   };
 

@@ -50,10 +50,13 @@ const VERSION = " HTTP/1.1";
 const URL = /^\/[\x21-\x7e]*$/;
 /** A subset of valid header names. Excludes names with a special meaning in JavaScript objects. */
 const NAME = /^[A-Za-z][A-Za-z0-9-]*$/;
-/** Printable ASCII, with tabs inside. Values with surrounding spaces go to Node's parser, which removes them. */
+/**
+ * Matches printable ASCII, with spaces and tabs allowed only in the middle. A value with surrounding whitespace goes to
+ * Node's parser, which trims it.
+ */
 const VALUE = /^[\x21-\x7e](?:[\t\x20-\x7e]*[\x21-\x7e])?$/;
 const LENGTH = /^(?:0|[1-9]\d{0,8})$/;
-/** Node always returns an array for this header. */
+/** Node's parser always returns an array for this header, so a request that has it is not plain. */
 const LISTED = "set-cookie";
 const FRAMING = new Set([
   "expect",

@@ -11,8 +11,8 @@ import type { HttpHandler, HttpRequest, HttpResponse } from "./exchange.ts";
 import { sendError, sendJson } from "./response.ts";
 
 /**
- * The paths that Kubernetes uses for its own servers. They cannot collide with a call, whose path always has more than one
- * segment.
+ * The probe paths that Kubernetes uses for its own components. They cannot collide with a call, whose path always has more
+ * than one segment.
  */
 const LIVE_PATH = "/livez";
 const READY_PATH = "/readyz";
@@ -22,7 +22,10 @@ const HEALTH_PATHS = new Set(["/health", "/restate/health"]);
 const WAITING_MAX = 256;
 
 export interface ServerState {
-  /** Returns the reason why the process must be replaced, as a sentence fragment. Returns undefined if it is alive. */
+  /**
+   * Returns the reason why the process must be replaced, as a sentence fragment. Returns undefined if the process is
+   * healthy.
+   */
   whyNotAlive(): string | undefined;
   /**
    * Returns the reason why new work would be rejected or delayed, as a sentence fragment. Returns undefined if work is

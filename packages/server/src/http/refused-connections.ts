@@ -1,6 +1,6 @@
 /**
  * A listener that is at its connection limit accepts some extra connections just to send them an error, so that they do not
- * wait in the kernel's queue. It accepts a third of its limit, up to this maximum.
+ * wait in the kernel's queue. The number of extra connections is a third of the limit, up to this maximum.
  */
 export const REFUSED_MAX = 64;
 

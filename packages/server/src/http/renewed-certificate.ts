@@ -1,7 +1,7 @@
 /**
- * A certificate that is reloaded while the server runs. Its files are polled every few seconds instead of being watched.
- * Tools replace them by renaming or by pointing a symlink to another directory, and file system notifications do not always
- * report that.
+ * A certificate that is reloaded while the server runs. Its files are polled every few seconds instead of being watched,
+ * because file system notifications do not always report that a tool replaced a file by renaming it or by changing a
+ * symlink.
  */
 
 import { readKeyPair, type KeyPair, type KeyPairFiles } from "./key-pair.ts";
@@ -22,7 +22,7 @@ export class RenewedCertificate implements Disposable {
     this.files = files;
     this.#current = current;
     this.#timer = setInterval(() => {
-      // Run one read at a time, however slow a network file system is.
+      // Skip this poll if the previous read is still running, which can happen on a slow network file system.
       if (!this.#isLooking) void this.look();
     }, INTERVAL_MS).unref();
   }
@@ -38,8 +38,8 @@ export class RenewedCertificate implements Disposable {
   }
 
   /**
-   * The reason why the files do not contain a usable pair. Undefined after a single failure, because the certificate and the
-   * key are replaced one after the other and may have been read in between.
+   * The reason why the files do not contain a usable pair. A single failed read is not reported, because the certificate and
+   * the key are replaced one after the other, and the read may have occurred in between.
    */
   get failure(): string | undefined {
     return this.#failures > 1 ? this.#reason : undefined;

@@ -20,8 +20,8 @@ const EMPTY = new Uint8Array(0);
 const LINGER_MS = 2_000;
 
 /**
- * Calls either `done` or `failed` once, possibly synchronously. Calls neither if the client disconnects first. The body is only
- * valid during the call.
+ * Reads the body, and calls either `done` or `failed` once, possibly synchronously. Calls neither if the client disconnects
+ * first. The body is valid only until `done` returns.
  */
 export function readBody(
   req: HttpRequest,

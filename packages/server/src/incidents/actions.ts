@@ -1,7 +1,7 @@
 /**
- * The actions that incidents suggest. An action never selects invocations outside its incident. It never reruns a completed
- * invocation or an occurrence, because only a person can know whether repeating its side effects is safe. An action that can
- * lose work or affect healthy calls states that in its `caution`.
+ * Builds the actions that incidents suggest. An action never selects invocations outside its incident. It never reruns a
+ * completed invocation or a schedule occurrence, because only a person can know whether repeating the side effects is safe.
+ * If an action can lose work or affect healthy calls, its `caution` field says so.
  */
 
 import { pausesOf, type Invocation, type Tables } from "@holdfast/engine";
@@ -102,8 +102,8 @@ export function isPaused(tables: Tables, { service, handler }: Handler): boolean
 }
 
 /**
- * Returns true for a call that a pause would cause to expire, be dropped, or be skipped by its schedule. A pause is not
- * suggested for a handler with such calls.
+ * Returns true if a pause would cause this call to expire, be dropped, or be skipped by its schedule. Incidents do not
+ * suggest pausing a handler that has such calls.
  */
 export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean {
   return (

@@ -73,8 +73,8 @@ function tenantOf({ target: { scope, limitKey, key }, tags }: Call): string {
 }
 
 /**
- * Finds a tenant that starves others: it has most of the calls at the front of the queue, and tenants with far fewer calls
- * are waiting for the same rule or key.
+ * Finds a tenant that is starving other tenants. Such a tenant has most of the calls at the front of the queue, while
+ * tenants with far fewer calls are waiting for the same rule or key.
  */
 async function findStarvation(
   survey: Survey,
@@ -127,7 +127,7 @@ function findingOf(
   const { engine, now } = survey;
   const { service } = oldest;
   const affected = starvation?.victims ?? calls;
-  // The longest-delayed calls are the next to start, and may have started during this check.
+  // Choose an example that is still waiting. The oldest calls are the next to start, and may have started during this check.
   const example =
     affected.find(({ id, status }) => engine.tables.invocations.get(id)?.status === status) ??
     starvation?.victims[0] ??
