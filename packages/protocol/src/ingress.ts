@@ -21,7 +21,10 @@ export const IngressHeader = {
 /** Response of a send (202). */
 export type SendResponse = {
   readonly invocationId: string;
-  /** `PreviouslyAccepted`: the idempotency key or workflow key was used before, and this is that invocation. */
+  /**
+   * `PreviouslyAccepted` means that the idempotency key or workflow key was used before. `invocationId` then identifies the
+   * existing invocation.
+   */
   readonly status: "Accepted" | "PreviouslyAccepted";
   /** When a delayed invocation starts, as an ISO date. */
   readonly executionTime?: string;
@@ -39,7 +42,7 @@ export type InvocationAddress =
     }
   | { readonly target: "workflow"; readonly workflowName: string; readonly workflowKey: string };
 
-/** The response to a lookup. The id is derived from the address, so the invocation may not exist. */
+/** The response to a lookup. The id is derived from the address, so the invocation might not exist. */
 export type LookupResponse = { readonly invocationId: string };
 
 /** Response to completing an awakeable (202). */

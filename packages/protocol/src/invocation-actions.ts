@@ -27,7 +27,7 @@ export type ActionInfo = {
   readonly role: Exclude<Role, "viewer">;
   /** True if the action can be applied to all invocations that match a filter. */
   readonly isBulk: boolean;
-  /** The fields of the request's body, in the order of the command's help. */
+  /** The fields of the request body, in the order in which the command's help lists them. */
   readonly fields: Readonly<Record<string, ActionField>>;
   /** Two mutually exclusive fields. */
   readonly notBoth?: readonly [one: string, other: string, why?: string];
@@ -56,7 +56,7 @@ export type ActionValues = {
   readonly count: number;
   /** An ISO date. */
   readonly time: string;
-  /** "90s", "3d". */
+  /** A duration such as "90s" or "3d". */
   readonly duration: string;
   /** Any value in its stored JSON form, null included. */
   readonly value: unknown;
@@ -66,7 +66,10 @@ export type ActionValues = {
   readonly editedResult: ({ readonly command: number } | { readonly step: string }) & {
     readonly value: unknown;
   };
-  /** A JSON Merge Patch. Its fields replace those with the same names at any depth, and null removes a field. */
+  /**
+   * A JSON Merge Patch. Each of its fields, at any depth, replaces the field with the same name. A null value removes the
+   * field.
+   */
   readonly patch: Readonly<Record<string, unknown>>;
 };
 
@@ -86,7 +89,7 @@ export type ActionOffer = {
   readonly look?: "main" | "final";
   /** The message that is shown afterward. */
   readonly done: string;
-  /** The confirmation dialog. `inputs` maps the fields that it asks for to their labels. */
+  /** The confirmation dialog. `inputs` maps the name of each request field that the dialog prompts for to its label. */
   readonly question?: {
     readonly title: string;
     readonly text: string;

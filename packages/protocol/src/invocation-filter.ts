@@ -9,14 +9,14 @@ import type { Tags } from "./tags.ts";
 export const INVOCATION_STATUSES = [
   /** Has a start time in the future. */
   "scheduled",
-  /** Waits for the lock of its key, which another invocation holds. */
+  /** The invocation is waiting for its key's lock, which another invocation holds. */
   "queued",
-  /** Waits for a concurrency slot, because the limits of its scope are reached. */
+  /** The invocation is waiting for a concurrency slot, because its scope has reached a limit. */
   "ready",
   "running",
   /** An attempt failed, and the next one is scheduled. */
   "backing-off",
-  /** Waits for an event, without an attempt. */
+  /** The invocation is waiting for an event, and no attempt is running. */
   "suspended",
   /** Stopped until an operator resumes, cancels or kills it. */
   "paused",
@@ -30,9 +30,12 @@ export const OPEN_STATUSES: readonly InvocationStatus[] = INVOCATION_STATUSES.fi
   (status) => status !== "completed",
 );
 
-/** The reasons why an invocation waits. Every in-flight invocation has exactly one, and a completed invocation has none. */
+/**
+ * The reasons why an invocation can be waiting. Every in-flight invocation has exactly one, and a completed invocation has
+ * none.
+ */
 export const INVOCATION_REASONS = [
-  /** A promise or an awakeable that must be settled externally. */
+  /** The invocation is waiting for a promise or an awakeable that must be settled externally. */
   "decision",
   /** Stopped until an operator resumes, cancels or kills it. */
   "paused",
@@ -40,13 +43,13 @@ export const INVOCATION_REASONS = [
   "no-process",
   /** An attempt or a step failed and will be retried. */
   "retry",
-  /** Another invocation holds the lock of its key. */
+  /** Another invocation holds the lock for this invocation's key. */
   "key",
-  /** The limits of its scope are reached. */
+  /** The invocation's scope has reached a limit. */
   "limit",
-  /** A sleep. */
+  /** The invocation is sleeping. */
   "timer",
-  /** The result of another invocation. */
+  /** The invocation is waiting for the result of another invocation. */
   "call",
   "signal",
   /** The start time is in the future. */
@@ -80,7 +83,7 @@ export type InvocationFilter = {
   readonly idempotencyKey?: string;
   /** Text in the message of the last failure. */
   readonly failureContains?: string;
-  /** Matches the failures with one cause, by their group id from `GET /invocations/failures`. */
+  /** Matches invocations whose failure belongs to this group. The group id comes from `GET /invocations/failures`. */
   readonly failureGroup?: string;
   /** The id of the calling invocation. */
   readonly caller?: string;
@@ -206,7 +209,7 @@ export const INVOCATION_SORTS = [
 ] as const;
 export type InvocationSort = (typeof INVOCATION_SORTS)[number];
 
-/** "desc" starts with the newest, the longest, or Z. */
+/** The sort directions. "desc" sorts newest first, longest first, or from Z to A. */
 export const SORT_DIRECTIONS = ["desc", "asc"] as const;
 export type SortDirection = (typeof SORT_DIRECTIONS)[number];
 
@@ -217,7 +220,7 @@ export function usualDirection(sort: InvocationSort): SortDirection {
 
 /** The fields that `GET /invocations/count` can group by. */
 export const COUNTED_BY = ["status", "service", "handler", "deployment", "reason"] as const;
-/** The prefix of a tag name, to group by the tag's values. */
+/** The prefix that selects grouping by a tag's values, as in "tag:customer". */
 export const BY_TAG = "tag:";
 export type CountedBy = (typeof COUNTED_BY)[number] | `${typeof BY_TAG}${string}`;
 
@@ -229,8 +232,8 @@ export type InvocationCounts = {
   readonly by: CountedBy;
   readonly total: number;
   /**
-   * When grouping by a tag, the number of distinct values. `items` has the 1,000 most frequent, followed by the invocations
-   * without the tag.
+   * When grouping by a tag, the number of distinct values. `items` contains the 1,000 most frequent values, followed by one
+   * item for the invocations without the tag.
    */
   readonly distinct?: number;
   /** The largest group first. */

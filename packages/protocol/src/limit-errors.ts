@@ -1,4 +1,4 @@
-/** The part of the error catalog for scopes, limit rules and pauses. */
+/** The error catalog entries for scopes, limit rules and pauses. */
 
 import type { ErrorEntry } from "./error-entry.ts";
 

@@ -3,20 +3,23 @@ import { formatDuration, parseDuration } from "./duration.ts";
 import { HANDLER_RULE } from "./flow-control.ts";
 import { queueOptionsOf, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
 
-/** The settings of a limit rule. Its call options are defaults for the calls that the rule matches. */
+/** The settings of a limit rule. Any queue options in the rule act as defaults for the calls that it matches. */
 export type LimitRuleOptions = Omit<QueueOptions, "group"> & {
   /** The maximum number of invocations that run concurrently. 0 pauses them. */
   readonly concurrency?: number;
   /** The maximum number of attempts that start per period, such as "100/1s" or "5/m". Starts are spread evenly. */
   readonly rate?: string;
   /**
-   * With `rate`, the maximum number of attempts that start together after an idle period. Defaults to the number allowed in
-   * a tenth of a second, and at least 1.
+   * The maximum number of attempts that can start together after an idle period. Applies only with `rate`. Defaults to the
+   * number that `rate` allows in 100 ms, with a minimum of 1.
    */
   readonly burst?: number;
   /** The number of consecutive starts per round-robin turn, from 1 to 100. Defaults to 1. */
   readonly weight?: number;
-  /** Inherits neither concurrency nor rate from a less specific rule. A rule without any settings has the same effect. */
+  /**
+   * Prevents the rule from inheriting a concurrency or rate limit from a less specific rule. A rule without any settings has
+   * the same effect.
+   */
   readonly unlimited?: boolean;
   /** With a limit of 0, rejects external calls with status 503 and the rule's description, instead of queueing them. */
   readonly refuse?: boolean;
@@ -40,7 +43,10 @@ const WEIGHT_MAX = 100;
 /** These two limits ensure that the product of a burst and a period is a safe integer. */
 const RATE_MAX = 1_000_000;
 const PERIOD_MS_MAX = 31 * 24 * 3_600_000;
-/** The default burst covers this many milliseconds of starts, so that late timers do not reduce throughput. */
+/**
+ * The default burst is the number of starts that the rate allows in this many milliseconds. This keeps late timers from
+ * reducing throughput.
+ */
 const BURST_MS = 100;
 
 type Given = { readonly [Name in keyof LimitRuleOptions]?: unknown };

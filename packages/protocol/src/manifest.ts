@@ -17,8 +17,9 @@ export const NATIVE_WIRE_PROTOCOL = "holdfast/1";
 export const INSTANCE_HEADER = "holdfast-instance";
 
 /**
- * In an upgrade request from an engine with a shared log, the log's id and the epoch in which the engine is the leader. A
- * request may arrive long after another leader has taken over, so an endpoint serves only the newest epoch of a log.
+ * Sent in an upgrade request by an engine with a shared log. Contains the log's id and the epoch in which the engine is the
+ * leader. A request may arrive long after another leader has taken over, so an endpoint serves only the newest epoch of a
+ * log.
  */
 export const TERM_HEADER = "holdfast-term";
 
@@ -56,8 +57,8 @@ export type OutputRule = {
 };
 
 /**
- * A conservative approximation of a handler's schema: any value that it rejects is certain to be rejected by the handler
- * too. The engine rejects such values before it starts an invocation. The handler may still reject other values.
+ * A conservative approximation of a handler's schema. Any value that the approximation rejects is certain to be rejected by
+ * the handler too. The engine rejects such values before starting an invocation. The handler may still reject other values.
  */
 export type CertainSchema = {
   /** JSON Schema, 2020-12. */
@@ -100,7 +101,10 @@ export type HandlerManifest = HandlerOptions & {
   readonly schedules?: readonly DeclaredSchedule[];
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
-  /** Workflows: names of the declared durable promises with the JSON Schema of their payload (`true`: anything). */
+  /**
+   * For a workflow, maps the name of each declared durable promise to the JSON Schema of its payload. `true` allows any
+   * payload.
+   */
   readonly promises?: Readonly<Record<string, unknown>>;
 };
 
@@ -118,7 +122,7 @@ export type RestateEndpoint = {
   readonly maxProtocolVersion: number;
   /** In `request-response` mode the endpoint receives nothing after the journal, so every wait ends the attempt. */
   readonly mode: "bidirectional" | "request-response";
-  /** Version of HTTP that discovery found. Over HTTP/1.1 every endpoint is driven in mode `request-response`. */
+  /** The HTTP version detected during discovery. Over HTTP/1.1, the engine always uses `request-response` mode. */
   readonly http: "1.1" | "2";
   /**
    * Set for an AWS Lambda-style function. The URL invokes the function, and each request and response is wrapped in a JSON

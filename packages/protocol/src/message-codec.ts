@@ -73,15 +73,19 @@ export function decodeJournalMessage(type: number, body: Uint8Array): JournalMes
 }
 
 /**
- * Returns the completion id in a message. For a command, it is the id that will complete it (for a call, the id of its
- * result). For a completion, proposal or acknowledgement, it is the id of the command. Returns undefined for other messages.
+ * Returns the completion id in a message. For a command, this is the id that its completion will carry. For a call, which
+ * has two ids, it is the id of the result. For a completion, proposal or acknowledgement, it is the id of the corresponding
+ * command. Returns undefined for other messages.
  */
 export function completionIdOf(message: Message): number | undefined {
   if ("completionId" in message) return message.completionId;
   return message.type === MessageType.OneWayCall ? message.invocationIdCompletionId : undefined;
 }
 
-/** Returns all completion ids that a command uses. A call has two, and the first is for the id of its callee. */
+/**
+ * Returns all completion ids that a command uses. A call has two: one for the callee's invocation id, and then one for the
+ * result.
+ */
 export function completionIdsOf(command: Command): number[] {
   const ids: number[] = [];
   if ("invocationIdCompletionId" in command) ids.push(command.invocationIdCompletionId);

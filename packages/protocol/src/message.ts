@@ -25,13 +25,13 @@ export const MessageType = {
   RunAttemptFailed: 0x0300,
   /** Holdfast extension, from the engine: finish running work, then suspend. Like a half-close in Restate's protocol. */
   SuspendRequest: 0x0301,
-  /** Holdfast extension, from the engine: report what the handler waits for. Requires `tellsAwaited` in the manifest. */
+  /** Holdfast extension, from the engine: report what the handler is waiting for. Requires `tellsAwaited` in the manifest. */
   AwaitingRequest: 0x0302,
   /** Holdfast extension, from the SDK: the response to AwaitingRequest. It is shown to operators but not recorded. */
   Awaiting: 0x0303,
   /** Holdfast extension, from the SDK: record a `SchemaNote`. Sent only if the Start has `takesSchemaNotes`. */
   ProposeSchemaNote: 0x0310,
-  /** Holdfast extension, from the SDK: replace the invocation's tags. Sent only if the Start has `tags` and they differ. */
+  /** Holdfast extension, from the SDK: replace the invocation's tags. Sent only if Start has `tags` and the new tags differ. */
   SetTags: 0x0320,
 
   // Commands.
@@ -109,8 +109,8 @@ export type CommandMeta = {
   /** A 32-bit hash of the user's value (a call's input or a state value). Never part of the replay comparison. */
   readonly inputHash?: number;
   /**
-   * Set if the handler received no notification between the previous command and this one. The command therefore cannot be a
-   * reaction to a result that the journal has between the two. Never part of the replay comparison.
+   * Set if the handler received no notification between the previous command and this one. The command therefore cannot
+   * depend on any result that appears between the two commands in the journal. Never part of the replay comparison.
    */
   readonly isAlongside?: true;
   /** The completion id of the last notification received, if it was a result. Never part of the replay comparison. */
@@ -118,8 +118,8 @@ export type CommandMeta = {
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
   /**
-   * The number of cancellations delivered before this command. Always set on the first command; later ones omit a zero if
-   * `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
+   * The number of cancellations delivered before this command. Always set on the first command. Later commands omit a zero
+   * if `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
    */
   readonly cancelsBefore?: number;
   /**
@@ -166,7 +166,7 @@ export type StartMessage = FlowControl & {
   readonly service: string;
   readonly handler: string;
   readonly attempt: number;
-  /** Failed executions of steps that have no recorded result yet: completion id and count. Survives restarts. */
+  /** The completion id and failure count of each step that has failed and has no recorded result yet. Survives restarts. */
   readonly stepFailures: ReadonlyArray<readonly [completionId: number, count: number]>;
   /** The steps whose next execution is not due yet: the completion id and the remaining backoff in milliseconds. */
   readonly stepDelays?: ReadonlyArray<readonly [completionId: number, ms: number]>;
@@ -192,9 +192,9 @@ export type StartMessage = FlowControl & {
   isCodeReplaced?: true;
   /** The number of entries that the handler had received when it last suspended. Requires `takesPassed` in the manifest. */
   passedEntries?: number;
-  /** The number of entries sent to the attempt that recorded the last command. That attempt may not have received all of them. */
+  /** The number of entries sent to the attempt that recorded the last command. Some of them might not have arrived. */
   givenEntries?: number;
-  /** Set if a rate limit applies. The SDK then ends the attempt when a step retry is due, instead of retrying. */
+  /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
   /** The tags that the engine currently has. Present if the handler has tags. */
   tags?: Tags;
@@ -205,7 +205,7 @@ export type StartMessage = FlowControl & {
   lookAhead?: LookAhead;
 };
 
-/** Asks a replay check to wake the invocation in a simulation, and to continue up to its next step. */
+/** Asks a replay check to simulate waking the invocation, and to run the handler up to its next step. */
 export type LookAhead = {
   /** Start of the simulated clock, in milliseconds since the Unix epoch. */
   readonly now: number;
@@ -261,11 +261,11 @@ export function sinceNameOf({ subject }: SchemaNote): string | undefined {
   return subject.startsWith(SINCE_PREFIX) ? subject.slice(SINCE_PREFIX.length) : undefined;
 }
 
-/** The notifications that wake an invocation that has no attempt. */
+/** The notifications that an invocation is waiting for. Any of them wakes the invocation if no attempt is running. */
 export type AwaitingSet = {
   readonly completions: readonly number[];
   readonly signals: readonly number[];
-  /** Named signals, each with how many of that name the handler has already consumed (0 when it waits for the first). */
+  /** The awaited named signals, each with the number of signals of that name that the handler has already consumed. */
   readonly namedSignals: ReadonlyArray<readonly [name: string, consumed: number]>;
 };
 
@@ -282,16 +282,16 @@ export type ErrorMessage = {
   readonly code: number;
   readonly message: string;
   readonly stacktrace: string;
-  /** Index over commands only; Input is 0. */
+  /** The index of the related command, counting only commands. Input is 0. */
   readonly relatedCommandIndex?: number;
   readonly relatedCommandName?: string;
   readonly relatedCommandType?: number;
-  /** Overrides the delay before the next attempt, which then does not consume one of the policy's attempts. */
+  /** Overrides the delay before the next attempt. That attempt does not count against the retry policy's limit. */
   readonly nextRetryDelayMs?: number;
   readonly behavior: ErrorBehavior;
   /**
-   * Holdfast extension: the notifications that the handler waits for besides the failed step's result. If one arrives, the
-   * next attempt starts even if the retry is not due yet.
+   * Holdfast extension: the notifications that the handler is waiting for, other than the failed step's result. If one
+   * arrives, the next attempt starts even if the retry is not due yet.
    */
   readonly awaiting?: AwaitingSet;
   /** Holdfast extension: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
@@ -402,7 +402,7 @@ export type SleepCommand = CommandMeta &
     readonly wakeUpAt: number;
     readonly completionId: number;
   };
-/** Holdfast extension. Never part of the replay comparison. */
+/** Holdfast extension: the queueing options of a call. Never part of the replay comparison. */
 type Queued = { readonly queueing?: Queueing };
 export type CallCommand = CommandMeta &
   Queued &
@@ -438,7 +438,7 @@ export type OneWayCallCommand = CommandMeta &
 export type SendSignalCommand = CommandMeta & {
   readonly type: typeof MessageType.SendSignal;
   readonly target: string;
-  /** Exactly one of index and signalName. */
+  /** Exactly one of `index` and `signalName` is set. */
   readonly index?: number;
   readonly signalName?: string;
   readonly result: Result;
@@ -537,7 +537,7 @@ export type CompletionNotification = {
 /** A signal: cancel (index 1), an awakeable's outcome (index >= 17), or a named signal. */
 export type SignalNotification = {
   readonly type: typeof MessageType.Signal;
-  /** Exactly one of index and signalName. */
+  /** Exactly one of `index` and `signalName` is set. */
   readonly index?: number;
   readonly signalName?: string;
   readonly result: Result;

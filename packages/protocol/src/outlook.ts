@@ -13,11 +13,11 @@ export type Outlook = {
   readonly isPartial: boolean;
   /** True if the verdict depends on the behavior of the invocation's current code. */
   readonly needsBaseline: boolean;
-  /** The handler was waiting for something at least once. */
+  /** True if the handler had to wait at least once. */
   readonly hasWaited: boolean;
   /** The waits that are pending before any simulated timer fires. Empty for an invocation that has not started. */
   readonly current: readonly string[];
-  /** All waits of the look-ahead. */
+  /** All waits that were encountered during the look-ahead. */
   readonly waits: readonly string[];
   /** The waits that may follow the end of the look-ahead, because the handler has started them or its source text names them. */
   readonly ahead: readonly string[];
@@ -26,21 +26,24 @@ export type Outlook = {
   readonly failure?: OutlookFailure;
   readonly detour?: Detour;
   /**
-   * The next step or call, formatted like `Detour.at`. Set only if the SDK cannot locate it in a source file, so it is
-   * unknown whether it is in a catch or finally block.
+   * The next step or call, formatted like `Detour.at`. Set only if the SDK cannot locate the step or call in a source file,
+   * and therefore cannot tell whether it is inside a catch or finally block.
    */
   readonly unlocatedWork?: string;
   /** The values that completed steps capture from the handler's variables. Absent if they capture none. */
   readonly stepValues?: readonly StepValues[] | "unreadable";
-  /** `stepValues` lacks some completed steps, because a limit was reached or a value could not be read. */
+  /** Set if some completed steps are missing from `stepValues`, because a limit was reached or a value could not be read. */
   readonly hasUnreadSteps?: true;
   /** The verdict to use if no other problem is found, for example because the order of random values cannot be confirmed. */
   readonly doubt?: Doubt;
-  /** Set by the server in a baseline: this code replaced other code at its address after the invocation or schedule was created. */
+  /**
+   * Set by the server on a baseline if the baseline's code replaced other code at the same address after the invocation or
+   * schedule was created.
+   */
   readonly isReplacement?: true;
 };
 
-/** A next step or call that suggests a problem, unless the current code does the same. */
+/** A step or call that the handler would run next and that suggests a problem, unless the current code would run it too. */
 export type Detour = {
   /**
    * `catch`, `finally`: the step or call is inside such a block. `repeat`: it has the same name as a recorded step and
@@ -74,7 +77,7 @@ export type OutlookFailure = {
   readonly place?: string;
   /** True if the error is terminal for the invocation. Any other error fails only the attempt. */
   readonly isTerminal: boolean;
-  /** Number of timers that had fired. */
+  /** The number of simulated timers that had fired when the error was thrown. */
   readonly timers: number;
   /** True if a timer fired while the handler was also waiting for external input, so the error may never occur. */
   readonly followsTimeout: boolean;

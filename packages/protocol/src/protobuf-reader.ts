@@ -21,7 +21,7 @@ const RECENT_TEXTS = 1024;
 const FIELDS_MAX = 1 << 20;
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** Converting a bigint through memory is much faster than by arithmetic. */
+/** A scratch buffer for building bigints, which is much faster than using arithmetic. */
 const wordView = new DataView(new ArrayBuffer(8));
 const EMPTY: Uint8Array = new Uint8Array(0);
 
@@ -47,7 +47,7 @@ export class ProtobufReader {
     this.#fieldCount = 0;
   }
 
-  /** Releases the bytes. */
+  /** Drops the reader's reference to the message bytes. */
   close(): void {
     this.open(EMPTY);
   }
