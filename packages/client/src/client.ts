@@ -33,8 +33,9 @@ export interface ConnectOptions {
    * The ingress URL. Default: "http://localhost:8080".
    *
    * For a cluster, pass the URLs of several servers. If one server does not respond, the request goes to the next. A call is
-   * retried only if it has an idempotency key or cannot have reached the server. If a machine dies without closing its
-   * connections, the client detects this within ten seconds. In a browser, detection is up to the browser.
+   * retried only if it has an idempotency key, or if it is certain that the call never reached the server. If a machine
+   * fails without closing its connections, the client detects the failure within ten seconds. In a browser, the browser's
+   * own timeouts apply instead.
    */
   readonly url?: string | readonly string[];
   /** The admin API URL, or the URLs of several servers. Default: "http://localhost:9070". */
@@ -51,8 +52,8 @@ export interface ConnectOptions {
    */
   readonly reason?: string;
   /**
-   * The function that sends requests. In browsers, the default is the global `fetch`. On Node, the default has no timeout
-   * and does not follow redirects.
+   * The function that sends requests. In browsers, the default is the global `fetch`. On Node, the default is a built-in
+   * implementation that has no timeout and does not follow redirects.
    */
   readonly fetch?: typeof fetch;
 }
@@ -180,8 +181,8 @@ export class Client {
   }
 
   /**
-   * Resolves an awakeable with a value. Returns false if this had no effect, because the awakeable was already settled or
-   * its invocation has completed or is unknown.
+   * Resolves an awakeable with a value. Returns false if the call had no effect. That happens if the awakeable was already
+   * settled, or if its invocation has completed or does not exist.
    */
   async resolveAwakeable(id: string, value?: unknown): Promise<boolean> {
     const request = { method: "POST", body: bodyOf(value, "value of the awakeable") };

@@ -25,7 +25,10 @@ export interface ClientErrorDetails {
   readonly cause?: unknown;
 }
 
-/** A request failed. If `source` is "ingress", nothing was started. If it is "invocation", the handler ran and failed. */
+/**
+ * The error for a failed request. If `source` is "ingress", no invocation was started. If `source` is "invocation", the
+ * handler ran and failed.
+ */
 export class HoldfastClientError extends MarkedError {
   override readonly name: string = "HoldfastClientError";
   readonly code: string;

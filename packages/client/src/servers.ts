@@ -51,7 +51,8 @@ export class Servers {
       const response = await this.#answerOf(url, request);
       if (others.length === 0 || !UNAVAILABLE.has(response.status)) return response;
       const problem = problemIn(await response.clone().text());
-      // Do not fail over for these. A handler may fail with any status and error code, and a pause applies to all servers.
+      // Do not fail over after a handler failure or a pause. A handler can fail with any status and error code, and a pause
+      // applies to all servers.
       if (problem?.source === "invocation" || problem?.error === "paused") return response;
       this.#leave(url);
       if (!request.isRepeatable && !TAKES_NOTHING.has(problem?.error ?? "")) return response;
@@ -70,14 +71,17 @@ export class Servers {
     return [...this.#urls.slice(this.#current), ...this.#urls.slice(0, this.#current)];
   }
 
-  /** Makes later requests start with the next server. A request that failed concurrently may already have done so. */
+  /**
+   * Makes later requests start with the server after `url`. Does nothing if another failed request has already switched
+   * servers.
+   */
   #leave(url: string): void {
     if (this.#urls[this.#current] === url) this.#current = (this.#current + 1) % this.#urls.length;
   }
 
   /**
-   * Sends a request to one server. A machine that dies does not close its connections, so the server is probed periodically
-   * if there is another one to fail over to. All pending requests share one probe.
+   * Sends a request to one server. A machine that fails does not close its connections, so the server is probed periodically
+   * if there is another server to fail over to. All pending requests share one probe.
    */
   async #answerOf(url: string, { path, init }: ServerRequest): Promise<Response> {
     // Browsers throw if `fetch` is called as a method of another object.
@@ -99,7 +103,7 @@ export class Servers {
     const watch: Watch = { death: new AbortController(), waiting: 0, stop: () => {} };
     const look = async (): Promise<void> => {
       try {
-        // Any response counts, even one from a proxy.
+        // Any response counts as a successful probe, even a response from a proxy.
         const { body } = await send(`${url}/livez`, { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
         await body?.cancel();
         if (watch.waiting > 0) lookLater();
@@ -132,8 +136,8 @@ function addressFrom(url: string): string {
 }
 
 /**
- * Returns false if the connection was never established, so the server cannot have received the request. Browsers do not
- * expose this, so there the result is always true.
+ * Returns false if the connection was never established, so the server cannot have received the request. In browsers, the
+ * result is always true, because they do not expose this information.
  */
 function mayHaveArrived(error: unknown): boolean {
   if (!(error instanceof Error)) return true;

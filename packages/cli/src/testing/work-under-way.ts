@@ -5,8 +5,7 @@
  *     node_modules/.bin/node packages/cli/src/testing/work-under-way.ts DIR
  *
  * To create the directory for a data format, run the program in a checkout of the first version that writes that format.
- * This
- * file must therefore use only APIs that exist in the oldest version. Do not change the handlers, because the existing
+ * This file must therefore use only APIs that exist in the oldest version. Do not change the handlers, because the existing
  * directories contain their journals.
  */
 import { spawn } from "node:child_process";

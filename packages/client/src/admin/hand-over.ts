@@ -1,4 +1,4 @@
-/** Hands leadership over to another server in the cluster, and waits for it to take over. */
+/** Hands leadership over to another server in the cluster, and waits until that server has become the leader. */
 import type { ClusterInfo } from "@holdfast/protocol";
 
 import { HoldfastClientError } from "../errors.ts";

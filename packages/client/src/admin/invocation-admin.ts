@@ -182,8 +182,8 @@ export class InvocationAdmin implements ActionMethods {
   }
 
   /**
-   * Moves a waiting invocation to another deployment, by default the newest, unless that deployment's code is incompatible
-   * with the journal.
+   * Moves a waiting invocation to another deployment, by default the newest one. The invocation is not moved if that
+   * deployment's code is incompatible with its journal.
    */
   move(id: string, options: InvocationActionRequest<"move"> = {}): Promise<InvocationActionResponse> {
     return this.act(id, "move", options);
@@ -261,12 +261,12 @@ export class InvocationAdmin implements ActionMethods {
     }
   }
 
-  /** Lists the bulk actions since the server started. */
+  /** Lists the bulk actions that have been submitted since the server started. */
   async bulkActions(): Promise<readonly BulkProgress[]> {
     return itemsOf(await this.#transport.json<Listed<BulkProgress>>(["invocations", "bulk"]));
   }
 
-  /** Stops a bulk action. Invocations that it has not yet reached are left unchanged. */
+  /** Stops a bulk action. Invocations that the action has not yet processed are left unchanged. */
   stopBulk(bulkId: string): Promise<BulkProgress> {
     return this.#transport.json(["invocations", "bulk", bulkId], { method: "DELETE" });
   }

@@ -34,9 +34,8 @@ export class LimitRuleAdmin {
   }
 
   /**
-   * Pauses a service, handler, key or scope, so that no attempt starts. Any existing rule is saved for `resume`.
-   *
-   * @example await admin.limitRules.pause({ handler: "billing/*", because: "gateway is down" });
+   * Pauses a service, handler, key or scope, so that no new attempt starts. If a rule with the same pattern exists, it is
+   * saved so that `resume` can restore it.
    */
   pause(request: PauseRequest): Promise<LimitRuleInfo> {
     return this.#transport.exchange("POST", ["limits", "rules", "pause"], request);

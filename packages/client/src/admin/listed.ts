@@ -1,6 +1,6 @@
 import type { Page } from "@holdfast/protocol";
 
-/** A list in a response: an array, or a page. */
+/** A list in an API response, which is either a plain array or a page. */
 export type Listed<Item> = readonly Item[] | Page<Item>;
 
 export function itemsOf<Item>(list: Listed<Item>): readonly Item[] {

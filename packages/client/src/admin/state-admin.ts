@@ -56,7 +56,10 @@ export class StateAdmin {
     return this.#transport.json(["objects"], { query: { ...options } });
   }
 
-  /** Returns the invocation that holds a key's lock, the reason it has not completed, and the queued invocations in order. */
+  /**
+   * Returns the invocation that holds a key's lock, the reason that invocation has not completed, and the queued invocations
+   * in order.
+   */
   queue(
     service: string,
     key: string,

@@ -59,7 +59,10 @@ function pairs(flat: readonly string[]): Array<[string, string]> {
   return result;
 }
 
-/** Gives an AggregateError a message. "localhost" has two addresses, and when both fail, the error has no message of its own. */
+/**
+ * Adds a message to an AggregateError. Node throws one without a message if it cannot connect to either address of
+ * "localhost".
+ */
 function readable(error: Error): Error {
   if (!(error instanceof AggregateError)) return error;
   const reasons = (error.errors as readonly Error[]).map(({ message }) => message);

@@ -36,8 +36,8 @@ export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Eleme
 const OFFERED = 20;
 
 /**
- * Lists the runs to compare with: first this run's original and its restart, then other runs of the same handler, newest
- * first.
+ * Lists the runs to compare with. The run that this run was restarted from and the run that it was restarted as come first.
+ * Other runs of the same handler follow, newest first.
  */
 function Choice({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
@@ -223,7 +223,7 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
 
 type SideProps = { readonly side: ComparedSide | undefined };
 
-/** Briefly shows a step's outcome and duration. */
+/** Shows a short summary of a step's outcome and duration. */
 function Brief({ side }: SideProps): JSX.Element {
   if (side === undefined) return <span class="none">–</span>;
   const { isOpen, failure, tookMs } = side;

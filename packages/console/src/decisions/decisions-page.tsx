@@ -21,7 +21,10 @@ export function DecisionsPage(): JSX.Element {
   const answer = useAnswer(() => admin.decisions({ limit }), [limit], EVERY_MS);
   const { value, at = 0, askAgain } = answer;
   const [said, setSaid] = useState("");
-  /** The expanded decisions. The user may be typing in them, so they stay visible even if they are settled elsewhere. */
+  /**
+   * The decisions that the user has expanded. They stay visible even if they are settled elsewhere, because the user may be
+   * typing in their forms.
+   */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
   if (value === undefined)
     return unanswered(answer, { title: "Decisions", failed: "Could not load decisions" });

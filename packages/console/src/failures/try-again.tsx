@@ -1,4 +1,7 @@
-/** Retries failed invocations in bulk. Counts them first, and afterwards reports the ones that were not retried. */
+/**
+ * Retries failed invocations in bulk. Shows the count in a confirmation dialog first, and afterwards reports the invocations
+ * that were not retried.
+ */
 import type { AdminClient, BulkProgress } from "@holdfast/client";
 import { counted, shownLine, tryAgain, type BulkRequest, type InvocationFilter } from "@holdfast/protocol";
 import { errorText, shownCount } from "@holdfast/ui";
