@@ -57,9 +57,9 @@ type Schema = TextLimits &
 
 /** The maximum nesting depth of groups. */
 const DEPTH_MAX = 3;
-/** The maximum number of fields in a group. Beyond that, JSON is easier to enter. */
+/** The maximum number of fields in a group. An object with more fields is entered as JSON. */
 const FIELDS_MAX = 40;
-/** A string that may be longer than this gets a multiline input. */
+/** A string field gets a multiline input if its schema allows more than this many characters. */
 const LINE_LENGTH = 200;
 /** The maximum length of a chain of `$ref`s. */
 const REFERENCES_MAX = 10;

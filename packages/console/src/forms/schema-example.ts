@@ -1,6 +1,6 @@
 /**
- * Returns the JSON for an initial value that has the required fields of a JSON Schema. Returns an empty string if the schema
- * does not specify a type.
+ * Returns an example value, as JSON, that contains the fields that a JSON Schema requires. Returns an empty string if the
+ * schema does not specify a type.
  */
 export function exampleOf(schema: unknown): string {
   const example = valueFor(schema, 0);

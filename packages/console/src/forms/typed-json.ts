@@ -1,8 +1,8 @@
 /** Parses JSON that the user has typed or edited. */
 
 /**
- * Parses the JSON, or throws an error to show next to the field. Rejects every integer outside the safe range, even one that
- * parsing would not change, because a field prefilled with a stored value already holds rounded digits.
+ * Parses the JSON, or throws an error to show next to the field. Rejects every integer outside the safe range, even if it
+ * would survive parsing unchanged. The field may have been prefilled with a stored value whose digits were already rounded.
  */
 export function typedJson(text: string): unknown {
   let value: unknown;

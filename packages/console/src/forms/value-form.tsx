@@ -8,7 +8,7 @@ import { draftFor, EMPTY, placeIn, valueOf, type Draft, type Problems } from "./
 import { fieldOf, type Field, type NamedField } from "./field.ts";
 import { exampleOf } from "./schema-example.ts";
 
-/** More choices than this are shown as a dropdown instead of radio buttons. */
+/** The maximum number of choices that are shown as radio buttons. Longer lists use a dropdown. */
 const RADIOS_MAX = 4;
 const NO_PROBLEMS: Problems = new Map();
 
@@ -163,7 +163,7 @@ function Group(props: InputProps & { readonly fields: readonly NamedField[] }): 
   );
 }
 
-/** Shows a few choices as radio buttons, and many as a dropdown. */
+/** Shows the choices as radio buttons, or as a dropdown if there are many. */
 function Choices(props: InputProps & { readonly labels: readonly string[] }): JSX.Element | null {
   const { labels, isRequired, draft, onChange, field } = props;
   const id = useId();

@@ -42,14 +42,14 @@ export class Live {
     this.#follow();
     return () => {
       this.#listeners.delete(listener);
-      // Defer, because another page may be about to start listening.
+      // Close the connection later, because the next page may be about to add its own listener.
       setTimeout(() => this.#follow());
     };
   }
 
   /**
-   * Opens or closes the connection as the listeners require. A hidden tab has no connection, because browsers allow only six
-   * per server across all tabs.
+   * Opens the connection if there are listeners, and closes it otherwise. A hidden tab has no connection, because browsers
+   * allow only six connections per server across all tabs.
    */
   readonly #follow = (): void => {
     if (this.#listeners.size > 0) document.addEventListener("visibilitychange", this.#follow);

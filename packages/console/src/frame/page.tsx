@@ -1,4 +1,4 @@
-/** The page layout. The heading states the main result, and the last line shows the equivalent command. */
+/** The page layout. The heading summarizes the page's data, and the footer shows the equivalent CLI command or API request. */
 import { shellWord } from "@holdfast/protocol";
 import { ADDRESS, errorText, linkTo, Sheet } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";

@@ -1,4 +1,4 @@
-/** The last line of a page, which shows the commands that return the same data. */
+/** The page footer, which shows the commands that return the same data as the page. */
 import { CopyButton } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

@@ -10,11 +10,17 @@ const SLOW_MS = 300;
  * on the server.
  */
 const LIVE_REST = 20;
-/** The maximum wait that `LIVE_REST` can cause. Without it, one slow response would delay updates for too long. */
+/**
+ * The upper bound of the wait that is computed from `LIVE_REST`. Without this bound, one slow response would delay updates
+ * for too long.
+ */
 const REST_MS_MAX = 10_000;
 /** The polling interval while no change notifications are available. */
 const UNKNOWN_MS = 5_000;
-/** The refresh interval when nothing changes. The server's messages contain durations, which go stale. */
+/**
+ * The refresh interval when nothing changes. A refresh is still needed, because the server's messages contain durations that
+ * go stale.
+ */
 const OLD_MS = 20_000;
 
 export type Answer<Value> = {

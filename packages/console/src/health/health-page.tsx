@@ -64,7 +64,7 @@ export function HealthPage(): JSX.Element {
   );
 }
 
-/** Returns the heading. The problems themselves appear above it, as on every page. */
+/** Returns the heading. It only counts the problems, because the frame lists them above the heading on every page. */
 function headingOf({ status, problems, incidents }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
   const open = incidentCountsText(incidents);
@@ -84,7 +84,7 @@ function versionFacts({ version, runtime, restateProtocol, ingressUrl }: Version
   ];
 }
 
-/** Returns the health facts. In a cluster, `leader` names the server that they describe. */
+/** Returns the rows of the health table. In a cluster, the rows describe the leader, whose name is `leader`. */
 function healthFacts(health: HealthInfo, leader: string | undefined, now: number): readonly Fact[] {
   const { startedAt, runningAttempts, deployments, memory, partitions } = health;
   const [log] = partitions;

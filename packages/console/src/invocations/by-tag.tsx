@@ -1,4 +1,7 @@
-/** Counts the listed invocations by tag. This runs only on request, because the server has to read all of them. */
+/**
+ * Counts the listed invocations by tag. The count runs only when the user asks for it, because the server has to read every
+ * matching invocation.
+ */
 import { BY_TAG, parseTagFilter } from "@holdfast/protocol";
 import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";

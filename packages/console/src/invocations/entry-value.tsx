@@ -7,7 +7,7 @@ import { useSession } from "../frame/session.ts";
 import { StoredValue } from "../parts/stored-value.tsx";
 import { Problem, useWork } from "../parts/use-work.tsx";
 
-/** The largest value that is shown in full. A browser takes seconds to lay out more. */
+/** The maximum size of a value that is shown in full. A browser takes seconds to lay out a larger value. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 type EntryValueProps = {

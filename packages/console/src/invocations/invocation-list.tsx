@@ -52,7 +52,10 @@ const SORT_NAMES: Readonly<Record<InvocationSort, string>> = {
   status: "Status",
   deployment: "Deployment",
 };
-/** These sort orders list only invocations with the given status, because the others have no value to sort by. */
+/**
+ * The status to which each of these sort orders restricts the list. Invocations with other statuses have no value to sort
+ * by.
+ */
 const ONLY_STATUS: Partial<Record<InvocationSort, string>> = { duration: "completed", start: "scheduled" };
 const DIRECTION_NAMES = {
   created: { desc: "newest first", asc: "oldest first" },
@@ -95,7 +98,8 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
   const show = (change: Partial<ListQuery>): void =>
     goTo(PATH, writeListQuery({ ...list, cursor: undefined, ...change }));
   const [selection, setSelection] = useState(NONE);
-  // Clear the selection when the query changes. A selection consists of visible rows, or of all matches.
+  // Clear the selection when the query changes, because a selection refers either to the visible rows or to all matches of
+  // the query.
   useEffect(() => setSelection(NONE), [asked]);
   const bulk = useBulk(refresh);
   const status = ONLY_STATUS[sort];
@@ -266,7 +270,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
   );
 }
 
-/** The sort control, for sort orders that have no column header and for phones, where the table has no headers. */
+/** The sort control. It is needed for sort orders that have no column header, and on phones, where the table has no headers. */
 function SortBy({ list: { sort, order }, onSort }: Pick<TableProps, "list" | "onSort">): JSX.Element {
   return (
     <p class="sort-by">

@@ -1,4 +1,7 @@
-/** Converts a journal to timeline rows: each command with its result, and the waits that have no command. */
+/**
+ * Converts a journal to timeline rows. There is a row for each command with its result, and for each wait that has no
+ * command.
+ */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import type { InvocationEvent, WaitInfo } from "@holdfast/protocol";
 
@@ -126,7 +129,7 @@ function eventRow(event: InvocationEvent, place: number): JournalRow {
   };
 }
 
-/** Returns rows for the current waits that no command represents. */
+/** Returns a row for each thing that the invocation is currently waiting for, unless a command's row already shows it. */
 function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] {
   return waitingFor.flatMap(({ kind, detail, since, entryIndex }, place) => {
     const fill = WAIT_FILLS[kind];

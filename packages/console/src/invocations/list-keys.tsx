@@ -10,7 +10,10 @@ const FIND_FIELD = "find";
 
 export const findField = { id: FIND_FIELD } as const;
 
-/** Enables and explains the shortcuts. They can be turned off, because speech input can trigger them by accident. */
+/**
+ * Enables the shortcuts and shows a legend for them. Users can turn the shortcuts off, because speech input can trigger them
+ * by accident.
+ */
 export function ListKeys(): JSX.Element {
   const [isOn, setIsOn] = useState(() => localStorage.getItem(STORED_AS) !== "off");
   // A regular effect runs after the page is painted, and would miss a key pressed before then.

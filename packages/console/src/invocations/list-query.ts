@@ -90,8 +90,8 @@ export function checkedFilter(name: FilterName, value: string, now: number): str
 }
 
 /**
- * Returns the arguments of the equivalent `holdfast invocations list` command. Returns undefined if there is none, because
- * the command cannot combine ids with filters.
+ * Returns the arguments of the equivalent `holdfast invocations list` command. Returns undefined if the query combines ids
+ * with other filters, which the command does not support.
  */
 export function cliWords({ filters, sort, order }: ListQuery): readonly string[] | undefined {
   const entries = Object.entries(filters) as Array<[FilterName, string]>;

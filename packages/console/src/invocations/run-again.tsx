@@ -1,6 +1,6 @@
 /**
- * Restarts a completed invocation: from its failed step, from its input, from a chosen step, or with a different input or
- * result. Asks for confirmation before repeating anything that succeeded.
+ * Restarts a completed invocation from its failed step, from the beginning, or from a chosen step, optionally with a
+ * different input or step result. Asks for confirmation before repeating any work that succeeded.
  */
 import type { InvocationActionResponse, InvocationDetail, RestartPlan, RestartStep } from "@holdfast/client";
 import { capitalized, type InvocationActionRequest } from "@holdfast/protocol";

@@ -21,7 +21,7 @@ export function useEntries({ id, journal, journalEntries }: InvocationDetail, wa
         const { items } = await admin.invocations.journal(id, { from: journal.length + known.length });
         if (isLeft || items.length === 0) return;
         known = [...known, ...items];
-        // Later entries stay on the page until they are refetched.
+        // Keep the previously fetched later entries on the page until they have been refetched.
         setFurther([...known, ...further.slice(known.length)]);
       }
       setError(undefined);
