@@ -1,6 +1,6 @@
 /**
  * Finds invocations that completed with a step that could not be undone, such as a refund that the bank rejected. Those undo
- * steps are never retried, so the incident accumulates until an operator acknowledges it.
+ * steps are never retried, so the incident keeps collecting invocations until an operator acknowledges it.
  *
  * The engine collects these invocations in memory as they complete. After startup, the store is searched once for any that
  * an earlier process did not report. The cursor is stored in the same record as the incident, so no invocation is reported

@@ -50,12 +50,12 @@ const PAUSE_SHARE_MIN = 0.9;
 /** The maximum number of handlers whose failures one check reads, and the number of failures read for each. */
 const HANDLERS_MAX = 20;
 const ROWS = 200;
-/** The advice is conditional, because the server does not know which steps have an undo. */
+/** The advice for killed calls. It is phrased as a condition, because the server does not know which steps have an undo. */
 const KILLED_ADVICE =
   '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
 /**
- * The history counts a failure only after its undo steps have finished. Failures that were held up by a failing undo step
- * are therefore all counted together when that step recovers.
+ * The advice for a failure rate that may be overstated. The history counts a failure only after its undo steps have
+ * finished, so failures that a failing undo step delayed are all counted together when that step recovers.
  */
 const DELAYED_ADVICE =
   ". An undo step was failing, so some of these calls may have failed earlier, and the rate may be overstated";
@@ -117,8 +117,8 @@ function withoutPassedOn(causes: ReadonlyMap<string, Cause>): Finding[] {
 }
 
 /**
- * Keeps incidents open after their failures have aged out of the recent history. Such an incident continues until a call
- * succeeds or it is acknowledged.
+ * Keeps incidents open after their failures have aged out of the recent history. Such an incident stays open until a call
+ * succeeds or an operator acknowledges the incident.
  */
 function unresolved(survey: Survey, recent: readonly HistorySeries[], found: readonly Finding[]): Finding[] {
   return [...survey.known.values()].flatMap(({ finding, acknowledgedAt }) => {
@@ -173,8 +173,8 @@ async function readFailures(survey: Survey, of: Handler, surge: Surge) {
       tags: extras?.tags,
       createdAt,
       isExpired: hasExpired(row),
-      // During a pause, a calling invocation would wait instead of failing. It may have a fallback, or hold a key or a slot
-      // that other calls need.
+      // If the handler were paused, a calling invocation would wait instead of failing. That could be worse: the caller may
+      // have a fallback, or may hold a key or a slot that other calls need.
       forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
       isDelayedByUndo:
@@ -201,7 +201,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const read = await readFailures(survey, of, surge);
   if (read === undefined) return undefined;
   const usual = mostCommon(read, ({ group }) => group);
-  // If calls keep failing after a release or a rollback, their error replaces the earlier one.
+  // If calls keep failing after a release or a rollback, report the error of those later calls instead of the earlier error.
   const change = failedChangeOf(survey.engine, of);
   const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
   const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : usual;

@@ -8,7 +8,10 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-/** The maximum length of user-supplied text in a sentence. It is limited because incidents are stored and sent to receivers. */
+/**
+ * The maximum length of user-supplied text in an incident's sentences. The length is limited because incidents are stored
+ * and sent to receivers.
+ */
 const TEXT_LENGTH_MAX = 400;
 
 /** Consecutive occurrences of a schedule that were missed. `first` and `last` are their due times. */
@@ -32,7 +35,7 @@ export type DetectorState = {
   readonly isFinal?: true;
 };
 
-/** A reason to alert again if it appears in an incident that was already announced. */
+/** A cause of an incident. If a new cause appears after the incident was announced, another alert is sent. */
 export type AlertCause = {
   readonly id: string;
   /** The line to include in the alert. */
@@ -86,7 +89,10 @@ export function worstFirst(
   return rank(a.severity) - rank(b.severity) || b.calls - a.calls;
 }
 
-/** Returns one finding for each identity. A merged finding is at least as severe, and is sent at least as early, as each of its parts. */
+/**
+ * Merges the findings that have the same identity. The merged finding is at least as severe as each of its parts, and its
+ * alert is sent at least as early.
+ */
 export function mergeFindings(findings: readonly Finding[]): Finding[] {
   const groups = Map.groupBy(findings, ({ identity }) => identity).values();
   const isFinal = ({ state }: Finding): number => Number(state?.isFinal === true);

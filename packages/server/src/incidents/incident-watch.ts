@@ -118,7 +118,8 @@ export class IncidentWatch {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       const pending = ledger.prepareAcknowledgement(id, request, engine.now());
       if (pending === undefined) return ledger.get(id);
-      // Flush changes that the engine rejected earlier, so that they cannot overwrite the acknowledgement later.
+      // First flush the changes that the engine rejected earlier. If they were retried later, they would overwrite the
+      // acknowledgement.
       this.#store({ news: [], changes: [] });
       await engine.propose({ kind: "keep-documents" }, [pending.change, ...documents(ledger.get(id))]);
       pending.apply();
@@ -167,7 +168,7 @@ export class IncidentWatch {
     try {
       if (this.#isClosed) throw new HoldfastError("shutting-down");
       this.#followAcknowledgements();
-      // After startup, the store lacks the changes that were replayed from the log.
+      // On the first check after startup, the store does not yet contain the changes that were replayed from the log.
       if (this.#lookedAt === 0) await bringUpToDate(this.#engine);
       const survey = new Survey(this.#engine, this.#ledger.known());
       const findings = await this.#find(survey);
@@ -180,7 +181,10 @@ export class IncidentWatch {
     }
   }
 
-  /** Runs the detectors, with causes before their consequences. An invocation belongs to the first finding that explains it. */
+  /**
+   * Runs the detectors, ordered so that causes are found before their consequences. An invocation belongs to the first
+   * finding that explains it.
+   */
   async #find(survey: Survey): Promise<readonly Finding[]> {
     const usual = this.#usual;
     const unserved = this.#sources.unserved();
@@ -232,8 +236,8 @@ export class IncidentWatch {
 }
 
 /**
- * Returns the headline of the report. Even a note can be the headline, because the report must not look healthy while a
- * service is paused or has just started failing.
+ * Returns the headline of the report. Even an incident with the severity "note" can be the headline, because the report must
+ * not look healthy while a service is paused or has just started failing.
  */
 function headlineOf(open: readonly Incident[]): string {
   const unhandled = open.filter(needsAttention);

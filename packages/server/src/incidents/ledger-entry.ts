@@ -39,7 +39,7 @@ export type Entry = {
   /** True if the incident is closed. If the same finding recurs, it starts a new incident. */
   isOver?: true | undefined;
   acknowledgement?: Acknowledgement | undefined;
-  /** True if the last acknowledgement event was "acknowledged". */
+  /** True if the last event sent about the acknowledgement was "acknowledged" rather than "unacknowledged". */
   isAcknowledgementSent?: boolean;
   /** The IDs of the causes that earlier alerts have included. */
   announcedCauses?: readonly string[];

@@ -1,16 +1,16 @@
 /**
  * Turns the findings of successive checks into incidents with a start and an end, and decides which events to announce.
  *
- * A finding is shown immediately. After a minute it is announced and stored, so that it survives a restart or a change of
- * leader. It is shown as resolved as soon as a check no longer finds it, but is closed only after five more minutes. If it
- * returns before then, it is the same incident and nothing is announced. The severity of an open incident only rises. A new
- * cause is announced as "worsened".
+ * A finding is shown as an incident immediately. After a minute, the incident is announced, and is stored so that it
+ * survives a restart or a change of leader. The incident is shown as resolved as soon as a check no longer finds it, but is
+ * closed only after five more minutes. If the finding recurs before then, the same incident continues and nothing is
+ * announced. The severity of an open incident only rises. A new cause is announced as "worsened".
  *
- * An incident whose calls now belong to another incident also ends. It is not reported as resolved, and refers to the other
- * incident instead. An incident whose failing calls were cancelled or killed is not reported as resolved either.
+ * An incident also ends if its calls now belong to another incident. It then refers to the other incident, and is not
+ * reported as resolved. An incident whose failing calls were cancelled or killed is not reported as resolved either.
  *
- * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes it. Until
- * then, its detector repeats it in every check.
+ * A finding with `requiresAcknowledgement` is stored and announced immediately, and an acknowledgement closes its incident.
+ * Until then, the detector repeats the finding in every check.
  */
 
 import { endedByRequest, hashText, type DocumentChange, type Tables } from "@holdfast/engine";
@@ -41,7 +41,7 @@ const STORED_FOR_MS = 5 * MINUTE;
 const LASTING_MAX = { note: 100, ticket: 200, page: 400 };
 /** The number of call IDs kept per incident. They are used to detect that the calls now belong to another incident. */
 const CALL_IDS_MAX = 20;
-/** Cancelling the calls of these incidents does not fix their cause. */
+/** The kinds of incident whose cause is not fixed by cancelling the affected calls. */
 const CAUSE_OUTSIDE_CALLS: ReadonlySet<IncidentKind> = new Set(["failing", "poisoned", "unserved"]);
 const OVER_MAX = 100;
 const OVER_KEPT_MS = 30 * DAY;
@@ -60,7 +60,10 @@ export type News = {
 type Event = Pick<News, "event" | "newCauses">;
 /** The caller stores `changes` in the same record as the alerts for `news`. */
 export type Update = { readonly news: News[]; readonly changes: DocumentChange[] };
-/** Call `apply` when `change` is durable, with no update in between. */
+/**
+ * A change that has been prepared but not applied. Call `apply` once `change` is durable, and do not call `update` in
+ * between.
+ */
 export type PendingChange = { readonly change: DocumentChange; readonly apply: () => void };
 
 export class Ledger {
@@ -121,8 +124,8 @@ export class Ledger {
     for (const [identity, entry] of this.#lasting) {
       const before = { ...entry };
       const isFound = this.#found.has(identity);
-      // The problem was already old when it was first seen, for example after startup. Record it as resolved without sending
-      // an alert.
+      // The problem has ended, but had already lasted a while when it was first seen, for example after startup. Record it
+      // as resolved without sending an alert.
       if (!isFound && entry.severity !== "note" && entry.seenAt - entry.since >= COUNTS_AFTER_MS)
         entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
@@ -145,8 +148,8 @@ export class Ledger {
   }
 
   /**
-   * Announces changed acknowledgements, and closes the incidents that required one. The process can crash between storing an
-   * acknowledgement and calling this method, so it also runs before every check.
+   * Announces changed acknowledgements, and closes acknowledged incidents that have `requiresAcknowledgement`. This method
+   * also runs before every check, because the process can crash after storing an acknowledgement and before calling it.
    */
   followAcknowledgements(now: number): Update {
     const update: Update = { news: [], changes: [] };
@@ -285,7 +288,8 @@ export class Ledger {
     entry.pendingCause = undefined;
     entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
     if (this.#wereCallsCancelled(entry)) entry.wasCancelled = true;
-    // A server that has just started does not know yet which deployments are unreachable.
+    // Measure the quiet period from no earlier than startup, because a server that has just started does not know yet which
+    // deployments are unreachable.
     if (now - Math.max(entry.healedAt, this.#startedAt) < QUIET_MS) return undefined;
     this.#close(entry);
     return { event: "healed" };

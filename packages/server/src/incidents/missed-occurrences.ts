@@ -1,6 +1,6 @@
 /**
- * Finds occurrences that a schedule missed. They remain an incident until they are backfilled or an operator acknowledges
- * the loss.
+ * Finds occurrences that a schedule missed. The incident stays open until the occurrences are backfilled or an operator
+ * acknowledges it.
  */
 
 import { SCHEDULE_RUNS_MAX, settingsOfSchedule, type ScheduleEntryRow, type Tables } from "@holdfast/engine";

@@ -46,7 +46,7 @@ async function findingOf(survey: Survey, rule: LimitRule, held: readonly Waiting
   );
   const ready = held.filter(({ status }) => status === "ready");
   const { behind, queued, calls: withBlocked } = await survey.hit(ready, {});
-  // `behind` already counts the paused calls that are queued behind these.
+  // Avoid counting calls twice. The `behind` text already includes the paused calls that are queued behind the ready ones.
   const calls = Math.max(stored, queued > 0 ? ready.length : held.length);
   const isForgotten =
     now - Math.max(modifiedAt, held[0]?.since ?? now) >= HELD_MS ||

@@ -43,7 +43,10 @@ type Traffic = Handler & {
 export class RejectionWatch {
   readonly #traffic = new Map<string, Traffic>();
   readonly #startedAt: number;
-  /** The identities of the incidents that this process has detected. They are resolved based on this process's own counts. */
+  /**
+   * The identities of the incidents that this process has detected itself. Unlike incidents from before a restart, they are
+   * resolved based only on this process's counts.
+   */
   readonly #found = new Set<string>();
 
   constructor(now: number) {
@@ -54,8 +57,8 @@ export class RejectionWatch {
     this.#count(survey);
     const findings = new Map<string, Finding>();
     for (const [name, traffic] of this.#traffic) {
-      // The service exists again, so drop its service-wide counts. Accepted requests are counted per handler and could never
-      // resolve a service-wide incident.
+      // The missing service has been registered, so drop its service-wide counts. Accepted requests are counted per handler,
+      // so they would never resolve a service-wide incident.
       if (traffic.handler === ALL_HANDLERS && survey.engine.tables.service(traffic.service) !== undefined) {
         this.#traffic.delete(name);
         continue;
@@ -82,7 +85,8 @@ export class RejectionWatch {
     const hasUnmetered = accepted.delete(nameOf({ service: OTHER, handler: OTHER }));
     for (const [name, { service, handler }] of new Map<string, Handler>([...accepted, ...rejected])) {
       if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
-      // This handler's accepted calls are counted together with other handlers, so its rejection rate is unknown.
+      // This handler has no meter of its own, so its accepted calls are not counted separately and its rejection rate is
+      // unknown.
       if (hasUnmetered && !accepted.has(name) && handler !== ALL_HANDLERS) continue;
       const empty = {
         service,

@@ -23,11 +23,11 @@ import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";
 import { PAST_MIN } from "./surges.ts";
 import type { Survey } from "./survey.ts";
 
-/** If failures start within this time after a release, the incident mentions that release even if it worked at first. */
+/** If failures start within this time after a release, the incident mentions that release even if its first calls succeeded. */
 const SOON_MS = 15 * MINUTE;
 /**
- * A release is not blamed for failures that start later than this, because a rarely called handler may hit an outage on its
- * first call.
+ * A release is not blamed for failures that start more than this long after it. The first call to a rarely used handler may
+ * simply coincide with an outage.
  */
 const BLAMED_MS = DAY;
 /** How long the result of probing a target's address is cached, and how long an incident check waits for the probe. */
@@ -88,7 +88,8 @@ export async function beginningOf(
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
     words,
-    // Use the release's counts only if the failures started soon after it. Otherwise they may include an earlier incident.
+    // Use the release's counts only if the failures started soon after the release. Otherwise the counts may include an
+    // earlier incident.
     ...(since - registeredAt <= SOON_MS && { blamed: countsFrom(history, first, handler) }),
     ...(target && { rollBack: rollBackAction(history, target, `${handler} is failing`) }),
   };
@@ -129,8 +130,8 @@ export function lastRollbackOf(engine: Engine, service: string): LastRollback | 
 }
 
 /**
- * Returns true if a call that has been failing on `deployment` since `since` started failing on the rollback's target, soon
- * after the rollback.
+ * Returns true if a call started failing on the rollback's target soon after the rollback. The call has been failing on
+ * `deployment` since the time `since`.
  */
 export function isCausedBy({ at, to }: LastRollback, deployment: string, since: number): boolean {
   return deployment === to.deployment && since >= at && since - at <= SOON_MS;
@@ -221,8 +222,8 @@ function failureSinceChange(engine: Engine, { service, handler }: Handler) {
 }
 
 /**
- * Returns true if the handler's latest outcome on the current release is a failure. If it is not, a pause could stop working
- * code.
+ * Returns true if the handler's latest outcome on the current release is a failure. If it returns false, pausing the handler
+ * could stop code that works.
  */
 export function isFailingNow(engine: Engine, of: Handler): boolean {
   return (failureSinceChange(engine, of)?.health.outcomes.streak ?? 0) > 0;
@@ -347,7 +348,10 @@ function isFailing(release: JudgedRelease, handler: string | undefined): boolean
 /** The calls of an incident that have its most common error. */
 type Failures = { readonly handler: string; readonly deployments: readonly string[]; readonly since: number };
 
-/** Returns true if the failures also affected `worked`, a release before `suspect` on which the handler had worked. */
+/**
+ * Returns true if the failures are an outage and not the fault of the release `suspect`. That is the case if they also
+ * affected `worked`, an earlier release on which the handler used to work.
+ */
 function isOutage(
   worked: JudgedRelease,
   { failingStreak, outcomes }: HandlerHealth,
@@ -367,9 +371,13 @@ function isOutage(
 }
 
 /**
- * Finds the first broken release by walking back from `failingOn` over the releases on which the handler was broken or not
- * called. Returns undefined if no release is to blame: the handler has worked on `failingOn`, has never worked, or was
- * already failing on the release on which it had worked.
+ * Finds the first broken release. The search walks back from `failingOn` over the releases on which the handler was broken
+ * or was not called.
+ *
+ * Returns undefined if no release is to blame:
+ * - The handler has worked on `failingOn`.
+ * - The handler has never worked.
+ * - The failures also affect an earlier release on which the handler used to work.
  */
 function firstBroken(
   { releases, changes }: ServiceReleases,

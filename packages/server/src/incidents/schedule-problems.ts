@@ -21,7 +21,7 @@ import { describeAction, openAction } from "./actions.ts";
 import { nameOf, pageOf } from "./finding.ts";
 
 /**
- * A schedule with at least this interval becomes an incident after one failed run. Other schedules need `REPEATED`
+ * If a schedule's interval is at least this long, one failed run is an incident. More frequent schedules need `REPEATED`
  * consecutive failures.
  */
 export const INFREQUENT_MS = 15 * MINUTE;
@@ -117,8 +117,8 @@ function unreadable({ row, history }: Schedule): ScheduleProblem {
 }
 
 /**
- * Reports a schedule that the code no longer declares. A schedule that was paused first, or that a release renamed, was
- * removed on purpose and is not reported.
+ * Reports a schedule that the code no longer declares. If the schedule was paused before its removal, or a release renamed
+ * it, the removal is considered intentional and is not reported.
  */
 function undeclared({ tables, row }: Schedule): ScheduleProblem | undefined {
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
