@@ -50,7 +50,8 @@ export interface DataLock {
 export function lockData(directory: string, facts: RunFacts): DataLock {
   // The directory contains the applications' secrets.
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  // A directory that was created by hand for the configuration file is probably world-readable.
+  // If the user created the directory to hold the configuration file, it is probably world-readable, so restrict its
+  // permissions.
   const isPrepared = existsSync(join(directory, CONFIG_FILE)) && !existsSync(join(directory, LOCK_FILE));
   if (isPrepared && statSync(directory).uid === process.getuid?.()) chmodSync(directory, 0o700);
   // Keeps the directory out of git.

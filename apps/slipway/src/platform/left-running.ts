@@ -55,16 +55,16 @@ async function removeContainers(dataDirectory: string): Promise<void> {
 }
 
 /**
- * Resumes processes that a backup left paused because the backup and all of its child processes were killed. The caller must
- * hold the data directory's lock.
+ * Resumes application processes that an interrupted backup left suspended. This happens if the backup process and all of its
+ * children are killed. The caller must hold the data directory's lock.
  */
 export function resumePaused(dataDirectory: string): void {
   resume(findAllWithin(join(dataDirectory, "apps")));
 }
 
 /**
- * Deletes the lifeline files. Call this before stopping the processes, so that they exit on their own if the caller is
- * killed midway.
+ * Deletes the lifeline files of the edge proxy and the instances. Call this before stopping those processes, so that they
+ * exit on their own if the caller is killed partway through.
  */
 export function disown(dataDirectory: string): void {
   for (const file of [edgeLineIn(dataDirectory), ...instanceLines(dataDirectory)])
@@ -73,7 +73,7 @@ export function disown(dataDirectory: string): void {
 
 function instanceLines(dataDirectory: string): readonly string[] {
   const apps = join(dataDirectory, "apps");
-  // The `app` directory belongs to the application.
+  // Skip the `app` directories, which contain the applications' own files.
   const files = globSync(`*/*/${LINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
   return files.map((file) => join(apps, file));
 }

@@ -25,8 +25,8 @@ import { openMachine, type LocalMachine, type PlatformEvents } from "./local-mac
 import { upgradeData } from "./upgrade/upgrade.ts";
 
 /**
- * Effectively disables the engine's crash limit. In Slipway, a crash is not an invocation's fault. Builds and instances run
- * in other processes, and users may kill the Slipway process at any time.
+ * A value high enough to disable the engine's crash limit in practice. In Slipway, an invocation is never the cause of a
+ * crash: builds and instances run in other processes, and users can kill the Slipway process at any time.
  */
 const CRASHES_MAX = 1_000_000;
 
@@ -95,7 +95,7 @@ export class Platform extends Operations {
 
   /** Recovers state and resumes interrupted work. The caller must hold the data directory's lock. */
   static async open(config: Config, events: PlatformEvents): Promise<Platform> {
-    // 1. Kill processes from an earlier run, which could change the files that are read next.
+    // 1. Kill processes left over from an earlier run, so that they cannot modify the files that the following steps read.
     const leftovers = killLeftovers(config.dataDirectory);
     resumePaused(config.dataDirectory);
     const machine = await openMachine(config, events);

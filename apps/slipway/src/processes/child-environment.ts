@@ -20,11 +20,11 @@ const SHARED = new RegExp(
 const TOOLS_OF_OTHERS = /[\\/]node_modules[\\/](\.bin|.*node-gyp-bin)[\\/]?$/;
 
 export interface ChildPlace {
-  /** The directory, within the data directory, that the program belongs to. */
+  /** The directory that the program belongs to: the data directory or one of its subdirectories. */
   readonly owner: string;
   /** The program's working directory. */
   readonly directory: string;
-  /** The application's root, if it is a parent directory. Default: `directory`. */
+  /** The application's root directory, if it is an ancestor of `directory`. Default: `directory`. */
   readonly root?: string;
 }
 

@@ -13,8 +13,8 @@ import { sep } from "node:path";
 export const OWNER_VARIABLE = "SLIPWAY_OWNER";
 
 /**
- * The kill rounds take one second in total. A killed process that still exists after that is blocked on disk I/O, so there
- * is no need to wait for it.
+ * Together, these limit the wait for killed processes to about one second. A killed process that still exists after that is
+ * blocked on disk I/O, so there is no need to wait for it.
  */
 const ROUNDS_MAX = 200;
 const PAUSE_MS = 5;

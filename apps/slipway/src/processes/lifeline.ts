@@ -1,18 +1,18 @@
 /**
- * Lets a process outlive the process that started it.
+ * Lets a child process outlive the Slipway process that started it.
  *
- * The process listens on a local socket. Each connection to that socket is called a holder. When the last holder
- * disconnects, normally or through kill -9, the process keeps running for as long as the next Slipway can still find and
- * adopt it. After that, `onAbandoned` tells it to exit.
+ * The child listens on a local socket. Each connection to that socket is called a holder. When the last holder disconnects,
+ * normally or through kill -9, the child keeps running as long as the next Slipway process can still find and adopt it. Once
+ * that is no longer possible, `onAbandoned` is called so that the child exits.
  *
- * A file in the data directory stores the socket's path. The starter writes this file before it spawns the process. If the
- * starter dies between those steps, the next Slipway finds a socket that either responds or never will. This is safe for two
- * reasons: a process must not start any work before it has a holder, and a socket is never looked up again once the file
+ * A file in the data directory stores the socket's path. Slipway writes this file before it spawns the child. If Slipway
+ * dies between those two steps, the next Slipway process finds a socket that either responds or never will. This is safe for
+ * two reasons: a child must not start any work before it has a holder, and a socket is never looked up again once the file
  * names a different one.
  *
- * The file also records its own inode and location, so it becomes invalid when it is copied or moved. A copy of a data
- * directory therefore does not adopt the original's processes. Those processes exit when the original is deleted or
- * replaced.
+ * The file also records its own inode and location, so it becomes invalid when it is copied or moved. A Slipway process that
+ * runs on a copy of a data directory therefore does not adopt the children of the original. Those children exit when the
+ * original directory is deleted or replaced.
  */
 
 import { spawn, type StdioOptions } from "node:child_process";
@@ -42,7 +42,7 @@ export const LINGER_MS = Number.POSITIVE_INFINITY;
 
 /** The timeout for a new process to accept a holder. */
 const START_MS_MAX = 30_000;
-/** The interval at which a process without a holder checks whether it can still be found. */
+/** The interval at which a process without a holder checks whether its lifeline file still points to its socket. */
 const LOOK_MS = 500;
 /** The delay between attempts to connect to a starting process. */
 const CONNECT_PAUSE_MS = 10;
@@ -64,7 +64,7 @@ export interface LifelineOptions {
   readonly onAbandoned: () => void;
 }
 
-/** The held process's end of the connection. */
+/** The child process's end of a lifeline. It listens on the socket and tracks the holders. */
 export class Lifeline {
   /** How long the process keeps running without a holder, in milliseconds. */
   readonly lingerMs: number;
@@ -87,7 +87,7 @@ export class Lifeline {
 
   /** Resolves when holders can connect. */
   static async open(options: LifelineOptions): Promise<Lifeline> {
-    flushCompileCache(); // Node would not write the cache if this process were killed.
+    flushCompileCache(); // Flush now, because the cache is lost if this process is killed.
     const line = new Lifeline(options);
     // Keep the file open, so that the system cannot reuse its inode number for a copy.
     if (process.platform !== "win32" && existsSync(line.#file)) openSync(line.#file, "r");
@@ -159,10 +159,10 @@ export interface HeldProgram {
 }
 
 /**
- * Starts a program that opens a `Lifeline`, and holds it. Resolves with the connection. Closing the connection releases the
- * program.
+ * Starts a program that opens a `Lifeline`, and connects to it as a holder. Resolves with the connection. Closing the
+ * connection releases the program.
  *
- * @throws Error if the program exits before it can be held.
+ * @throws Error if the program exits before the connection is established.
  */
 export async function startHeld(program: HeldProgram): Promise<Socket> {
   const { module, args, file, lingerMs = LINGER_MS } = program;
@@ -239,7 +239,7 @@ export async function isRunningAt(file: string): Promise<boolean> {
   return typeof holder !== "string";
 }
 
-/** Like `readSocketPath`, but ignores errors, because a starter replaces a file that it cannot read. */
+/** Like `readSocketPath`, but treats an unreadable file as missing. `startHeld` then replaces the file. */
 function socketOf(file: string): string | undefined {
   try {
     return readSocketPath(file);

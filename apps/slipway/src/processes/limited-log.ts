@@ -11,11 +11,11 @@ const LINE_END = 10;
 const PRIVATE_MODE = 0o600;
 
 /**
- * A log file with a size limit. A full file is rotated to `NAME.1`, replacing that file. The new file starts at a line
- * boundary, unless a line is unreasonably long.
+ * A log file with a size limit. A full file is rotated to `NAME.1`, replacing any existing file of that name. The new file
+ * starts at a line boundary, unless a line is unreasonably long.
  *
- * Output that cannot be written, for example because the disk is full, is dropped, and the log reports the loss as soon as
- * it can. The program must never block on its log.
+ * The program must never block on its log. Output that cannot be written, for example because the disk is full, is therefore
+ * dropped. The next successful write adds a line that reports the loss.
  */
 export class LimitedLog {
   readonly #path: string;

@@ -77,7 +77,8 @@ async function moveBack(config: RowsConfig): Promise<number> {
     await requireEqual(source, target);
   }
   noteSqlite(directory, path);
-  // If this fails, the rows have still been moved back, but the database must be emptied by hand before its next use.
+  // Release the MySQL database. Ignore errors, because the rows have already been moved back. After an error, the database
+  // must be emptied manually before it can be used again.
   await sql`update ${sql.table(OWNER_TABLE)} set id = ${NO_OWNER}`
     .execute(source.read)
     .catch(() => undefined);

@@ -18,7 +18,7 @@ import type { Owner } from "../../database/mysql/ownership.ts";
 export const ROWS = "slipway.db";
 /** The file with the owner ID. The database stores the same ID. */
 const ID = "database-id";
-/** The file with the database's transaction count. It may lag by one. */
+/** The file that stores the database's transaction count. The stored count can be one less than the database's. */
 const CHANGES = "database-changes";
 const NOTE = "The rows of this data directory are in ";
 /** The maximum size of the marker file. A SQLite file has at least one page, which is larger. */
@@ -37,9 +37,9 @@ export function findRows(directory: string): Whereabouts {
   if (size !== undefined && size > NOTE_BYTES_MAX) return { kind: "sqlite" };
   const [line = ""] = size ? readFileSync(path, "utf8").split("\n") : [];
   if (line.startsWith(NOTE)) return { kind: "mysql", address: line.slice(NOTE.length) };
-  // The marker file, and possibly the transaction count file, may have been deleted. Treating the directory as new would
-  // then clear its MySQL database. `secrets.key` is created after the marker, so its presence shows that the marker once
-  // existed.
+  // Check whether the marker file was deleted, possibly together with the transaction count file. Treating such a directory
+  // as new would clear its MySQL database. `secrets.key` is created after the marker, so its presence shows that the marker
+  // once existed.
   const has = (name: string): boolean => existsSync(join(directory, name));
   if (has(CHANGES) || (has(ID) && has("secrets.key"))) return { kind: "mysql", address: "MySQL" };
   return { kind: size === undefined ? "nowhere" : "sqlite" };

@@ -74,13 +74,15 @@ const region = object("region", {
 
 /**
  * Reads the old state, and kills all invocations whose handlers no longer exist. This is safe to repeat, because killing
- * them does not change the state. After the first call, the engine's directory has a format that the old version rejects.
+ * those invocations does not change the state. The first call converts the engine's directory to a format that the old
+ * Slipway version cannot open.
  */
 export async function takeOver(directory: string): Promise<FirstSlice> {
   const engine = await Holdfast.open({
     dir: directory,
     services: [catalogue, domain, region],
-    // Suppress messages about the intended format change, and about the invocations without a handler that are killed here.
+    // Suppress the expected messages: the notice about the format change, and warnings about the invocations that are killed
+    // below.
     log: () => undefined,
     onWarning: () => undefined,
   });

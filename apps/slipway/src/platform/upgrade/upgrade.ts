@@ -35,8 +35,8 @@ export interface UpgradeParts {
 }
 
 /**
- * Upgrades old data, and otherwise does nothing. Returns a message for the user. Nothing else may use the data in the
- * meantime.
+ * Upgrades the data directory if it contains data in the old format. Returns a message for the user, or undefined if there
+ * was nothing to upgrade. Nothing else may use the data during the upgrade.
  */
 export async function upgradeData(parts: UpgradeParts): Promise<string | undefined> {
   const { dataDirectory, database, clock } = parts;

@@ -15,7 +15,10 @@ import type { OldStep } from "./old-ledger.ts";
 
 /** How long the old version kept a replaced or failed deployment. */
 const REMOVAL_DELAY_MS = 3 * 24 * 3_600_000;
-/** An overdue deployment is kept this long after the upgrade, so that a rollback does not race with its removal. */
+/**
+ * A deployment whose removal is overdue is kept for this long after the upgrade, so that a rollback to it does not race with
+ * its removal.
+ */
 const OVERDUE_DELAY_MS = 3_600_000;
 const ACTOR = "local";
 
@@ -100,7 +103,10 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
   for (const made of domain.history) await writeSwitch(change, environmentId, made);
 }
 
-/** Returns the hold after a rollback, which stops the newest deployment from going live automatically. */
+/**
+ * Returns the environment's rollback hold columns. If the environment was rolled back, the hold prevents the newer
+ * deployments from going live automatically.
+ */
 function holdOf({ newest, history }: OldDomain, live: Known | undefined) {
   const isHeld = live !== undefined && live.number < newest;
   return isHeld
