@@ -111,7 +111,8 @@ export class EdgeProcess implements Front {
   /** Connects to the process. Resolves when it is listening and has received the current state. */
   async #connect(settings: FrontSettings): Promise<Ports> {
     const known = await holdAgain(this.#file);
-    // An unreachable process, such as one from an earlier data directory at this path, may still hold the ports.
+    // Kill any edge proxy process that cannot be reconnected to, because it might still hold the ports. Such a process can
+    // be left over from an earlier data directory at the same path.
     if (known === undefined) killLeftovers(this.#directory);
     const connection = known ?? (await this.#start());
     const held = Promise.withResolvers<string>();
@@ -148,7 +149,10 @@ export class EdgeProcess implements Front {
     return ports;
   }
 
-  /** Warns if the port has changed. Clients expect the requested port or the one that they used before. */
+  /**
+   * Warns if the actual port differs from the one that clients expect, which is the previously used port or otherwise the
+   * requested one.
+   */
   #warnOfOthers(wanted = 0, before = wanted, present = before): void {
     if (before === 0 || before === present) return;
     const reason = "it is in use or requires more privileges";

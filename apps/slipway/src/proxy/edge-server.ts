@@ -17,7 +17,7 @@ const CHALLENGE_MS_MAX = 10_000;
  * instance's response.
  */
 const VISIT_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
-/** The statuses with which gRPC servers reject a page request. */
+/** The HTTP statuses with which gRPC servers reject an ordinary GET request. */
 const NO_PAGES = new Set([405, 415]);
 
 /** Publishes the routing state to the `Front`: the routes from the durable objects, and the instances from the regions. */
@@ -154,8 +154,8 @@ export class EdgeServer implements Edge {
   }
 
   /**
-   * Sets the response to an ACME challenge token, or removes it if `answer` is undefined. Resolves when the change is being
-   * served.
+   * Sets the response to an ACME challenge token, or removes it if `answer` is undefined. Resolves when the edge proxy has
+   * applied the change.
    */
   async answerChallenge(token: string, answer: string | undefined): Promise<void> {
     if (answer === undefined) this.#challenges.delete(token);
@@ -170,8 +170,8 @@ export class EdgeServer implements Edge {
   }
 
   /**
-   * Closes the edge proxy. Waits up to 30 s for in-flight requests. With `keep`, it keeps running for the next Slipway to
-   * adopt.
+   * Closes the edge proxy. Waits up to 30 s for in-flight requests. With `keep`, the edge proxy keeps running, so that the
+   * next Slipway process can adopt it.
    */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     for (const part of this.#parts) part.close();

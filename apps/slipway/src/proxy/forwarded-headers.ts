@@ -17,7 +17,10 @@ const HOP_BY_HOP = new Set([
   "upgrade",
 ]);
 
-/** `Connection` cannot remove these headers. Without them, the next hop would not know where a message goes or where it ends. */
+/**
+ * Headers that are forwarded even if the `Connection` header lists them. The next hop needs them to route the message and to
+ * determine the length of its body.
+ */
 const INDISPENSABLE = new Set(["host", "content-length"]);
 
 /** The header with which an internal request selects a specific deployment. */
@@ -29,7 +32,10 @@ export const VISIT_HEADER = "x-slipway-visit";
  */
 const OWN = /^(x-forwarded-.*|forwarded|x-real-ip|x-slipway-visit)$/;
 
-/** Returns the request's path, without the scheme and host that proxy clients put before it. */
+/**
+ * Returns the request's path. Removes the scheme and host if the request target is an absolute URL, as it is in requests
+ * sent to a proxy.
+ */
 export function pathOf({ url = "/" }: IncomingMessage): string {
   const path = url.replace(/^https?:\/\/[^/?#]*/i, "");
   return path.startsWith("/") || path === "*" ? path : `/${path}`;

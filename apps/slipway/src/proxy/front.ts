@@ -11,7 +11,7 @@ export interface FrontSettings {
   readonly tlsPort: number | undefined;
   /** The proxies whose forwarding headers are trusted, as addresses or networks such as 10.0.0.0/8. */
   readonly trustedProxies: readonly string[];
-  /** How long a request waits for a held host name or for an instance, in milliseconds. */
+  /** How long a request can wait for a held route to open or for an instance to become available, in milliseconds. */
   readonly heldMsMax: number;
 }
 

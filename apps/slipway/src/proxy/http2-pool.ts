@@ -31,7 +31,10 @@ interface Connection {
   readonly session: ClientHttp2Session;
   /** Resolves when the instance has sent its settings. */
   readonly greeted: Promise<void>;
-  /** Request counts: in flight (`open`), in total (`uses`), and in total at the last sweep (`swept`). */
+  /**
+   * `open` is the number of requests in flight, `uses` is the total number of requests, and `swept` is the value of `uses`
+   * at the last sweep.
+   */
   open: number;
   uses: number;
   swept: number;
@@ -109,7 +112,7 @@ export class Http2Pool {
     });
     const greeted = new Promise<void>((resolve, reject) => {
       session.once("remoteSettings", () => resolve());
-      session.on("error", reject); // Stays attached. Requests receive later errors on their own streams.
+      session.on("error", reject); // Keep this listener attached, so that later errors are not unhandled. Requests see them on their own streams.
       session.once("close", () => reject(new Error("it closed the connection")));
     }).finally(() => clearTimeout(patience));
     const connection = { session, greeted, open: 0, uses: 0, swept: 0, resets: 0 };

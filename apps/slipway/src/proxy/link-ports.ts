@@ -53,7 +53,7 @@ export class LinkPorts {
     this.#servers.set(port, server);
     for (let tries = 0; this.#servers.get(port) === server; tries++) {
       if ((await listen(server, port, LOOPBACK)) !== undefined) {
-        // The port may have been released in the meantime.
+        // The port might have been removed from the routes while `listen` was pending.
         if (this.#servers.get(port) !== server) server.close();
         return;
       }

@@ -17,7 +17,10 @@ const ANSWER_BYTES_MAX = 131_072;
 const TRIES = 4;
 /** The maximum number of responses per attempt. The library loops forever if an account is returned without its URL. */
 const ANSWERS_MAX = 20;
-/** An order fails if the authority rejects a step and requests a longer delay than this. */
+/**
+ * The longest Retry-After delay that a step waits for. If the authority rejects a step and requests a longer delay, the
+ * order fails.
+ */
 const PAUSE_MS_MAX = 10_000;
 
 const SERVER_HINT = "If the problem persists, check --acme-server and the network connection to it.";
@@ -40,7 +43,7 @@ export interface Patience {
 /** Associates each request with its order, because the library has one HTTP client for the whole process. */
 const current = new AsyncLocalStorage<AcmeRequests>();
 
-/** The requests of one order. */
+/** Sends the ACME requests of one certificate order, with timeouts and retries. */
 export class AcmeRequests {
   static #library: Promise<typeof Acme> | undefined;
   readonly #patience: Patience;

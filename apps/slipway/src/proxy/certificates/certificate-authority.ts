@@ -36,7 +36,7 @@ export interface AuthorityOptions extends AuthoritySettings {
 
 /** Orders certificates from an ACME authority, such as Let's Encrypt. The authority validates the host name over HTTP. */
 export class CertificateAuthority {
-  /** True if this may be a private authority that signs internal names. */
+  /** True unless the server is a known public authority. A private authority might issue certificates for internal names. */
   readonly isPrivate: boolean;
   /** A fingerprint of the settings. It does not reveal the binding's secret. */
   readonly account: string;
@@ -118,8 +118,8 @@ export class CertificateAuthority {
   }
 
   /**
-   * Proves to the authority that the host name points here. Skips the self-check, because this machine may be unable to
-   * reach itself by that name.
+   * Completes the HTTP challenge, which proves to the authority that the host name points to this machine. Does not test the
+   * challenge locally first, because this machine might be unable to reach itself by that name.
    */
   async #prove(
     client: Client,

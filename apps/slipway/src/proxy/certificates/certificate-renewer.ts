@@ -19,9 +19,12 @@ import { failed, interrupted, OrderError, type OrderFailure } from "./order-fail
 
 /** The interval between checks of the directories. */
 const LOOK_MS = 10_000;
-/** A certificate is renewed when a third of its lifetime remains, but no earlier than this before it expires. */
+/** A certificate is renewed when a third of its lifetime remains, but no more than this long before it expires. */
 const RENEWAL_MS_MAX = 30 * 86_400_000;
-/** The minimum lifetime. A shorter-lived certificate would have to be ordered on every check. */
+/**
+ * The minimum lifetime of an acceptable certificate. A certificate with a shorter lifetime would need to be reordered at
+ * every check.
+ */
 const LIFE_MS_MIN = 1.5 * LOOK_MS;
 /** The maximum number of concurrent orders. */
 const ORDERS_MAX = 8;
@@ -183,7 +186,8 @@ export class CertificateRenewer implements Certificates {
       .filter((host) => (failures[host]?.retryAt ?? 0) <= now)
       .toSorted((one, other) => countOf(one) - countOf(other));
     for (const host of due.slice(0, ORDERS_MAX - this.#ordering.size)) {
-      // Record the attempt first, so that a Slipway that keeps crashing or cannot write does not keep ordering.
+      // Record the attempt before placing the order. This prevents repeated orders if Slipway keeps crashing or cannot write
+      // to disk.
       this.#note(host, interrupted(countOf(host), now));
       this.#ordering.add(host);
       void this.#order(host, countOf(host), order);

@@ -16,7 +16,7 @@ const WAITS = {
   refused: { firstMs: HOUR_MS, lastMs: DAY_MS },
   /** The authority is down, so the order did not count against any limit. */
   outage: { firstMs: 5 * MINUTE_MS, lastMs: HOUR_MS },
-  /** The authority has requested a delay. This backoff applies only if it is longer than that delay. */
+  /** The authority has requested a delay. The next order waits for that delay or this backoff, whichever is longer. */
   later: { firstMs: MINUTE_MS, lastMs: HOUR_MS },
 } as const;
 
@@ -64,8 +64,8 @@ export function interrupted(failures: number, now: number): OrderFailure {
 }
 
 /**
- * Returns the record for an error that follows `failures` earlier ones. `validUntil` is the expiry of the certificate being
- * renewed.
+ * Returns the failure record for a failed order. `failures` is the number of earlier consecutive failures. `validUntil` is
+ * the expiry time of the certificate being renewed.
  */
 export function failed(error: unknown, failures: number, now: number, validUntil = Infinity): OrderFailure {
   const trouble = error instanceof OrderError ? error.trouble : undefined;
