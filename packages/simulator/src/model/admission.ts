@@ -7,12 +7,16 @@ import { cancel, complete, start } from "./lifecycle.ts";
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { engineFailure } from "./texts.ts";
 
-/** Returns when a new call is due. The call replaces the debounced call of its group. */
+/**
+ * Returns the time at which a new call is due. If the call is debounced, it supersedes the debounced call that is waiting in
+ * its group.
+ */
 export function debounced(state: ModelState, invocation: ModelInvocation, startAt: number): number {
   const { debounceMs = 0, debounceMaxMs = Infinity } = invocation.queueing;
   if (debounceMs === 0) return startAt;
   let older = memberOf(state, invocation, "debounced");
-  // After `debounceMax`, a delayed call starts a new series. The call that is already waiting keeps its start time.
+  // Once the series has lasted `debounceMax`, a call with a delay starts a new series. The call that is already waiting
+  // keeps its start time.
   if (older !== undefined && startAt > state.now && state.now - (older.seriesSince ?? 0) >= debounceMaxMs) {
     older.role = undefined;
     older = undefined;

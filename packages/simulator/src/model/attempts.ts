@@ -4,8 +4,8 @@
  * - Only messages of the newest attempt count.
  * - If a message is rejected, all later messages are dropped. Earlier messages remain in effect.
  * - The first result of a step is final.
- * - A suspension whose wait is already over starts the next attempt immediately. The exception is when nothing was recorded
- *   since the attempt started, because that would loop forever.
+ * - If an attempt suspends on something that has already arrived, the next attempt starts immediately. If nothing was
+ *   recorded since the attempt started, the suspension is rejected instead, because the attempts would loop forever.
  *
  * The engine's test is `rules/suspension.test.ts`.
  */
@@ -167,8 +167,9 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
 }
 
 /**
- * Returns true if the wait is already over. A completion that was never requested can never arrive. A cancel counts only if
- * it arrived during this attempt. An earlier one was in the attempt's initial journal and may already have been consumed.
+ * Returns true if anything that the suspension waits for has already arrived. A completion that was never requested also
+ * ends the wait, because it can never arrive. A cancellation counts only if it arrived during this attempt. An earlier
+ * cancellation was in the attempt's initial journal and might already have been consumed.
  */
 function hasArrived(invocation: ModelInvocation, awaiting: AwaitingSet): boolean {
   const { journal, knownEntries } = invocation;

@@ -5,8 +5,8 @@
  * - The callee's id is delivered immediately. Its outcome is delivered when it is available.
  * - An idempotency key belongs to one input, and a workflow is called once. A restarted caller joins the calls that its
  *   earlier run made.
- * - An invocation that would wait for itself through calls, attaches and locks gets an error immediately. A callee that the
- *   call itself created completes with that failure. A callee that already existed continues.
+ * - A call or attach fails immediately if it would make an invocation wait for itself through calls, attaches and locks.
+ *   If the call created the callee, the callee completes with that failure. A callee that already existed continues.
  */
 
 import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
@@ -93,8 +93,8 @@ function submitCall(
       inherited,
       queueing: command.queueing,
     });
-  // Record the command only now. Notifications from calls that this one superseded or cancelled precede it in the journal,
-  // like any notification that arrives while a command is in transit.
+  // Record the command after submitting the call. If the new call superseded or cancelled other calls, their notifications
+  // precede the command in the journal, like any notification that arrives while a command is in transit.
   record();
   answer(state, caller, command.invocationIdCompletionId, { kind: "invocation-id", id: callee.id });
   if (command.type === MessageType.OneWayCall) return;
@@ -167,8 +167,8 @@ export function waitFor(
 }
 
 /**
- * Returns true if waiting for `target` would make `waiter` wait for itself. The cycle must include at least one handler that
- * does not use a Restate SDK. Cycles among only Restate SDK handlers are allowed to wait.
+ * Returns true if waiting for `target` would make `waiter` wait for itself. A cycle counts only if at least one of its
+ * handlers does not use a Restate SDK. If all of them use a Restate SDK, they are allowed to wait.
  */
 function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
   const seen = new Set<string>();
@@ -208,7 +208,10 @@ export function reschedule(state: ModelState, invocation: ModelInvocation, start
   else schedule(state, invocation, startAt);
 }
 
-/** Applies the reschedule command. It completes with a void result, or with a failure that explains why it is too late. */
+/**
+ * Applies the reschedule command. The command completes with a void result, or with a failure if the target does not exist
+ * or is no longer scheduled.
+ */
 export function moveStart(state: ModelState, caller: ModelInvocation, command: RescheduleCommand): void {
   const { target, invokeAt, completionId } = command;
   try {

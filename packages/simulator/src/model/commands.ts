@@ -2,9 +2,9 @@
  * Models the commands of an attempt. Rules:
  *
  * - A command is recorded before it takes effect.
- * - Its completion id must not be in use.
+ * - A command's completion id must not be in use.
  * - A full journal accepts no further command except the output (docs/errors.md#journal-too-long).
- * - A command that can never be allowed pauses the invocation. A command that may become possible later is retried.
+ * - If a command can never be allowed, the invocation pauses. If it might be allowed later, the attempt is retried.
  *
  * The engine's tests are in `records/attempt-messages/`.
  */

@@ -76,7 +76,7 @@ function compareFields(of: string, model: Fields = NOTHING, product: Fields = NO
 
 type Field = ReturnType<Fields["get"]>;
 
-/** The product's time must lie within the window that the model allows. */
+/** Compares two field values. For a time, the product's value must lie within the window that the model allows. */
 function isSame(expected: Field, found: Field): boolean {
   if (typeof expected !== "object" || typeof found !== "object") return isSameText(expected, found);
   return found[0] >= expected[0] && found[1] <= expected[1];
@@ -111,7 +111,10 @@ function outcomeText(outcome: ModelOutcome | Outcome): string {
   return `ok ${textOf(shown)} ${result === undefined ? "" : resultText(result)}`;
 }
 
-/** Compares the messages to each invocation's callers and handler, in order. Timers are compared as rows. */
+/**
+ * Compares, in order, the messages that are sent to each invocation's callers and handler. Timer effects are skipped,
+ * because timers are compared as table rows.
+ */
 export function compareEffects(expected: readonly ModelEffect[], found: readonly Effect[]): Difference[] {
   const model = byInvocation(expected);
   const product = byInvocation(found.flatMap(toldBy));

@@ -1,6 +1,7 @@
 /**
- * Models the limits on journal size (docs/errors.md#journal-too-long). In-flight steps may exceed a limit by a margin. An
- * invocation that was cancelled or is undoing its steps may use twice the sum of the limit and the margin.
+ * Models the limits on journal size (docs/errors.md#journal-too-long). While a step is in flight, the journal may exceed a
+ * limit by a margin. For an invocation that was cancelled or is undoing its steps, the limit is raised to 2 × (limit +
+ * margin).
  */
 
 import { isUndoName, MessageType, type JournalMessage } from "@holdfast/protocol";

@@ -138,9 +138,9 @@ export type Prefix = {
 };
 
 /**
- * Returns the entries that a restart keeps: the commands up to index `fromCommand`, their completions at any position, and
- * the signals in between. A cancel is kept only if a kept command came after it. Returns `undefined` if the prefix contains
- * the output or extends past the end of the journal.
+ * Returns the entries that a restart keeps: the commands up to index `fromCommand`, their completions wherever they appear,
+ * and the signals before the first dropped command. A cancellation is kept only if a kept command came after it. Returns
+ * `undefined` if the prefix contains the output or extends past the end of the journal.
  */
 export function prefixOf(
   journal: readonly ModelEntry[],

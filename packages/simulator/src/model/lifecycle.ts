@@ -2,8 +2,8 @@
  * Models the lifecycle of an invocation, from its start to its outcome. Rules:
  *
  * - There is one attempt at a time, and attempts are numbered consecutively.
- * - An object's lock goes to the first invocation in its queue. It is held from the first attempt until the outcome, and
- *   passes on in the record that completes its holder.
+ * - An object's lock goes to the first invocation in its queue, which holds it from its first attempt until it completes.
+ *   The record that completes the holder also grants the lock to the next invocation.
  * - A notification wakes a suspended invocation that is waiting for it, and is delivered to a running one.
  * - Every waiter receives the recorded outcome.
  * - Cancel and kill propagate to awaited callees, but not to sends. Killing a Restate SDK handler propagates to both.
@@ -96,7 +96,7 @@ export function startReady(state: ModelState): void {
   for (let next = nextToStart(state); next !== undefined; next = nextToStart(state)) run(state, next);
 }
 
-/** Ends an invocation's suspension and its wait for a start time or a retry. */
+/** Ends an invocation's suspension, and cancels its start and retry timers. */
 export function stopWaiting(state: ModelState, invocation: ModelInvocation): void {
   invocation.awaiting = undefined;
   state.clearTimers(({ id, kind }) => id === invocation.id && kind !== "sleep" && kind !== "expiry");
@@ -184,8 +184,8 @@ export function answer(
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const { id, target } = invocation;
   state.clearTimers((timer) => timer.id === id);
-  // A completed invocation waits for nothing, so remove it from all waiter lists. It can await only its own workflow's
-  // promises.
+  // A completed invocation waits for nothing, so remove it from all waiter lists. Only its own workflow's promises need to
+  // be checked, because it cannot await any others.
   for (const waitedFor of invocation.targets.values())
     forget(state.invocations.get(waitedFor)?.waiters ?? [], id);
   for (const promise of state.object(target).promises.values()) forget(promise.waiters, id);
@@ -243,9 +243,9 @@ export function promisesClosed({ service, key }: { readonly service: string; rea
 }
 
 /**
- * Applies retention (docs/reference/configuration.md). The journal has its own retention period. The outcome is kept for as long as a
- * workflow key or an idempotency key refers to it. With zero retention, the record that completes an invocation also removes
- * it.
+ * Applies retention (docs/reference/configuration.md). The journal has its own retention period. The outcome of a workflow
+ * run is kept for the workflow retention period, and that of a call with an idempotency key for the idempotency retention
+ * period. With zero retention, the record that completes an invocation also removes it.
  */
 function retain(state: ModelState, invocation: ModelInvocation): void {
   const until = (name: Parameters<typeof durationFor>[2]): number =>
@@ -282,8 +282,9 @@ export function hasBegun({ attempt, source, journal, result, restateVersion }: M
 }
 
 /**
- * Removes an invocation. A workflow's state and promises are removed with its newest run, except that settled promises are
- * kept if that run never started. A run never outlives its own restart.
+ * Removes an invocation. Removing a workflow's newest run also removes the workflow's state and promises, except that
+ * settled promises are kept if that run never started. Removing a restarted run also removes the run that it was restarted
+ * from.
  */
 export function forgetInvocation(state: ModelState, invocation: ModelInvocation): void {
   const { id, target, source } = invocation;
@@ -315,8 +316,8 @@ function callees(invocation: ModelInvocation): string[] {
 }
 
 /**
- * Completes invocations that have not started, and sends the cancel signal to all others. Invocations that are backing off
- * or paused start an attempt immediately.
+ * Cancels an invocation and its awaited callees. Invocations that have not started complete immediately, and all others
+ * receive the cancel signal. Invocations that are backing off or paused also start an attempt immediately.
  */
 export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvocation): void {
   const seen = new Set<string>();
@@ -346,8 +347,8 @@ export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvoc
 }
 
 /**
- * Delivers a held cancel. A Restate SDK handler receives a repeated cancel only while it is suspended and not waiting for
- * anything that could be part of its cleanup.
+ * Delivers a deferred cancellation if possible. A Restate SDK handler receives a repeated cancellation only while it is
+ * suspended and is not waiting for anything that could be part of its cleanup.
  */
 export function tellHeldCancel(state: ModelState, invocation: ModelInvocation): void {
   const { awaiting, journal } = invocation;
@@ -401,8 +402,9 @@ export function abort(state: ModelState, { id, status, attempt }: ModelInvocatio
 const HOUR_MS = 3_600_000;
 
 /**
- * Returns true if the invocation has moved on from its last cancel: at least an hour has passed, it is running or suspended,
- * and no step or call that it started since then is still in flight.
+ * Returns true if the invocation appears to have finished handling its last cancellation and continued. This is the case if
+ * the cancellation is at least an hour old, the invocation is running or suspended, and no step or call that it started
+ * since the cancellation is still in flight.
  */
 function hasGoneOn({ now }: ModelState, invocation: ModelInvocation): boolean {
   const { status, journal, cancelledAt = now } = invocation;

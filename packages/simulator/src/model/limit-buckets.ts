@@ -24,7 +24,7 @@ export function takesSlot(invocation: ModelInvocation): boolean {
   );
 }
 
-/** Counts the invocations that hold slots in their scope while they wait for a slot of their handler. */
+/** Counts the invocations that hold a slot in this scope bucket while they are waiting for a slot in their handler's bucket. */
 function holdersIn(state: ModelState, bucket: string): number {
   const holders = [...state.invocations.values()].filter(({ claim }) => claim?.holdsSlots === true);
   return holders.filter(({ target }) => scopeBuckets(target).includes(bucket)).length;
@@ -36,8 +36,8 @@ export function slotsTakenIn(state: ModelState, bucket: string): number {
 }
 
 /**
- * Returns the debt, in units where one start equals the rate's period in milliseconds. A debt from an earlier rule is capped
- * at the new burst.
+ * Returns the debt, scaled so that one start costs `periodMs`. A debt that accrued under an earlier rule is capped at the
+ * new burst size.
  */
 function owed(debt: ModelDebt | undefined, { periodMs, burst }: Rate): number {
   if (debt === undefined) return 0;
@@ -46,7 +46,10 @@ function owed(debt: ModelDebt | undefined, { periodMs, burst }: Rate): number {
   return Math.min(amount, burst * periodMs);
 }
 
-/** Returns true if the bucket allows a start, as of its latest start or timer. Elapsed time alone does not change the result. */
+/**
+ * Returns true if the bucket is not paused and its rate limit allows a start. The debt is updated only when an invocation
+ * starts or the bucket's timer fires, so elapsed time alone does not change the result.
+ */
 export function allowsStart(state: ModelState, bucket: string): boolean {
   const { rate, concurrency } = limitsOf(state, bucket);
   if (rate === undefined || concurrency === 0) return concurrency > 0;

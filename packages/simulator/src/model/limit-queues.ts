@@ -4,8 +4,8 @@
  * round-robin turn began and how many starts it has had in that turn.
  *
  * A ticket lists its places from the top down: the service and handler if a rule names them, the scope, the parts of the
- * limit key, and finally a leaf for the invocations whose limit key ends there. A claim is a second ticket, either in the
- * scope's queue or at the front of the handler's queue.
+ * limit key, and finally a leaf that holds the invocations with exactly that limit key. A claim is a second ticket, either
+ * in the scope's queue or at the front of the handler's queue.
  */
 
 import { PRIORITY_STEP_MS } from "@holdfast/protocol";
@@ -54,8 +54,8 @@ export function ticketsIn(state: ModelState): Ticket[] {
 }
 
 /**
- * Returns the places of a ticket that take part in the round-robin. A claim can park (suspend) a place, and only the places
- * below the lowest parked one take part.
+ * Returns the places of a ticket that take part in the round-robin. A claim can park a place, which takes the place out of
+ * the round-robin. If any of the ticket's places are parked, only the places below the lowest parked one are returned.
  */
 function livePlaces(state: ModelState, { places }: Ticket): readonly string[] {
   const parked = new Set([...state.invocations.values()].map(({ claim }) => claim?.parked));

@@ -52,8 +52,9 @@ function rulesOf({ limitRules }: ModelState, bucket: string): LimitRule[] {
 }
 
 /**
- * Returns the effective limits of a bucket. The first rule that sets a limit determines it. A rule that is "unlimited" or
- * sets nothing ends the search for concurrency and rate. An operator's pause applies regardless of the more specific rules.
+ * Returns the effective limits of a bucket. Each limit comes from the most specific rule that sets it. If a rule is
+ * "unlimited" or sets nothing, the concurrency and rate limits of less specific rules are ignored. An operator's pause
+ * applies regardless of the more specific rules.
  */
 export function limitsOf(state: ModelState, bucket: string) {
   const rules = rulesOf(state, bucket);

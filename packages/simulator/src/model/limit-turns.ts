@@ -36,7 +36,7 @@ export function leaveQueue(state: ModelState, invocation: ModelInvocation, hadTu
   noteTurns(state, hadTurn ? ticket : undefined);
 }
 
-/** Removes the claim from its queue, then returns its parked place at the handler to the round-robin. */
+/** Removes an invocation's claim from its queue, and then lets the place that the claim had parked rejoin the round-robin. */
 function endClaim(state: ModelState, invocation: ModelInvocation, hadTurn: boolean): void {
   const { claim, target } = invocation;
   const [ticket] = claimTicket(invocation);
@@ -85,8 +85,8 @@ function takeTurn(state: ModelState, ticket: Ticket): boolean {
 }
 
 /**
- * Applies all rule changes or none. All claims end, and running and waiting invocations are counted under the new rules.
- * `start` is called for each waiting invocation that is no longer subject to any rule.
+ * Applies all rule changes or none. All claims are released, and running and waiting invocations are recounted under the new
+ * rules. `start` is called for each waiting invocation that is no longer subject to any rule.
  */
 export function changeLimitRules(
   state: ModelState,

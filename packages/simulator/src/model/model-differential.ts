@@ -17,8 +17,8 @@ export class ModelDifferential {
 
   /**
    * Applies the next log record to the model, and compares the result with the product's `outcome` and `effects` if they are
-   * given. A replay has neither. If `tables` is given, it must reflect this record, and the affected invocations and objects
-   * are compared too.
+   * given. Neither is available during a log replay. If `tables` is given, the affected invocations and objects are compared
+   * too. `tables` must already reflect this record.
    */
   apply(record: LogRecord, outcome?: Outcome, effects?: readonly Effect[], tables?: Tables): Difference[] {
     const applied = this.model.apply(record);

@@ -86,8 +86,8 @@ export type ModelInvocation = {
   /** The number of counted failures since the last command or suspension. */
   failuresSinceCommand: number;
   /**
-   * The code of the latest failure, cleared by the next progress. A crash code is kept if later attempts are lost before
-   * they reach the handler.
+   * The error code of the latest failure. It is cleared when the invocation makes progress. The code of a crash is not
+   * overwritten by later attempts that are lost before they reach the handler.
    */
   lastFailure: string | undefined;
   awaiting: AwaitingSet | undefined;
@@ -102,7 +102,10 @@ export type ModelInvocation = {
   keptUntil: number;
 };
 
-/** See `limit-queues.ts`. `isOver` means that the claim has left its queue but its place is still parked. */
+/**
+ * A second queue position of an invocation. See `limit-queues.ts`. `isOver` means that the claim has left its queue, but the
+ * place that it parked has not rejoined the round-robin yet.
+ */
 export type ModelClaim = {
   readonly parked: string;
   readonly holdsSlots: boolean;
@@ -110,7 +113,7 @@ export type ModelClaim = {
   isOver: boolean;
 };
 
-/** See `limit-buckets.ts`. `due` is the due time of the debt's timer. */
+/** The debt of a bucket's rate limit. See `limit-buckets.ts`. `due` is the due time of the debt's timer. */
 export type ModelDebt = { readonly amount: number; readonly at: number; readonly rate: Rate; due: number };
 
 export type ModelPromise = {
@@ -144,14 +147,17 @@ export type ModelSchedule = {
   readonly name: string;
   code: ScheduleSettings | undefined;
   operator: Partial<ScheduleSettings>;
-  /** If a failure paused the schedule, `reason` is undefined because the model does not predict the product's wording. */
+  /**
+   * Set while the schedule is paused. If a failure caused the pause, `reason` is undefined, because the model does not
+   * predict the product's wording.
+   */
   pause: { readonly reason: string | undefined } | undefined;
   ended: "over" | "undeclared" | "unreadable" | undefined;
   since: number;
   next: PlannedTime | undefined;
-  /** The end times of replaced timing settings whose occurrences the server has not reported yet. */
+  /** The end times of earlier timings that still have occurrences that the server has not reported. */
   unsettled: number[];
-  /** The time zone that the operator set, saved while an interval replaces the cron expression. */
+  /** The time zone that the operator set. It is stored here while the schedule uses an interval instead of a cron expression. */
   shelvedZone: string | undefined;
   resumedAt: number;
   readonly times: ModelTime[];
