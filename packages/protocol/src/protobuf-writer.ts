@@ -15,14 +15,17 @@ const FIXED_64 = 1;
 /** Up to these lengths, a loop is faster than TextEncoder or TypedArray.set, as measured on V8. */
 const SHORT_TEXT = 20;
 const SHORT_BYTES = 12;
-/** Larger results get their own buffer, so that retaining a small result does not keep a large buffer alive. */
+/**
+ * The size of a shared buffer, and the maximum size of a result that uses one. Larger results get their own buffer, so that
+ * retaining a small result does not keep a large buffer alive.
+ */
 const SHARED_BYTES = 8192;
 const SHARED_RESULT_BYTES_MAX = 2048;
-/** Added to the size of every reservation, for a tag and a length or number. */
+/** The extra bytes added to every reservation, to make room for a tag and a varint. */
 const TAG_AND_VARINT = 16;
 
 const textEncoder = new TextEncoder();
-/** Splitting a bigint through memory is much faster than by arithmetic. */
+/** A scratch buffer for splitting a bigint into two words, which is much faster than using arithmetic. */
 const wordView = new DataView(new ArrayBuffer(8));
 
 /** A byte field that is not copied into the buffer. In the output it follows the buffer's first `at` bytes. */
@@ -37,8 +40,8 @@ export class ProtobufWriter {
   readonly #copiedBytesMax: number;
   #reference: Reference | undefined = undefined;
   /**
-   * The number of open sub-messages. Byte fields inside a sub-message are always copied, because its length is written when
-   * it is closed.
+   * The number of open sub-messages. Byte fields inside a sub-message are always copied, because the sub-message's length is
+   * computed from the buffer when it is closed.
    */
   #nesting = 0;
 
@@ -65,7 +68,7 @@ export class ProtobufWriter {
     return result;
   }
 
-  /** Bytes written since the last `take` or `finish`, without the reference. */
+  /** The number of bytes written since the last `take` or `finish`, excluding the referenced bytes. */
   get length(): number {
     return this.#position - this.#taken;
   }
@@ -208,10 +211,13 @@ export class ProtobufWriter {
     this.end(mark);
   }
 
-  /** Opens a sub-message; what is written until `end(mark)` is its content. */
+  /**
+   * Opens a sub-message and returns a mark. Everything written before the matching `end(mark)` becomes the sub-message's
+   * content.
+   */
   begin(field: number): number {
     this.#tag(field, LENGTH_DELIMITED, 0);
-    // Reserve one byte for the length, which is nearly always enough. Otherwise `end` moves the content.
+    // Reserve one byte for the length, which is nearly always enough. If the length needs more, `end` moves the content.
     this.#position++;
     this.#nesting++;
     return this.length;
@@ -332,8 +338,8 @@ export class ProtobufWriter {
   #grow(more: number): void {
     const used = this.length;
     const needed = used + more;
-    // Repeated growth doubles the buffer. A single large value gets the space that it needs, plus the default size for what
-    // follows.
+    // Double the buffer for repeated small writes. For a single large value, allocate the space that it needs plus the
+    // default buffer size for later writes.
     const larger = new Uint8Array(
       needed <= this.#bufferSize ? this.#bufferSize : Math.max(needed + this.#bufferSize, used * 2),
     );

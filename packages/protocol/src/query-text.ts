@@ -19,7 +19,7 @@ export function* csvOf({ columns, rows }: QueryResponse): Generator<string, void
  * starts a new cell after a semicolon, a tab or a line break, even inside a quoted field.
  */
 const FORMULA = /(^|[;\t\n])(?=[ \u00a0\u3000"]*[=+\-@\uff1d\uff0b\uff0d\uff20])/g;
-/** Integers that are too large for JSON arrive as strings. */
+/** Matches a numeric string. Integers that are too large for a JSON number arrive as strings. */
 const NUMBER = /^-?\d+(\.\d+)?$/;
 
 function csvField(value: QueryValue): string {
@@ -29,7 +29,8 @@ function csvField(value: QueryValue): string {
     /(\r\n|[\t\n])|[^\t\n\r]+|\r/g,
     (part, kept?: string) => kept ?? shownLine(part),
   );
-  // Spreadsheets treat a cell that starts with an apostrophe as text. Some skip leading tabs and line breaks.
+  // Prefix formulas with an apostrophe, which makes spreadsheets treat the cell as text. Also prefix a leading tab or line
+  // break, because some spreadsheets skip those characters.
   const inert = visible.replaceAll(FORMULA, "$1'").replace(/^[\t\r\n]/, "'$&");
   return /[",;\t\r\n]/.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
 }

@@ -9,20 +9,21 @@ export type QueueOptions = {
    */
   readonly priority?: number;
   /**
-   * The call fails with `queue-expired` if it has not started this long after it was due. With 0, it fails unless it can start immediately.
-   * A call that replaces a started singleton does not expire.
+   * The maximum time that the call may wait to start once it is due. After that, the call fails with `queue-expired`. With
+   * 0, the call fails unless it can start immediately.
+   * A call that replaces a singleton that has already started does not expire.
    */
   readonly expireAfter?: Duration | number;
   /** Delays the call by this long. If a newer call in its group arrives first, this call fails with `superseded`. */
   readonly debounce?: Duration | number;
   /**
-   * With `debounce`, the newest call starts no later than this long after the first call of a series. Its `delay` still
-   * applies.
+   * The maximum time for which `debounce` can postpone a series of calls, measured from the first call in the series. The
+   * newest call's own `delay` still applies.
    */
   readonly debounceMax?: Duration | number;
   /**
    * Allows only one call of the group at a time. With "drop", a new call is dropped while another is in flight. With
-   * "replace", it cancels the other call and starts when that call has completed.
+   * "replace", the new call cancels the in-flight call and starts once that call has completed.
    */
   readonly singleton?: "drop" | "replace";
   /**
@@ -45,7 +46,7 @@ export type Queueing = {
 type Given = { readonly [Name in keyof QueueOptions]?: unknown };
 
 const PRIORITY_MAX = 10;
-/** The age bonus per priority level, in milliseconds. */
+/** How much earlier a call is considered to have arrived for each priority level, in milliseconds. */
 export const PRIORITY_STEP_MS = 60_000;
 const GROUP_CHARACTERS_MAX = 1_024;
 const WAIT_MS_MAX = 366 * 24 * 3_600_000;

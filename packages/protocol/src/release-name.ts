@@ -1,8 +1,8 @@
 /** Names of releases. */
 
 /**
- * In a discovery request, indicates that the server accepts `release` in the manifest. Servers that predate release names do
- * not send the header, and would treat a new name as a changed deployment.
+ * A discovery request header that indicates that the server accepts `release` in the manifest. Servers that predate release
+ * names do not send the header. If such a server received a new release name, it would treat the deployment as changed.
  */
 export const ACCEPTS_RELEASE_HEADER = "holdfast-accepts-release";
 
@@ -13,7 +13,10 @@ export const RELEASE_NAME_RULE: string =
 const RELEASE_NAME = /^[A-Za-z0-9][\w.+@/:-]{0,99}$/;
 const ID = /^(?:release-\d+$|dp_)/;
 
-/** A valid name needs no quoting in a shell, and cannot be mistaken for the ID of a release or deployment. */
+/**
+ * Returns true for a valid release name. A valid name needs no shell quoting, and cannot be mistaken for the ID of a release
+ * or deployment.
+ */
 export function isReleaseName(value: unknown): value is string {
   return typeof value === "string" && RELEASE_NAME.test(value) && !ID.test(value);
 }

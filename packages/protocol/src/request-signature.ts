@@ -20,7 +20,7 @@ export const SIGNATURE_HEADER = "holdfast-signature";
 export const CHANNEL_HEADER = "holdfast-channel";
 /** Time for which a signature is valid. */
 export const SIGNATURE_LIFETIME_MS = 60_000;
-/** Largest difference between the clocks of engine and endpoint. */
+/** The maximum tolerated difference between the engine's clock and the endpoint's clock. */
 export const CLOCK_SKEW_MS_MAX = 60_000;
 /** The SHA-256 of an empty body, used for discovery and upgrade requests. */
 export const EMPTY_BODY_HASH = "47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU";
@@ -37,7 +37,7 @@ const DEPLOYMENT = /^[A-Za-z0-9_-]{1,64}$/;
 /** Matches epoch milliseconds in their canonical form. */
 const TIME = /^[1-9][0-9]{0,14}$/;
 
-/** The request as each side sees it. */
+/** The signed parts of a request. The engine and the endpoint each determine them independently. */
 export type SignedRequest = {
   readonly method: string;
   /** Host and port, as in the Host header. */
@@ -104,7 +104,10 @@ export function formatSignature(claims: SignatureClaims, signature: Uint8Array):
   ].join(".");
 }
 
-/** Parses the header. Undefined for another version, and for every form that `formatSignature` does not write. */
+/**
+ * Parses the signature header. Returns undefined if the version is unsupported, or if the text is not exactly in the format
+ * that `formatSignature` writes.
+ */
 export function parseSignature(
   text: string,
 ): { readonly claims: SignatureClaims; readonly signature: Uint8Array } | undefined {

@@ -9,7 +9,7 @@ import { ProtocolError } from "./protocol-error.ts";
 
 const sharedReader = new ProtobufReader();
 
-/** Field that holds the tree in a Suspension, and the child nodes in a node. */
+/** The field number of the root node in a Suspension, and of the child nodes within a node. */
 const NESTED = 4;
 
 /** Decodes a version 7 Suspension into its set of distinct leaves. Throws only ProtocolError. */
@@ -18,8 +18,8 @@ export function readRestateSuspension(body: Uint8Array): SuspensionMessage {
 }
 
 /**
- * Decodes the tree in field `root` of a message. It does not recurse, because a loop that races its last promise with a new
- * one creates trees of any depth.
+ * Decodes the tree in field `root` of a message. Avoids recursion because the tree can be arbitrarily deep, for example if a
+ * handler loop keeps racing its previous promise against a new one.
  */
 export function readRestateFuture(body: Uint8Array, root: number): AwaitingSet {
   const completions: number[] = [];
@@ -27,7 +27,7 @@ export function readRestateFuture(body: Uint8Array, root: number): AwaitingSet {
   const names = new Set<string>();
   const reader = sharedReader;
   reader.open(body);
-  /** Argument of `leave` for each node that the reader has entered. */
+  /** A stack of the values to pass to `reader.leave`, one for each node that the reader has entered. */
   const outer: number[] = [];
   for (;;) {
     const field = reader.next();

@@ -6,12 +6,16 @@ const [QUOTE, BACKSLASH, PLUS, MINUS, POINT, ZERO, NINE, LETTER_E] = [
 const LOWER_CASE = 0x20;
 /** Every integer with fewer digits is below 2^53. */
 const DIGITS_MIN = 16;
-/** Any longer integer overflows to Infinity, and an error message does not need more digits. */
+/**
+ * The maximum number of characters to read from a number. Any longer integer overflows to Infinity, and the error message
+ * does not need more digits.
+ */
 const LENGTH_MAX = 320;
 
 /**
- * Returns the first integer in `json` whose digits would change in a JavaScript round trip. Numbers that JavaScript wrote
- * are never reported. Neither are numbers with a fraction or an exponent, whose notation is approximate anyway.
+ * Returns the first integer in `json` whose digits would change if JavaScript parsed and serialized it. Numbers that
+ * JavaScript wrote are never reported. Numbers with a fraction or an exponent are also ignored, because that notation is
+ * approximate anyway.
  */
 export function roundedInteger(json: Uint8Array): string | undefined {
   for (let at = 0; at < json.length; at++) {

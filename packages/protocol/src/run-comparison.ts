@@ -24,7 +24,10 @@ export type ComparedStep = {
 
 type Run = Pick<InvocationDetail, "journal"> & { readonly createdAt?: string };
 
-/** Smaller differences are ignored, because the machine may just have been busy. */
+/**
+ * The thresholds for reporting a difference in duration. Smaller differences are ignored, because the machine may just have
+ * been busy.
+ */
 const DURATION_MS_MIN = 100;
 const DURATION_FACTOR = 2;
 /** The maximum number of step pairs considered for an optimal alignment. Beyond that, steps are matched greedily. */
@@ -64,7 +67,8 @@ function sidesOf({ journal, createdAt = "" }: Run): readonly ComparedSide[] {
       const outcome = entry.completedBy === undefined ? undefined : byIndex.get(entry.completedBy);
       const { value = isOutput(entry) ? entry.value : undefined, failure = entry.failure } = outcome ?? {};
       const { completedAt } = entry;
-      // A restart keeps entries with their original timestamps. A kept result took no time in this run.
+      // A restart keeps entries with their original timestamps. A result that was kept from the earlier run took no time in
+      // this run.
       const at = entry.at < createdAt ? createdAt : entry.at;
       const hasTaken = completedAt !== undefined && completedAt >= createdAt;
       return {

@@ -15,7 +15,7 @@ export type Overlap = (typeof OVERLAPS)[number];
 export type ScheduleOptions<Input = unknown> = {
   /**
    * A cron expression, such as "0 2 * * *", or "30 0 9 * * MON-FRI" with a leading seconds field. With several expressions,
-   * the schedule runs at the times of all of them.
+   * the schedule runs whenever any of them matches.
    */
   readonly cron?: string | readonly string[];
   /** An interval, counted from `start` or, by default, from the Unix epoch. */
@@ -37,7 +37,10 @@ export type ScheduleOptions<Input = unknown> = {
   /** Pauses the schedule when a run fails. */
   readonly pauseOnFailure?: boolean;
   readonly input?: Input;
-  /** The key of the object. For a workflow, the prefix of the run keys ("KEY@TIME"), which defaults to the schedule's name. */
+  /**
+   * For an object, the key to call. For a workflow, the prefix of each run's key ("KEY@TIME"), which defaults to the
+   * schedule's name.
+   */
   readonly key?: string;
   readonly scope?: string;
   readonly limitKey?: string;
@@ -64,7 +67,10 @@ export type ScheduleChanges<Fields = ScheduleOptions> = {
   readonly [Name in keyof Fields]?: Fields[Name] | null;
 };
 
-/** Returns the name of a declared schedule. Only these names contain a slash, so they never collide with runtime schedules. */
+/**
+ * Returns the name of a declared schedule. Only the names of declared schedules contain a slash, so they never collide with
+ * the names of schedules created at run time.
+ */
 export function declaredScheduleName(service: string, handler: string, name: string | undefined): string {
   return name === undefined ? `${service}/${handler}` : `${service}/${handler}/${name}`;
 }

@@ -12,7 +12,7 @@ const UNSAFE_BUT_NEWLINE = /(?!\n)[\p{Cc}\p{Bidi_Control}\u200b\u2028\u2029\ufef
  */
 export function shortText(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text;
-  // Repairs a surrogate pair that was cut in two, which could not be encoded.
+  // `toWellFormed` replaces the lone surrogate that is left if the cut splits a pair. A lone surrogate cannot be encoded.
   return [text.slice(0, lengthMax).toWellFormed(), "… (", text.length, " characters)"].join("");
 }
 

@@ -8,7 +8,10 @@ export const ALL_STEPS = 0xffff_ffff;
 
 /** Step keys that do not start with the invocation's own id. */
 export type KeptKeys = {
-  /** Steps up to `lastCompletionId` have the key "base:completionId". Sorted in ascending order, and the first match wins. */
+  /**
+   * The key prefixes, sorted by ascending `lastCompletionId`. A step gets the key "base:completionId" from the first entry
+   * whose `lastCompletionId` is at least the step's completion id.
+   */
   readonly bases: ReadonlyArray<readonly [base: string, lastCompletionId: number]>;
   /**
    * The keys of individual steps, which take precedence over `bases`. `occurrence` is the number of earlier steps with the

@@ -16,7 +16,7 @@ const NO_BASELINE: Objection = {
 type Notes = Pick<Verdict, "valuesNotCompared" | "valuesDiffer">;
 
 /**
- * Compares step values and returns the fields to add to a verdict that is compatible so far.
+ * Compares step values, and returns the fields to add to a verdict in which no other problem has been found.
  *
  * @param repeated A second replay check of the new code. Only values that are equal in both checks are compared with the
  * baseline. A value that differs between the checks comes from a clock or a random source, such as a span id. A value that
@@ -78,8 +78,8 @@ function objectionTo(
 type Hashes = ReadonlyMap<string, number>;
 
 /**
- * Returns the path of a value that changed. A value that only one version uses does not count, unless its variable replaces
- * a variable of the other version, as after a rename.
+ * Returns the path of a value that changed. A value that only one code version uses is ignored, unless the other version
+ * also has an unmatched variable. That case suggests that a variable was renamed and its value changed.
  */
 function changedPath(now: Hashes, before: Hashes): string | undefined {
   for (const [path, hash] of now) {
@@ -104,7 +104,7 @@ function hasMinified(hashes: Hashes, path: string, hash: number): boolean {
   );
 }
 
-/** Returns the path of a value in `one` for which `other` has neither the value nor its variable. */
+/** Returns the path of a value in `one` whose hash and variable name are both absent from `other`. */
 function unmatchedPath(one: Hashes, other: Hashes): string | undefined {
   const [hashes, variables] = [new Set(other.values()), new Set(Array.from(other.keys(), variableOf))];
   return [...one].find(([path, hash]) => !hashes.has(hash) && !variables.has(variableOf(path)))?.[0];

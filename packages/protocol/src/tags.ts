@@ -11,7 +11,10 @@ export const TAG_NAME_RULE =
   'a letter followed by letters, digits, "_", "-" or ".", up to 64 characters in total';
 /** The maximum number of tags from a handler, and also of operator-defined tags for one service. */
 export const TAGS_MAX = 16;
-/** Longer values are dropped. Truncating them could make two customers look like one. */
+/**
+ * The maximum length of a tag value. Longer values are dropped, because truncation could make two different values, such as
+ * customer names, identical.
+ */
 export const TAG_LENGTH_MAX = 256;
 const PATH_LENGTH_MAX = 500;
 
@@ -101,13 +104,13 @@ export function formatJsonPath(path: JsonPath): string {
   return `$${parts.join("")}`;
 }
 
-/** A tag that an operator has set. It outlives deployments. */
+/** A tag that an operator has defined by a JSON path. It persists across deployments. */
 export type TagPath = {
   readonly service: string;
   /** If absent, the tag applies to all handlers of the service. */
   readonly handler?: string;
   readonly name: string;
-  /** As `formatJsonPath` writes it. */
+  /** The JSON path, in the format of `formatJsonPath`. */
   readonly path: string;
 };
 

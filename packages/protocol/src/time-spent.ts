@@ -5,16 +5,16 @@ import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts"
 export const TIME_KINDS = [
   /** Executing steps. For a step with its own `retry`, this includes the delays between executions. */
   "steps",
-  /** The next attempt was not due yet. */
+  /** Waiting for the next attempt to become due. */
   "retry",
-  /** Another invocation held its key, or the limits of its scope were reached. */
+  /** Waiting for the key's lock, or for capacity under the scope's limits. */
   "queue",
   "call",
   "decision",
   /** A sleep or a delayed start. */
   "sleep",
   "paused",
-  /** The handler's own code between steps, replays, and the latency to its process. */
+  /** The handler's own code between steps, replays, and the latency between the server and the handler's process. */
   "other",
   /** The time after the last entry that was read. */
   "unread",
@@ -47,7 +47,10 @@ type Timed = Pick<
   "createdAt" | "scheduledAt" | "startedAt" | "completedAt" | "breaks" | "journalEntries"
 >;
 
-/** The kinds of spans that can cover a moment, in order of precedence. */
+/**
+ * The kinds of time spans, in order of precedence. Where spans overlap, the time is attributed to the kind that is listed
+ * first.
+ */
 const COVERS = [
   "paused",
   "queue",
@@ -168,7 +171,7 @@ function rounded(spent: ReadonlyMap<TimeKind, number>, total: number): TimeSpent
   };
 }
 
-/** Returns the periods in which the invocation had an attempt. */
+/** Returns the periods during which an attempt of the invocation was running. */
 export function attemptsOf(
   { startedAt, completedAt, breaks = [] }: Timed,
   now: number,

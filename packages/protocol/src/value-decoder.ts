@@ -10,9 +10,9 @@ import { isValueTag, type ValueTag } from "./value-tags.ts";
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 
 /**
- * Decodes a stored value. Empty input decodes to `undefined`. Throws ValueDecodeError. An object that looks like a tag but
- * has different content is an ordinary object, because callers also use keys that start with "$" (`{"$ref":…}`,
- * `{"$set":{"status":"paid"}}`).
+ * Decodes a stored value. Empty input decodes to `undefined`. Throws ValueDecodeError. If an object has a tag's key but not
+ * the content expected for that tag, it is decoded as an ordinary object. Callers also use keys that start with "$"
+ * (`{"$ref":…}`, `{"$set":{"status":"paid"}}`).
  */
 export function decodeValue(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
@@ -59,7 +59,7 @@ function reviveList(list: unknown[], depth: number): unknown[] {
 
 /**
  * A reviver must validate the shape of its content before it decodes anything inside. Otherwise malformed content would be
- * decoded twice, and nested tags would double that at each level.
+ * decoded twice, and the work would double at each level of nested tags.
  */
 type Reviver = (content: unknown, depth: number) => unknown;
 
@@ -183,7 +183,7 @@ function reviveError(content: unknown, depth: number): Error {
     (typeof marked === "string" ? registeredErrorClass(marked) : undefined) ?? registeredErrorClass(name);
   if (errorClass !== undefined) Object.setPrototypeOf(error, errorClass.prototype as object);
   if (error.name !== name) define(error, "name", name, false);
-  // Without a stored stack the error must not get a new one, which would point to the decoder.
+  // If no stack was stored, use a placeholder. A newly captured stack would point to the decoder.
   define(error, "stack", typeof stack === "string" ? stack : `${name}: ${message}`, false);
   for (const key of Object.keys(content)) {
     if (key === "name" || key === "message" || key === "stack" || key === "$class") continue;

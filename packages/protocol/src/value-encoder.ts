@@ -268,8 +268,8 @@ function describe(value: object): string {
 }
 
 /**
- * Compares constructor names, because an object from another realm (such as a test runner or a frame) has a different
- * constructor.
+ * Returns true if the value's constructor has this name. Names are compared because an object from another realm (such as a
+ * test runner's sandbox or an iframe) has a different constructor.
  */
 function isNamed(value: object, name: string): boolean {
   const constructor: unknown = Reflect.get(value, "constructor");

@@ -14,7 +14,7 @@ import {
   type Result,
 } from "../message.ts";
 
-/** Decoded messages are ordinary objects. */
+/** Makes fast-check generate objects with the normal prototype, like decoded messages. */
 const PLAIN = { noNullPrototype: true } as const;
 
 /**
@@ -100,7 +100,7 @@ const call = {
   invocationIdCompletionId: id,
 };
 
-/** By name in `MessageType`. */
+/** A generator for each command, keyed by its name in `MessageType`. */
 export const commandArbitraries: Readonly<Record<string, fc.Arbitrary<Command>>> = {
   Input: command(MessageType.Input, { headers: pairs, value: bytes }),
   Output: command(MessageType.Output, { result }),
@@ -290,7 +290,7 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
   Awaiting: awaitingAs(MessageType.Awaiting),
 };
 
-/** By name in `MessageType`; every type has one. */
+/** A generator for every message type, keyed by its name in `MessageType`. */
 export const messageArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
   ...controlArbitraries,
   ...commandArbitraries,
