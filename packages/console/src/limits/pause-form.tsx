@@ -1,4 +1,4 @@
-/** A form that pauses a service, handler, key or scope. The reason is shown on every invocation that waits for the pause. */
+/** A form that pauses a service, handler, key or scope. The reason is shown on every invocation that the pause blocks. */
 import { HANDLER_RULE } from "@holdfast/protocol";
 import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";

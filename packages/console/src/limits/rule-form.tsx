@@ -1,4 +1,7 @@
-/** A form that sets or removes one rule. It sends the version that it read, so that concurrent changes are not lost. */
+/**
+ * A form that sets or removes one rule. The request includes the rule's expected version, so that it cannot overwrite a
+ * concurrent change.
+ */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
 import { ruleText, shownPattern } from "@holdfast/protocol";
 import { fieldOf } from "@holdfast/ui";

@@ -1,6 +1,6 @@
 /**
- * Shows a chain of blocked invocations, in which each waits for the next, down to the root cause. A deadlock is shown as a
- * cycle.
+ * Shows a chain of blocked invocations that ends at the root cause. Each invocation is waiting for the next one. A deadlock
+ * is shown as a cycle.
  */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
 import { linkTo, StateMark } from "@holdfast/ui";

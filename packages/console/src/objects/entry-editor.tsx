@@ -1,4 +1,7 @@
-/** Edits one state entry. If the state has changed since it was read, both values are shown. */
+/**
+ * Edits one state entry. If the state has changed since it was read, the form shows the server's current value alongside the
+ * edited value.
+ */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
 import { fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";

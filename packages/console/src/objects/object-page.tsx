@@ -1,4 +1,7 @@
-/** The details page for an object key. Shows the lock holder, why it has not completed, the queue, and the state. */
+/**
+ * The details page for an object key. Shows the invocation that holds the lock, why that invocation has not completed, the
+ * queue, and the state.
+ */
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
 import { counted, shownLine } from "@holdfast/protocol";
 import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";

@@ -1,4 +1,4 @@
-/** Shows the state of a key. Each change sends the version that was read, so that concurrent changes are not lost. */
+/** Shows the state of a key. Each edit includes the expected version, so that it cannot overwrite a concurrent change. */
 import { errorText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";

@@ -14,7 +14,10 @@ export function Acknowledgement({ incident, onChange }: Props): JSX.Element | nu
   const { admin } = useSession();
   const isAllowed = useMay("operator");
   const { isBusy, problem, perform } = useWork();
-  /** The incident's call count when the form was opened. The page keeps updating while the operator types. */
+  /**
+   * The incident's call count when the form was opened. It is saved because the page keeps updating the count while the
+   * operator is typing.
+   */
   const [seenCalls, setSeenCalls] = useState<number>();
   if (acknowledged !== undefined) {
     const remove = async (): Promise<void> => {

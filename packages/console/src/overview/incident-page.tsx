@@ -1,4 +1,4 @@
-/** The page that an alert links to. It remains available after the incident is resolved. */
+/** The details page of an incident, which alerts link to. The page remains available after the incident is resolved. */
 import { closureText, incidentTimes, type Incident } from "@holdfast/protocol";
 import { linkTo } from "@holdfast/ui";
 import type { JSX } from "preact";

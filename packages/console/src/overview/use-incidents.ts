@@ -8,7 +8,10 @@ import { useAnswer, type Answer } from "../frame/use-answer.ts";
 
 const EVERY_MS = 2_000;
 
-/** Called when the open incidents change, so that the header never contradicts the page. */
+/**
+ * Provides a callback that is called when the open incidents change. It refreshes the header, so that the header stays
+ * consistent with the page.
+ */
 export const OnIncidentsChange: Context<() => void> = createContext<() => void>(() => {});
 
 /**

@@ -12,7 +12,10 @@ export type BulkOffer = {
   readonly toDo: (what: string) => string;
   /** The past participle that follows a count, such as "killed". */
   readonly done: string;
-  /** The warning shown in the confirmation dialog. Without one, individually selected rows need no confirmation. */
+  /**
+   * The warning shown in the confirmation dialog. If there is no warning, the action runs on individually selected rows
+   * without confirmation.
+   */
   readonly warning?: string;
 };
 
@@ -119,8 +122,8 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkOffer[]>> = {
 export const OFFERS: readonly BulkOffer[] = Object.values(BY_ACTION).flat();
 
 /**
- * Builds the request, restricted to the statuses that the action applies to, so that the server does not reject the other
- * invocations one by one.
+ * Builds the bulk request. Its filter is restricted to the statuses that the action applies to. Without that restriction,
+ * the server would report a rejection for every other invocation.
  */
 export function requestFor({ request, statuses }: BulkOffer, filter: InvocationFilter): BulkRequest {
   const status = filter.status?.filter((each) => statuses.includes(each)) ?? statuses;

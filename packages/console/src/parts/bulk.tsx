@@ -1,6 +1,6 @@
 /**
- * Runs a bulk action: the server counts the matches, the operator confirms, and the progress is shown. The server continues
- * even if the page is closed.
+ * Runs a bulk action: the server counts the matches, the operator confirms, and the page shows the progress. The server
+ * continues the action even if the page is closed.
  */
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
 import { counted, parseDuration } from "@holdfast/protocol";
@@ -110,8 +110,8 @@ const withDelay = (job: Job, delay: string | undefined): Job =>
   delay === undefined ? job : { ...job, request: { ...job.request, delay } };
 
 /**
- * Applies an edit to the request. With an edited result, the invocations resume after that step, regardless of the offer's
- * `fromCommand`.
+ * Applies an edit to the request. If the edit replaces a step's result, the invocations resume after that step, regardless
+ * of the offer's `fromCommand`.
  */
 function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkRequest {
   const { fromCommand: _, ...rest } = offer.request;

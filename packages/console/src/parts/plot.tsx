@@ -107,8 +107,8 @@ function valueAt({ counts = false }: PlotProps, { values }: PlotLine, at: number
 }
 
 /**
- * Builds the SVG path. A single point is drawn as a dot. The line stays level across intervals without a value, because a
- * slope would show a change before it happened.
+ * Builds the SVG path. A single point is drawn as a dot. The line stays flat across intervals without a value, because a
+ * slope would suggest that the value changed earlier than it did.
  */
 function pathThrough(
   points: ReadonlyArray<readonly [x: number, value: number | undefined]>,

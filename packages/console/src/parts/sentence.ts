@@ -1,7 +1,10 @@
 import type { InvocationSummary } from "@holdfast/client";
 import { capitalized, inOneLine, invocationNote, shortText } from "@holdfast/protocol";
 
-/** The maximum length of a sentence in a heading or row. The invocation's page shows more of a failure further down. */
+/**
+ * The maximum length of a sentence in a heading or row. A longer failure message is shown in a separate section of the
+ * invocation's page.
+ */
 const LENGTH_MAX = 500;
 
 /** Returns why the invocation is waiting, or the failure that it completed with. Returns an empty string if there is neither. */

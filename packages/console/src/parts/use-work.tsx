@@ -1,4 +1,7 @@
-/** Tracks an async action that a button starts. Its buttons are disabled until it finishes, and any error is shown. */
+/**
+ * Tracks the progress and the error of an async action that a button starts. Callers use the result to disable their buttons
+ * and to show the error.
+ */
 import { shownLine } from "@holdfast/protocol";
 import { errorText, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";

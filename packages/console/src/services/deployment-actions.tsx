@@ -10,7 +10,7 @@ import { RollBackButton } from "./ways-out.tsx";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;
-  /** Services whose new calls go to another deployment. */
+  /** The services of this deployment whose new calls are routed to another deployment. */
   readonly replaced: readonly string[];
   readonly onDone: (said: string) => void;
 };
@@ -26,7 +26,7 @@ export function DeploymentActions({
   const { isBusy, problem, perform } = useWork();
   if (!useMay("operator")) return null;
 
-  /** Runs an action, which returns either a result message or a question to ask first. */
+  /** Runs an action. The action returns either a result message or a confirmation prompt to show first. */
   const go = (work: () => Promise<string | Question>): Promise<void> =>
     perform(async () => {
       const answer = await work();

@@ -13,8 +13,8 @@ import { CheckGroups } from "./check-groups.tsx";
 const EVERY_MS = 15_000;
 
 /**
- * Lists the invocations whose version no deployment serves. `deployments` is the joined deployment ids, and a change to it
- * triggers an immediate refetch.
+ * Lists the invocations that need a code version that no deployment serves. `deployments` contains all deployment ids as one
+ * string. When it changes, the list is refetched immediately.
  */
 export function Unserved({ deployments }: { readonly deployments: string }): JSX.Element | null {
   const { admin } = useSession();
@@ -28,7 +28,10 @@ export function Unserved({ deployments }: { readonly deployments: string }): JSX
   );
 }
 
-/** Lists the `ctx.since` names. This runs only on request, because the server replays every in-flight journal. */
+/**
+ * Lists the `ctx.since` names. The list is fetched only when the user asks for it, because the server has to replay every
+ * in-flight journal.
+ */
 export function SinceNames(): JSX.Element {
   const { admin } = useSession();
   const [names, setNames] = useState<readonly SinceName[]>();

@@ -1,6 +1,6 @@
 /**
- * The rollback dialog. It shows what would move and what would stay, asks for confirmation, and then offers to undo the
- * rollback.
+ * The rollback dialog. It shows which invocations would move to the earlier release and which would not, and asks for
+ * confirmation. Afterwards, it offers to undo the rollback.
  */
 import type { RollBack } from "@holdfast/client";
 import {

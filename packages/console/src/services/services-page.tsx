@@ -119,7 +119,7 @@ const STATES: Readonly<Record<DeploymentInfo["status"], string>> = {
 
 type DeploymentProps = {
   readonly deployment: DeploymentInfo;
-  /** Services whose new calls go to another deployment. */
+  /** The services of this deployment whose new calls are routed to another deployment. */
   readonly replaced: readonly string[];
   readonly now: number;
   readonly onDone: (said: string) => void;

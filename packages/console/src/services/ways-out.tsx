@@ -1,6 +1,6 @@
 /**
- * The rollback and pause buttons, for use on any page. The app frame owns their dialog, because a button disappears once its
- * problem is resolved, while the dialog must stay open to show the result.
+ * The rollback and pause buttons, for use on any page. Their dialog belongs to the app frame instead of the button. A button
+ * disappears once the problem is resolved, but the dialog must stay open to show the result.
  */
 import { Name } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";

@@ -15,7 +15,7 @@ import * as restate from "@restatedev/restate-sdk";
 
 import { writeWeek } from "../../../server/src/admin/testing/shop-week/write-week.ts";
 
-/** A service written with Restate's SDK, which allows a call to deadlock on its own caller. */
+/** A service written with Restate's SDK, which does not prevent a call from deadlocking with its own caller. */
 const wallets = restate.object({
   name: "wallets",
   handlers: {
