@@ -36,8 +36,9 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
         ({ kind, since }) => kind === "run" && now - since >= SLOW_MS_MIN,
       );
       if (step === undefined) continue;
-      // Measure from server startup, because a restart executes the step again and the downtime is unknown. A step that was
-      // reported before the restart keeps its original start time, so it stays in its incident.
+      // Count the step's duration from no earlier than server startup, because a restart executes the step again and the
+      // downtime is unknown. A step that was reported before the restart keeps its original start time, so that it stays in
+      // its incident.
       const known = survey.known.get(identityOf(handler, step.detail));
       const wasSlow =
         known !== undefined && known.since < startedAt && known.finding.callIds?.includes(row.id) === true;
@@ -54,7 +55,7 @@ export async function findSlowSteps(survey: Survey, usual: Usual, startedAt: num
       const usualMs =
         meanOf(seriesOf(await usual.week(now), "step", of)) ??
         meanOf(seriesOf(await usual.recent(now), "step", of));
-      // Undo steps run too rarely to have a normal duration.
+      // Undo steps run too rarely to establish a normal duration, so they get the shorter threshold.
       const withoutPastMs = isUndoName(name) ? SLOW_MS_MIN : SLOW_MS_WITHOUT_PAST;
       const slowMs = usualMs === undefined ? withoutPastMs : Math.max(SLOW_MS_MIN, FACTOR * usualMs);
       const slow = calls.filter(({ since }) => now - since >= slowMs).toSorted((a, b) => a.since - b.since);

@@ -21,9 +21,9 @@ const INCREASE_MS_MIN = 500;
 /** The minimum number of samples needed to compute a median and a baseline, respectively. */
 const LATEST_MIN = 5;
 const BASELINE_MIN = 5;
-/** Occasional slow values delay the next update of a baseline by at most this time. */
+/** Occasional slow samples postpone the next update of a baseline, but by no more than this. */
 const BASELINE_AGE_MS_MAX = 30 * MINUTE;
-/** A slowdown that has been acknowledged for this long becomes the new baseline. */
+/** Once a slowdown has been acknowledged for this long, the slower duration becomes the new baseline. */
 const ACCEPTED_MS = DAY;
 const FINDINGS_MAX = 20;
 /** The number of recent calls of a slow handler that are read to find its callers. */
@@ -43,7 +43,8 @@ export class Slowdowns {
   async find(survey: Survey, usual: Usual, all: readonly Durations[]): Promise<Finding[]> {
     const { engine, known } = survey;
     const slow: Array<readonly [Durations, Finding]> = [];
-    // Without enough new values, for example after a restart, there is no evidence that a slowdown has ended.
+    // A known slowdown stays open until its series has enough new samples to show that it has ended. After a restart, for
+    // example, there are none.
     const unjudged = new Map([...known].filter(([, { finding }]) => finding.kind === "slowdown"));
     for (const series of all) {
       if (series.latest.length < LATEST_MIN || series.service === OTHER) continue;

@@ -22,7 +22,7 @@ import { tagsOf, whose, type Survey } from "./survey.ts";
 
 /** A queue is blocked when its first call has waited this long for the same holder. */
 export const BLOCKED_MS: number = 15 * MINUTE;
-/** A holder that has held its key for less than this is not examined. */
+/** A lock holder is not examined until it has held the lock for this long. */
 const HELD_MS_MIN = 2_000;
 /**
  * Limits for one check. `KEYS_MAX` bounds the keys that are examined, and `CHAINS_MAX` bounds the blocking chains. The keys

@@ -53,8 +53,8 @@ import { knownFailing, LASTING_MS, readStopped, STOPPED, type Held, type Stopped
 import { tagsOf, type Survey } from "./survey.ts";
 
 /**
- * Failing calls are always classified as poisoned if there are fewer than `FEW`, regardless of how other calls fare. They
- * are never classified as poisoned if there are `MANY` or more.
+ * Fewer than `FEW` failing calls are always classified as poisoned, whether or not the handler's other calls succeed. `MANY`
+ * or more failing calls are never classified as poisoned.
  */
 const FEW = 3;
 const MANY = 10;
@@ -90,7 +90,7 @@ export async function findStoppedCalls(survey: Survey, away: ReadonlySet<string>
     const { severity, isTotal } = await extentOf(survey, handler, stopped.failing);
     const began = Math.min(...mostCommon(failing, ({ group }) => group).map(({ since }) => since));
     const since = Math.min(began, survey.known.get(failingIdentity(handler))?.since ?? began);
-    // Calls that were already failing for another reason remain a separate incident.
+    // Calls that started failing well before this incident have another cause, so they remain a separate incident.
     const { many = [], few = [] } = Object.groupBy(failing, (one) =>
       severity !== "note" && one.since >= since - LASTING_MS ? "many" : "few",
     );
@@ -383,8 +383,8 @@ async function undoFails(
 }
 
 /**
- * Builds the finding for calls that an operator paused. The pause is treated as intentional until it is old enough to have
- * been forgotten. `isOnlyPaused` is true if the handler has no other paused calls.
+ * Builds the finding for calls that an operator paused. The pause is treated as intentional until it has lasted so long that
+ * the operator may have forgotten it. `isOnlyPaused` is true if the handler has no other paused calls.
  */
 async function pausedRuns(
   survey: Survey,

@@ -16,10 +16,13 @@ import { isLostInPause } from "./actions.ts";
 import { failingIdentity, stuckUndoIdentity, nameOf, short, type Finding, type Handler } from "./finding.ts";
 import { isOf, type Row, type Seen, type Survey } from "./survey.ts";
 
-/** A call that has been failing for less than this may only have hit a transient error. */
+/** If a call has been failing for less than this, the error may be transient. */
 export const LASTING_MS: number = MINUTE;
 export const STOPPED: readonly string[] = ["backing-off", "paused"];
-/** The number of consecutive lost connections that suggests a crash. A restart of the handlers causes fewer. */
+/**
+ * The number of consecutive lost connections that suggests a crash. A normal restart of the handler process causes fewer
+ * than this.
+ */
 const CRASHES_MIN = 3;
 /** The mean of the random factor that the engine applies to each retry delay. */
 const SPREAD = 7 / 6;
@@ -106,7 +109,8 @@ function stoppedOf(
   pause: InvocationEvent | undefined,
 ): Stopped | undefined {
   const seen = failureSeen(row, () => tables.journalFromEnd(row));
-  // Ignore a call that failed because its deployment was unreachable. That deployment is now reachable again.
+  // Ignore a call whose last failure was an unreachable deployment. Calls on deployments that are still unreachable were
+  // filtered out earlier.
   if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {
@@ -132,8 +136,8 @@ function stoppedOf(
 }
 
 /**
- * Returns the time of the first failure of a call that was retried manually and has made no progress since, or Infinity
- * otherwise. This is needed because "Retry now" resets the call's failure count.
+ * If a call was retried manually and has made no progress since, returns the time of its first failure. Otherwise returns
+ * Infinity. The call's failure count cannot be used for this, because "Retry now" resets it.
  */
 function failureBeforeRetry(tables: Tables, row: Row): number {
   if (!row.events.some(({ kind, afterEntry }) => kind === "resumed" && afterEntry === row.journalLength))
@@ -150,7 +154,7 @@ function failureBeforeRetry(tables: Tables, row: Row): number {
  */
 function retriesEnd(tables: Tables, row: Row, now: number): RetriesEnd | undefined {
   const { deployment, target, retryCount, nextRetryAt } = row;
-  // The count can be left over from an earlier failure, such as a restart of the handlers.
+  // `retryCount` can be left over from an earlier failure, such as a restart of the handler process.
   const failedAt = newestFailure(row)?.at ?? 0;
   const isStepRetried = [...row.open.values()].some((step) => step.failures > 0 && step.nextTryAt > failedAt);
   if (retryCount === 0 || isStepRetried) return undefined;

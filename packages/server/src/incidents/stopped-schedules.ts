@@ -49,7 +49,7 @@ export class StoppedSchedules {
   #cursor: string | undefined;
   #troubled: readonly string[] = [];
 
-  /** `others` holds the findings about invocations. For `closedAt`, see `Ledger`. */
+  /** Finds stopped schedules. `others` holds the findings about invocations. For `closedAt`, see `Ledger`. */
   async find(
     survey: Survey,
     usual: Usual,
@@ -79,7 +79,7 @@ export class StoppedSchedules {
         problem?.type === "failed" && others.some((one) => one.identity === failingIdentity(of));
       if (problem !== undefined && (known.has(identity) || (!isOld && !isReported)))
         troubled.push({ ...problem, name, of, identity });
-      // A backfill makes sense only once runs can start again.
+      // Do not report missed occurrences until runs can start again, because a backfill would not work before then.
       if (
         row.counts.lastMissedAt === 0 ||
         problem?.type === "no-handler" ||

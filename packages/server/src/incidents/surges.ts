@@ -75,8 +75,9 @@ function thresholdOf(past: Ended, ended: number, shareWithoutPast: number): numb
 }
 
 /**
- * Returns the start of the interval, up to `latest`, in which the failure rate most likely rose. A surge only becomes
- * significant some time later, and its first failures must not count as normal. Returns undefined without a history.
+ * Returns the start of the interval in which the failure rate most likely rose, considering the intervals up to index
+ * `latest`. A surge becomes statistically significant only some time after it starts, and its first failures must not count
+ * toward the normal rate. Returns undefined if there is no history.
  */
 function onsetOf(
   recent: readonly Ended[],

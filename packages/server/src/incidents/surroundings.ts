@@ -8,7 +8,7 @@ import { pageOf, short, type Finding } from "./finding.ts";
 import type { Survey } from "./survey.ts";
 import type { Usual } from "./usual.ts";
 
-/** `unserved-calls.ts` reports these problems, with their impact. */
+/** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
 const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable"]);
 /** Display names for the problem codes that are unclear in a title. */
@@ -20,7 +20,7 @@ const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "webhook-fails": "alert delivery failure",
 };
 /**
- * A disk becomes an incident `FULL_IN_MS` before it is forecast to be full, and remains one until the forecast exceeds
+ * An incident opens when the disk is forecast to be full within `FULL_IN_MS`. It stays open until the forecast exceeds
  * `RELIEVED_MS`.
  */
 const FULL_IN_MS = 7 * DAY;
@@ -36,7 +36,7 @@ export function findProblems({ now }: Survey, problems: readonly Problem[]): Fin
   return problems
     .filter(({ code }) => !OF_CALLS.has(code))
     .map((problem) => ({
-      // Omit the message, because the reason can change while a server stays degraded.
+      // Omit the message from the identity, because the reason can change while a server stays degraded.
       identity: `server ${identityOf({ ...problem, message: "" })}`,
       kind: "server",
       severity: NOTICED_BY_CALLERS.has(problem.code) ? "page" : "ticket",

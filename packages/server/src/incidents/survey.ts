@@ -29,7 +29,7 @@ const CALLERS_MAX = 2_000;
 const TAGS_SHOWN = 3;
 const VALUES_SHOWN = 20;
 const SERVICES_SHOWN = 3;
-/** Matches the names of tags that identify people. These tags come first. */
+/** Matches the names of tags that identify people or organizations. These tags are listed first. */
 const OF_PEOPLE = /customer|tenant|user|account|client|team|org/i;
 
 export type Row = Readonly<Invocation>;
@@ -90,7 +90,10 @@ export class Survey {
     return [...found.values()].slice(0, HANDLERS_MAX).map((handler) => [handler, limit]);
   }
 
-  /** Yields the current rows of a search. A row may have changed since the checkpoint, and no longer match the conditions. */
+  /**
+   * Yields the current rows of a search. A row may have changed since the checkpoint, so it might no longer match the
+   * conditions.
+   */
   async *rows(
     conditions: Omit<SearchQuery, "order" | "limit">,
     limit: number = ROWS_MAX,
@@ -125,8 +128,8 @@ export class Survey {
   }
 
   /**
-   * Computes the impact of these invocations being stopped, including the calls that they block. `list` is the query of the
-   * console page that lists them, and `unread` is the number of further invocations that were not read.
+   * Computes the impact of these stopped invocations, including the calls that they are blocking. `list` is the query of the
+   * console page that lists the invocations, and `unread` is the number of further invocations that were not read.
    */
   async hit(own: readonly Seen[], list: Readonly<Record<string, string>>, unread = 0): Promise<Hit> {
     for (const { id } of own) this.explained.add(id);

@@ -19,7 +19,7 @@ import { isSafeToMove, lastRollbackOf, moveCautionOf, rollBackOfUnreachable } fr
 import { STOPPED } from "./stopped-rows.ts";
 import type { Row, Seen, Survey } from "./survey.ts";
 
-/** A planned restart of handlers takes less than this. */
+/** The time within which a planned restart of a handler process is expected to finish. */
 const RESTART_MS = 2 * MINUTE;
 /**
  * The probe intervals for deployments that have only delayed sends. `ASK_MS` applies after a successful probe, and
@@ -40,7 +40,7 @@ export type Unserved = { readonly away: ReadonlySet<string>; readonly report: Ch
 type Read = { readonly seen: readonly Seen[]; readonly due: number; readonly firstStart: number };
 
 const LIST = openAction("List the unserved calls", pageOf(["services"]), "deployments", "unserved");
-/** The outlook for calls whose attempts fail, as opposed to calls that wait for an attempt. */
+/** The outlook for calls whose attempts are failing, as opposed to calls that are waiting for an attempt. */
 const FAILING_OUTLOOK =
   "The calls cannot resume until a deployment serves their code. A call that runs out of retries is paused or killed, depending on its retry policy";
 
@@ -95,8 +95,8 @@ export class UnservedCalls {
   }
 
   /**
-   * Probes the deployments of delayed sends, and returns those that do not respond. No attempt contacts them before a send
-   * is due, which may be a month away.
+   * Probes the deployments that delayed sends will use, and returns those that do not respond. Without a probe, nothing
+   * contacts such a deployment until a send is due, which may be a month away.
    */
   async #silent({ engine, groups, now }: Survey): Promise<readonly string[]> {
     const { tables, clock } = engine;
@@ -134,8 +134,8 @@ function movesToHandler({ engine }: Survey, group: CheckGroup, seen: readonly Se
 }
 
 /**
- * Returns the title and outlook for calls that were sent before a rollback and cannot start on its target. The rolled-back
- * release may still be running.
+ * Returns the title and outlook for calls that were sent before a rollback and cannot start on the rollback's target. The
+ * release that was rolled back may still be running.
  */
 function afterRollback(
   { engine }: Survey,
@@ -165,8 +165,8 @@ function groupOutlookOf({ cause }: CheckGroup, firstStart: number): string {
 }
 
 /**
- * Marks recently stopped calls as explained. The report can be out of date, and calls that have since stopped for the same
- * reason must not open a second incident.
+ * Marks recently stopped calls as explained. The version watch's report can be out of date, and calls that have stopped for
+ * the same reason since that report must not open a second incident.
  */
 async function explainUnlisted(survey: Survey, findings: readonly Finding[]): Promise<void> {
   for (const { service, handler } of findings) {

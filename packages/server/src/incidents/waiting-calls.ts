@@ -9,8 +9,9 @@ import { isOf, type Seen, type Survey } from "./survey.ts";
 /** The maximum number of rows that one search reads. */
 const ROWS_MAX = 100;
 /**
- * The oldest calls show which tenant caused a backlog, and the newest show which tenants are stuck behind it. The newest
- * calls are read at each of these ages, because the severity depends on how long they have waited.
+ * The minimum ages at which the newest waiting calls are sampled. The oldest calls show which tenant caused a backlog, and
+ * the newest show which tenants are stuck behind it. Several ages are sampled because the severity depends on how long those
+ * tenants have waited.
  */
 const AGES_MS = [MINUTE, 5 * MINUTE, 15 * MINUTE] as const;
 

@@ -99,8 +99,8 @@ function readable({ engine, principal }: IngressContext, id: string): Readonly<I
 }
 
 /**
- * Responds with "not found" once the current state is durable. An invocation without retention is removed when it completes,
- * and a crash could still undo the completion.
+ * Responds with "not found" once the current state is durable. The wait is needed because an invocation without retention is
+ * removed when it completes, and a crash could still undo that completion.
  */
 function sendNotFound({ engine, onDefect }: IngressContext, res: HttpResponse, { missing }: Sought): void {
   const refuse = (error: HoldfastError): void => {
