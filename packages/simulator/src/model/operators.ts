@@ -77,8 +77,9 @@ function resume(state: ModelState, { id, deployment }: RecordOf<"resume">) {
 }
 
 /**
- * Moves an invocation to another deployment, if nothing has changed since the replay check and no attempt is running. A
- * waiting invocation resumes there immediately. A paused one resumes only if the record requests it.
+ * Moves an invocation to another deployment, provided that nothing has changed since the replay check and no attempt is
+ * running. An invocation that is suspended or backing off resumes immediately on the new deployment. A paused invocation
+ * resumes only if the record requests it.
  */
 export function move(
   state: ModelState,
@@ -114,9 +115,9 @@ function completeStep(
 }
 
 /**
- * Creates a new invocation with the same input, optionally starting after a prefix of the journal. The old invocation is
- * unchanged. For a workflow, the new invocation becomes the run of its key. Commands in the prefix that have no completion
- * are issued again.
+ * Creates a new invocation with the same input, optionally keeping a prefix of the journal. The old invocation is unchanged.
+ * For a workflow, the new invocation becomes the current run for its key. Commands in the prefix that have no completion are
+ * issued again.
  */
 function restart(state: ModelState, record: RecordOf<"restart">) {
   const { newId, fromCommand, carryOver } = record;
@@ -199,8 +200,8 @@ function purge(state: ModelState, { id, journalOnly }: RecordOf<"purge">): void 
 }
 
 /**
- * Removes the invocations whose retention has expired. When enforcing the disk budget, also removes all journals, and the
- * invocations that have neither an idempotency key nor a workflow key.
+ * Removes the listed invocations whose retention has expired. To enforce the disk budget, it also removes the journals of
+ * all listed invocations, and removes an invocation entirely if it has neither an idempotency key nor a workflow key.
  */
 export function expireAll(state: ModelState, { ids, budget }: RecordOf<"expire">) {
   let removed = 0;

@@ -24,7 +24,10 @@ export type AttemptFailure = {
   readonly code: string;
   /** The invocation's outcome if the retry policy ends it. */
   readonly failure: Failure;
-  /** "counted": counts against the retry policy. "lost": not caused by the handler. "pause": a retry cannot succeed. */
+  /**
+   * How the failure is handled: it counts against the retry policy ("counted"), it was not caused by the handler ("lost"),
+   * or it pauses the invocation because a retry cannot succeed ("pause").
+   */
   readonly as: "counted" | "lost" | "pause";
   /** Overrides the policy's delay. Such a retry does not count toward the policy's attempts. */
   readonly delayMs: number | undefined;
@@ -35,7 +38,10 @@ export type AttemptFailure = {
   readonly awaiting?: AwaitingSet | undefined;
   /** True if one of the `awaiting` notifications has already arrived. */
   readonly isWoken?: boolean;
-  /** True if the attempt failed, as opposed to being lost, and its SDK did not report receiving a cancellation. */
+  /**
+   * True if the attempt might have missed a cancellation: it failed, as opposed to being lost, and its SDK did not report
+   * receiving one.
+   */
   readonly mayMissCancel?: boolean;
 };
 
@@ -65,7 +71,10 @@ export function failAttempt(state: ModelState, invocation: ModelInvocation, fail
   retryAfter(state, invocation, waitAfter(failures, policy, longest), failed.awaiting);
 }
 
-/** An attempt that is lost before it reaches the handler does not end a series of crashes, but a graceful restart does. */
+/**
+ * Returns true if this failure leaves a series of engine crashes intact. An attempt that is lost before it reaches the
+ * handler does not end the series, but a graceful restart does.
+ */
 function staysInCrashCount({ lastFailure }: ModelInvocation, { code, as }: AttemptFailure): boolean {
   const byEngine = code === "engine-crashed" || code === "engine-restarted";
   return lastFailure === "engine-crashed" && as === "lost" && !byEngine;

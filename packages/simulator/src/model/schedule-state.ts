@@ -64,8 +64,8 @@ export function arm(state: ModelState, schedule: ModelSchedule): void {
 }
 
 /**
- * Updates a schedule when one of its invocations completes. Only a real failure pauses the schedule, not a cancellation or a
- * kill.
+ * Updates a schedule when one of its invocations completes. With `pauseOnFailure`, a failure pauses the schedule, but a
+ * cancellation or a kill does not.
  */
 export function endRun(state: ModelState, { id, source, result, cancel }: ModelInvocation): void {
   const schedule = source.kind === "schedule" ? state.schedules.get(source.id) : undefined;

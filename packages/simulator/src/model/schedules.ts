@@ -151,8 +151,8 @@ function change(state: ModelState, schedule: ModelSchedule, changed: Partial<Mod
 }
 
 /**
- * Ends the current timing settings. If any of their occurrences may already be due, the server must still report them,
- * without further jitter.
+ * Ends the current timing. If any of its occurrences might already be due, the server must still report them, without
+ * further jitter.
  */
 function endTiming({ now }: ModelState, schedule: ModelSchedule): void {
   const { next, since, ended } = schedule;
@@ -273,7 +273,7 @@ function offer(
   schedule.times.push(time);
   if (time.state === "waiting" && overlap === "allow") begin(state, schedule, time);
   else if (time.state === "waiting") letIn(state, schedule);
-  // Only one regular occurrence waits for a delayed run. After that, the run counts as an ordinary overlap.
+  // Only one regular occurrence waits for a delayed run. Later occurrences treat that run as an ordinary overlap.
   if (isRegularSkip)
     for (const run of timesThat(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
 }

@@ -86,7 +86,7 @@ export function restateVersionFor(
   if (endpoint === undefined) return 0;
   const { restateVersionMax: newest } = state.settings as Partial<typeof state.settings>;
   if (restateVersion !== 0 || newest === undefined) return restateVersion;
-  // Earlier attempts without a recorded version come from servers that supported at most version 6.
+  // If earlier attempts recorded no version, they ran on a server that supported at most version 6.
   return Math.min(endpoint.maxProtocolVersion, newest, attempt > 0 ? 6 : newest);
 }
 
@@ -167,7 +167,7 @@ export function register(state: ModelState, record: Register) {
   if (known !== undefined) {
     const isSame = sameText(servedBy(known), servedBy(record)) && sameText(known.headers, record.headers);
     const serving = newest(state.deployments.values());
-    // A forced registration takes back the services that other deployments have taken over.
+    // A forced registration reclaims any of this deployment's services that another deployment is now serving.
     const isOvertaken = known.manifest.services.some(
       ({ name }) => serving.get(name)?.deployment !== known.id,
     );
@@ -196,7 +196,7 @@ export function register(state: ModelState, record: Register) {
   return { id, existed, notes };
 }
 
-/** Returns a deployment's services, without its SDK and runtime. */
+/** Returns the parts of a manifest that describe what the deployment serves. The SDK and runtime are omitted. */
 function servedBy({ manifest }: Pick<ModelDeployment, "manifest">): object {
   const services = manifest.services.map((service) => ({
     ...service,

@@ -51,8 +51,8 @@ function isFull(state: ModelState, invocation: ModelInvocation): boolean {
 }
 
 /**
- * Detects a duplicate cancellation. The SDK of a cancelled handler cancels its callees, which may already be cancelled. A
- * second cancellation would interrupt their cleanup.
+ * Returns true if a cancelled caller is forwarding its cancellation to a callee that is already cancelled. Such a duplicate
+ * is ignored, because a second cancellation would interrupt the callee's cleanup.
  */
 function isPassedOn(sender: ModelInvocation, target: ModelInvocation): boolean {
   return target.source.id === sender.id && [sender, target].every((each) => each.cancel !== "none");

@@ -76,7 +76,8 @@ function withKeyOf(state: ModelState, id: string, target: Invoke["target"]): Mod
 export function invoke(state: ModelState, record: Invoke, input: InputCommand) {
   const { id, idempotencyKey, inputHash, startAt, source } = record;
   const kind = resolve(state, record.target);
-  // The id is invalid if the handler became, or stopped being, a workflow run after the target was resolved.
+  // Reject the call if the handler has changed to or from a workflow run since the target was resolved, because the
+  // invocation id is then invalid.
   if ((kind === "run") !== (record.target.kind === "run")) throw new Refused("handler-not-found");
   const target = { ...record.target, kind };
   const known = existing(state, id, target);
@@ -155,8 +156,8 @@ export function schedule(state: ModelState, invocation: ModelInvocation, startAt
 }
 
 /**
- * Rejects a new call, even a delayed one, if the inbox is full. Invocations that were already accepted or are restarted are
- * still queued. So are calls from the lock holder and from the invocations that it waits for.
+ * Rejects a new call, even a delayed one, if the inbox is full. The limit does not apply to invocations that were already
+ * accepted, to restarts, or to calls from the lock holder or from an invocation that the lock holder is waiting for.
  */
 export function requirePlace(
   state: ModelState,

@@ -224,8 +224,8 @@ function timerView({
   completionId,
   due,
 }: Omit<ModelTimer, "kind"> & { readonly kind: string }): [string, Fields] {
-  // A workflow that starts, is removed and has promises settled again can have several of these timers, so include the due
-  // time.
+  // Include the due time in the name of a "promises" timer. A workflow can have several such timers if its run is removed
+  // and its promises are then settled again.
   const which = kind === "sleep" ? ` under ${completionId}` : kind === "promises" ? ` due at ${due[0]}` : "";
   return [`${kind} timer of ${id}${which}`, fields({ due })];
 }

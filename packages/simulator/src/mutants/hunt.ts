@@ -64,8 +64,8 @@ export async function hunt(mutant: Mutant): Promise<Found | undefined> {
 }
 
 /**
- * Returns true for a rare bug. If a code change alters the random sequence, the search for such a bug takes minutes and can
- * fail by chance.
+ * Returns true if it takes many seeds to detect the bug. If a code change alters the random sequence, the search for such a
+ * bug takes minutes and can fail by chance.
  */
 export function isRare({ name }: Mutant): boolean {
   return (firstSeeds()[name] ?? 0) > SEEDS_OF_COMMON_MAX;
@@ -119,8 +119,8 @@ async function bySeeds(mutant: Mutant): Promise<Found | undefined> {
 const passing = new Set<string>();
 
 /**
- * Checks that a seed passes without the bug. Otherwise its failure points to a real bug and proves nothing about the seeded
- * one.
+ * Checks that a seed passes without the seeded bug. A seed that fails anyway has found a real bug, and proves nothing about
+ * the seeded one.
  */
 async function requirePassing(seed: string): Promise<void> {
   if (passing.has(seed)) return;

@@ -61,7 +61,7 @@ export class VerbCoverage {
   /** Records a verb that an attempt issues. Pairs are tracked per attempt, because each replay issues the same verbs again. */
   note(invocation: string, attempt: number, verb: Verb): void {
     let known = this.#attempts.get(invocation);
-    // Ignore a zombie attempt, whose verbs do not follow those of the attempt that replaced it.
+    // Ignore a superseded attempt that is still running. Its verbs must not be paired with those of the newer attempt.
     if (known !== undefined && attempt < known.attempt) return;
     if (known === undefined || attempt > known.attempt) {
       known = { attempt, issued: new Set() };
@@ -97,7 +97,10 @@ export class VerbCoverage {
     for (const [type, count] of other.#messages) add(this.#messages, type, count);
   }
 
-  /** `leftOut` lists the verbs that the run could not issue, for example because its options forbid them. */
+  /**
+   * Returns the coverage report. `leftOut` lists the verbs that the run could not issue, for example because its options
+   * forbid them.
+   */
   report(leftOut: ReadonlySet<Verb> = new Set()): CoverageReport {
     const verbs = VERBS.filter((verb) => !leftOut.has(verb));
     const pairs = reachablePairs(verbs);
