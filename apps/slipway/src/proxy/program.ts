@@ -54,8 +54,8 @@ const reporting = setInterval(() => {
 if (process.connected) await inherit();
 front.onWanted((host, deployment) => tell({ kind: "wanted", host, deployment }));
 const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
-// Ignore terminal signals. Ctrl-C is meant for Slipway, which may still have messages to send and stops this process through
-// the socket.
+// Ignore terminal signals. Ctrl-C is meant for Slipway, which might still need to send messages to this process. Slipway
+// stops this process through the socket.
 for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
 process.on("SIGTERM", end);
 
@@ -125,7 +125,7 @@ function replace(args: readonly string[]): void {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     detached: true,
   });
-  next.on("error", (error) => console.error(error.message)); // Slipway detects that the successor does not respond.
+  next.on("error", (error) => console.error(error.message)); // No further handling is needed, because Slipway notices that the successor does not respond.
   for (const { port, server } of front.listening()) next.send(port, server);
   next.send("all");
   next.once("message", () => {
@@ -137,7 +137,7 @@ function replace(args: readonly string[]): void {
 }
 
 function end(): void {
-  if (isLeaving) return; // Let in-flight requests use their grace period.
+  if (isLeaving) return; // Do not cut short the grace period of in-flight requests.
   isLeaving = true;
   clearInterval(reporting);
   void front.close().finally(exit);

@@ -40,7 +40,8 @@ export async function proxyHttp2(
   arrived: number,
 ): Promise<Outcome> {
   const outcome = await attempt(exchange, target, pool, arrived);
-  // Healthy instances retire connections with GOAWAY, so the first occurrence does not count as a failure of the instance.
+  // Retry once on the same instance if the request was not sent. Healthy instances also retire connections with GOAWAY, so
+  // one occurrence does not indicate a failure.
   return outcome === UNSENT ? await attempt(exchange, target, pool, arrived) : outcome;
 }
 
@@ -169,7 +170,7 @@ class Http2Exchange {
       if (isAll) end(response);
       else response.flushHeaders();
     } catch (error) {
-      // Node parses some headers that it cannot write.
+      // Node accepts some headers when parsing that it rejects when writing.
       for (const name of response.getHeaderNames()) response.removeHeader(name);
       response.statusCode = 200;
       return this.#fail(String(error), false);
@@ -240,7 +241,7 @@ class Http2Exchange {
       response.addTrailers(fieldsOf(trailers));
       end(response);
     } catch (error) {
-      response.destroy(error as Error); // Node parses some trailers that it cannot write.
+      response.destroy(error as Error); // Node can parse some trailers that it refuses to write.
     }
   }
 
@@ -275,7 +276,7 @@ class Http2Exchange {
     this.#cancel.abort();
   }
 
-  /** Fails the attempt. Nothing has been sent to the client. */
+  /** Fails the attempt. Call this only while nothing has been sent to the client. */
   #fail(reason: string, isBrokenOff: boolean): void {
     this.#giveUp({ kind: "failed", reason, isSent: true, isBrokenOff });
   }

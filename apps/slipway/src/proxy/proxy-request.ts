@@ -24,7 +24,7 @@ export const CONNECT_MS_MAX = 1_000;
  * milliseconds.
  */
 const CONTINUE_MS_MAX = 1_000;
-/** Lower status codes are informational. */
+/** The lowest status code of a final response. Lower codes are informational (1xx). */
 const FINAL_STATUS_MIN = 200;
 const EARLY_HINTS = 103;
 /** Content types of responses that stream indefinitely. */
@@ -47,7 +47,7 @@ export interface Exchange {
 export type Outcome =
   /** The client received a response or disconnected. */
   | { readonly kind: "over" }
-  /** Nothing has been sent to the client. */
+  /** The attempt failed before anything was sent to the client. */
   | {
       readonly kind: "failed";
       readonly reason: string;
@@ -109,14 +109,14 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
       outgoing.setTimeout(0);
       incoming.on("error", () => undefined); // "close" follows.
       const { statusCode = 0 } = incoming;
-      // Node parses some status codes that it cannot write.
+      // Node's parser accepts some status codes that cannot be written as a final response.
       if (statusCode < FINAL_STATUS_MIN) return fail(`it returned status ${statusCode}`);
       onHead(statusCode);
       try {
         // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
         response.writeHead(statusCode, responseHeaders(incoming, additions));
       } catch (error) {
-        return fail(String(error)); // Node parses some headers that it cannot write.
+        return fail(String(error)); // Node can parse some headers that it refuses to write.
       }
       isAnswered = true;
       passBody(incoming, exchange);
@@ -180,7 +180,7 @@ export function passHints(
   try {
     response.writeEarlyHints({ link: link.split(/,\s*(?=<)/) });
   } catch {
-    // Node parses some links that it cannot write. Skip the hints in that case.
+    // Node accepts some Link values when parsing that it rejects when writing. Skip the hints in that case.
   }
 }
 

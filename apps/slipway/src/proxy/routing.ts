@@ -13,8 +13,8 @@ import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
 
 /**
- * The maximum number of times that a request is sent without getting a response. This prevents a request that crashes an
- * instance from crashing every instance.
+ * The maximum number of times that one request is sent to an instance. The limit prevents a request that crashes an instance
+ * from crashing every instance.
  */
 const SENT_MAX = 2;
 /**
@@ -23,8 +23,8 @@ const SENT_MAX = 2;
  */
 export const SAME_INSTANCE_DELAY_MS = 250;
 /**
- * The interval at which a waiting request rechecks its route and repeats the start request for a stopped deployment, in
- * milliseconds.
+ * The interval, in milliseconds, at which a held request rechecks its route. If the deployment is stopped, Slipway is asked
+ * to start it again at the same interval.
  */
 const LOOK_MS = 500;
 /** Methods that are safe to retry. */

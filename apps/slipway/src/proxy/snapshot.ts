@@ -25,7 +25,10 @@ export interface DeploymentTargets {
 export interface Snapshot {
   readonly hosts: readonly (readonly [host: string, route: EdgeRoute])[];
   readonly deployments: readonly (readonly [deployment: string, DeploymentTargets])[];
-  /** A token proving that a request for a specific deployment comes from Slipway. Other clients cannot choose a deployment. */
+  /**
+   * A secret token that authenticates Slipway's own requests. Only a request with this token can select a specific
+   * deployment.
+   */
   readonly pass: string;
   /** Responses to the certificate authority's challenges, by token. */
   readonly challenges: readonly (readonly [token: string, answer: string])[];

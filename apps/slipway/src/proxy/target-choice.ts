@@ -39,7 +39,10 @@ export class TargetChoice {
     return usable.reduce((best, target) => (rank(target) > rank(best) ? target : best));
   }
 
-  /** Records a connection failure. Failures while the instance is excluded come from earlier attempts and are not counted. */
+  /**
+   * Records a connection failure. Ignores failures that are reported while the instance is already excluded, because they
+   * come from attempts that started earlier.
+   */
   failed(target: Target): void {
     const before = this.#failed.get(keyOf(target));
     if (before !== undefined && performance.now() < before.until) return;

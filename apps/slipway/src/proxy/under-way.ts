@@ -5,7 +5,10 @@ import type { Address } from "../model/interfaces/region.ts";
 import type { CloseStream } from "./relay.ts";
 import type { DeploymentTargets } from "./snapshot.ts";
 
-/** A request counts as long-running after this many milliseconds. New requests never wait for a long-running one. */
+/**
+ * A request counts as long-running after this many milliseconds. A drain never holds new requests while a long-running
+ * request is in flight.
+ */
 const LONG_MS = 1_000;
 /**
  * How long a drained deployment receives no requests, in milliseconds. This period ends early when the deployment's routes
@@ -13,8 +16,8 @@ const LONG_MS = 1_000;
  */
 const SEALED_MS = 5_000;
 /**
- * How long a closing stream may take to finish its current frame or event, in milliseconds. `LONG_MS` applies instead while
- * requests are held.
+ * How long a closing stream can take to finish its current frame or event, in milliseconds. If the route is `held`, the
+ * shorter `LONG_MS` applies instead.
  */
 const LAST_UNIT_MS = 5_000;
 
@@ -28,9 +31,9 @@ export interface Passage {
   cut: () => void;
   /** The instance's address. Undefined for a stream that is being closed. */
   readonly address: Address | undefined;
-  /** True if the request is sent to another instance when this attempt is abandoned. */
+  /** True if the request can be retried on another instance after this attempt is abandoned. */
   readonly isRetryable: boolean;
-  /** Fails the attempt as a broken connection, unless the response has started. Set together with `cut`. */
+  /** Fails the attempt as if the connection had broken, unless the response has started. Set together with `cut`. */
   abandon: (reason: string) => void;
 }
 
@@ -71,7 +74,10 @@ export class UnderWay {
     }
   }
 
-  /** Abandons the requests that await a response from an unresponsive instance, and the retryable ones at a stalled instance. */
+  /**
+   * Abandons the requests that are waiting for a response from an unresponsive instance. For a stalled instance, abandons
+   * only the retryable requests.
+   */
   abandon(deployment: string, { unresponsive = [], stalled = [] }: DeploymentTargets): void {
     const all = [...unresponsive, ...stalled];
     if (all.length === 0) return;
@@ -142,9 +148,9 @@ export class UnderWay {
   }
 
   /**
-   * Returns true if a request that arrived at `arrived` must wait for a drain. A busy deployment would never become idle
-   * otherwise. While a drain is pending and only short requests are in flight, new requests wait until those complete or
-   * become long-running.
+   * Returns true if a request that arrived at `arrived` must wait for a drain. While a drain is pending and only short
+   * requests are in flight, new requests wait until those complete or become long-running. Without this pause, a busy
+   * deployment would never become idle.
    */
   isPaused(deployment: string, arrived: number): boolean {
     if (this.#drains.size + this.#sealed.size === 0) return false;

@@ -29,8 +29,8 @@ import { Traffic } from "./traffic.ts";
 import { UnderWay } from "./under-way.ts";
 
 /**
- * The idle timeout for connections to instances. Many servers close idle connections after a few seconds without notice, and
- * a request sent at that moment is lost.
+ * The idle timeout for connections to instances. It is short because many servers close idle connections after a few seconds
+ * without notice, and a request sent at that moment is lost.
  */
 const IDLE_MS_MAX = 1_000;
 /**
@@ -312,9 +312,9 @@ export class VisitorServer implements Front {
   }
 
   /**
-   * Detects disconnected clients. A client that has half-closed its connection may be waiting for the response or may be
-   * gone. Only a write can tell, because a client that is gone resets the connection. The probe is an unsolicited 100
-   * Continue, which clients ignore.
+   * Detects disconnected clients. A client that has half-closed its connection might be waiting for the response, or might
+   * have disconnected. Only a write distinguishes the two, because a disconnected client's host responds with a reset. This
+   * method therefore writes an unsolicited 100 Continue, which clients ignore.
    */
   #findGone(): void {
     for (const response of this.#open) {

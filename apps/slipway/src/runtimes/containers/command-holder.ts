@@ -1,5 +1,5 @@
-// The process between Slipway and a one-off command in a container. It passes through the command's stdin, stdout, stderr
-// and exit code.
+// A helper process that runs a one-off command in a container on Slipway's behalf. It passes through the command's stdin,
+// stdout, stderr and exit code.
 //
 //   node command-holder.ts GRACE_MS 3<pipe
 //

@@ -11,12 +11,12 @@ const SILENCE_MS = 120_000;
 const STATUS_ERROR = 400;
 const STATUS_NOT_FOUND = 404;
 
-/** The engine did not respond, so the state of its containers is unknown. */
+/** Thrown if the container engine did not respond. The state of its containers is then unknown. */
 export class EngineGone extends Error {
   override readonly name = "EngineGone";
 }
 
-/** The engine responded with an error. */
+/** Thrown if the container engine responded with an error. */
 export class EngineRefusal extends Error {
   override readonly name = "EngineRefusal";
   readonly status: number;
