@@ -114,8 +114,8 @@ export class ContainerProgram {
       this.#isRunning = false;
       this.#relays?.close();
       this.#connection?.destroy();
-      // If this removal is skipped, the instance's next run removes the container. Otherwise, Slipway removes it after the
-      // instance's directory has been deleted.
+      // If this removal fails or is skipped, the instance's next run removes the container. If there is no next run, Slipway
+      // removes the container after the instance's directory has been deleted.
       if (this.#id !== undefined && !this.#isCutOff)
         await this.#engine.remove(this.#id).catch(() => undefined);
       for (const timer of this.#overdue) clearTimeout(timer);
@@ -222,7 +222,7 @@ export class ContainerProgram {
     if (limit === undefined || code === 0) return endOf(code, null);
     const advice = `exceeding its memory limit of ${Math.round(limit / MEGABYTE)} MB. Raise "memory" in slipway.json`;
     if (hadNoMemory) return { code, reason: `it was killed for ${advice}`, isOutOfMemory: true };
-    // Some engines do not register the OOM kill in time.
+    // Some engines report the exit before they set `OOMKilled`.
     const isLikely = code === KILLED && this.#signal === undefined;
     return isLikely
       ? { code, reason: `it was killed, most likely for ${advice}`, isOutOfMemory: true }

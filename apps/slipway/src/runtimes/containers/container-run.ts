@@ -12,11 +12,11 @@ export interface ContainerRun {
   /** The address at which the container reaches the host. Undefined on the host network. */
   readonly gateway: string | undefined;
   /**
-   * True if the exit code matters. Only the engine knows the code, so if the container exits while the engine is down, wait
-   * for the engine.
+   * True if the caller needs the exit code. Only the engine knows the exit code, so if the container exits while the engine
+   * is down, the process waits for the engine to come back.
    */
   readonly needsCode?: boolean;
-  /** The timeout for that wait, in milliseconds. */
+  /** How long to wait for the engine if `needsCode` is set, in milliseconds. */
   readonly engineWaitMs?: number;
   /** The body of the engine's request to create the container. */
   readonly definition: {

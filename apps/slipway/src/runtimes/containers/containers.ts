@@ -74,8 +74,8 @@ interface EngineInfo {
 }
 
 /**
- * The regions' interface to the local container engine. Turns an instance into the container definition that its supervisor
- * runs.
+ * The regions' interface to the local container engine. Converts an instance spec into a container definition, which the
+ * instance's supervisor then runs.
  */
 export class Containers {
   /** The module that runs a one-off command. */
@@ -140,8 +140,8 @@ export class Containers {
   }
 
   /**
-   * Returns the instance's health check, if it has one. Workers have none, because an image's check is written for its
-   * server.
+   * Returns the instance's health check, if it has one. Workers have none, because an image's HEALTHCHECK is meant for the
+   * web server.
    */
   healthcheckOf(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
     const settings = spec.worker === undefined ? spec.imageConfig?.healthcheck : undefined;
@@ -256,8 +256,8 @@ export class Containers {
   }
 
   /**
-   * Resolves the container's user. If Slipway does not run as root, containers run as Slipway's own user, because only root
-   * can give files to another user and still back them up.
+   * Resolves the container's user. If Slipway does not run as root, containers run as Slipway's own user. Without root,
+   * Slipway could neither change the owner of volume files nor read another user's files for a backup.
    */
   async #accountOf(
     { Id, Config: { User = "" } }: PulledImage,
@@ -314,8 +314,8 @@ export class Containers {
   }
 
   /**
-   * Returns the resource limits. Throws if the engine cannot enforce one, because it would run the container without that
-   * limit.
+   * Returns the resource limits. Throws if the engine cannot enforce a limit, because the engine would otherwise silently
+   * run the container without it.
    */
   async #limitsOf({ memoryBytes, cpus }: InstanceSpec): Promise<{ readonly Memory?: number }> {
     if (memoryBytes === undefined && cpus === undefined) return {};

@@ -39,8 +39,9 @@ export async function stopGracefully(home: string, signal: number, graceMs: numb
         if (daemons.includes(pid) && live.includes(main)) continue;
         // In `app | tee`, stopping the reader first would kill the program with SIGPIPE on its next write.
         if (live.some((other) => other !== pid && isPiped(other, pid))) continue;
-        // Many programs abort on a second signal, so delay signaling a process that may have received a forwarded one. A
-        // process that has not run since the first signal was sent cannot have received it.
+        // Many programs abort on a second signal, so wait before signaling a process whose parent might have forwarded the
+        // first one. If the process has not been scheduled since the first signal was sent, it cannot have received that
+        // signal.
         const mayHaveSignal = forwarded.has(pid) && forwarded.get(pid) !== activityOf(pid);
         if (mayHaveSignal && performance.now() < halfTime) continue;
         signalled.add(pid);

@@ -115,7 +115,8 @@ export class ImageContents implements AsyncDisposable {
 
   async #create(): Promise<string> {
     const [image, labels, entrypoint, user] = [this.#image, this.#labels, ["/none"], "0:0"];
-    // Docker populates an image's volumes when it creates a container. podman would show them as empty directories.
+    // Docker fills an image's volumes with the image's files when it creates a container. podman would show the volumes as
+    // empty directories, so tell it to ignore them.
     const [path, body] = (await this.#engine.isPodman())
       ? [
           `${LIBPOD}/containers/create`,

@@ -5,7 +5,7 @@ import type { Images, Pull } from "../../model/interfaces/images.ts";
 import { EngineRefusal, isMissing, LIBPOD, type ContainerEngine } from "./container-engine.ts";
 import { PullRecord } from "./pull-record.ts";
 
-/** The idle timeout for a pull, in milliseconds. A layer can take a long time, and podman reports no progress during it. */
+/** The idle timeout for a pull, in milliseconds. It is long because podman reports no progress while it downloads a layer. */
 const PULL_SILENCE_MS = 600_000;
 const REFUSED = /unauthorized|authentication required|denied|invalid username|no basic auth/i;
 const UNKNOWN = /manifest unknown|name unknown|not found|no matching manifest|no image found/i;
@@ -34,7 +34,10 @@ export class PulledImages {
   /** In-flight pulls, by image. */
   readonly #pulls = new Map<string, Promise<PulledImage>>();
   readonly #record: PullRecord;
-  /** Images requested since `prune` last called `needed`, whose result may not include them. */
+  /**
+   * The images requested since `prune` last called `needed`. They must not be pruned, because the result of `needed` might
+   * not include them yet.
+   */
   #requested = new Set<string>();
   #removal: Promise<unknown> = Promise.resolve();
 
@@ -89,7 +92,8 @@ export class PulledImages {
   async #get(image: string): Promise<PulledImage> {
     await this.#removal;
     const { registry } = storedImageName(image);
-    // Check before requesting credentials. A failed login must not prevent the live version from restarting.
+    // Look for the image locally before requesting credentials, so that a failed login cannot prevent the live version from
+    // restarting.
     const known = registry === undefined ? undefined : await this.#find(image);
     if (known !== undefined) return known;
     const pull = await this.#images.pullOf(image);
@@ -139,8 +143,8 @@ export class PulledImages {
 }
 
 /**
- * Extracts the error from a pull's progress lines, since a started pull always responds with 200. Docker has deprecated
- * "error" in favor of "errorDetail", but podman sends only "error".
+ * Extracts the error from a pull's progress lines. The HTTP status does not show the error, because it is always 200 once
+ * the pull has started. Docker has deprecated "error" in favor of "errorDetail", but podman sends only "error".
  */
 function errorIn(progress: string): string | undefined {
   const line = progress.split("\n").findLast((each) => /"error(Detail)?":/.test(each));
@@ -150,7 +154,7 @@ function errorIn(progress: string): string | undefined {
 }
 
 function pullFailure(reference: string, said: string): Error {
-  // Engines repeat the image's name, which is long.
+  // Shorten the message, in which engines repeat the full image name and digest.
   const reason = said
     .replaceAll(/(docker:\/\/)?\S*sha256:[0-9a-f]{64}\S*/g, "it")
     .replaceAll(/\s+/g, " ")

@@ -1,6 +1,6 @@
 /**
- * Finds a data directory's containers by their labels. A supervisor removes its own container, unless it was killed or the
- * engine was down.
+ * Finds a data directory's containers by their labels, so that leftover containers can be removed. A container is left over
+ * only if its supervisor was killed or the engine was down.
  */
 
 import type { ContainerEngine } from "./container-engine.ts";

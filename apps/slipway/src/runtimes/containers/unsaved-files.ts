@@ -4,7 +4,10 @@ import { posix } from "node:path";
 
 import type { ContainerEngine } from "./container-engine.ts";
 
-/** A JSON file in a deployment's directory. It lists the unsaved files of the most recent container that exited with any. */
+/**
+ * The name of a JSON file in a deployment's directory. When a container exits with unsaved files, their paths are written to
+ * this file, replacing the previous list.
+ */
 export const UNSAVED_FILE = "unsaved-files";
 
 /**
@@ -26,7 +29,8 @@ export async function unsavedFilesOf(engine: ContainerEngine, container: string)
   try {
     const { Config, Mounts } = await engine.call<Inspected>("GET", `/containers/${container}/json`, options);
     const changes = await engine.call<Change[] | null>("GET", `/containers/${container}/changes`, options);
-    // The engine creates mount points and the working directory. It also lists the parent of every change.
+    // Exclude directories that the application did not write itself. The engine reports mount points, the working directory
+    // and the parent of every changed path as changes.
     const folders = new Set([
       posix.resolve("/", Config.WorkingDir ?? ""),
       ...(Mounts ?? []).flatMap(({ Destination }) => withAncestors(Destination)),

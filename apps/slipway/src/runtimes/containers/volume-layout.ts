@@ -31,8 +31,8 @@ export class VolumeLayout {
   }
 
   /**
-   * Returns the paths to mount, children first: the declared volumes, plus any stored volumes inside them that would not
-   * hide a file.
+   * Returns the paths to mount, children first. These are the declared volumes and the stored volumes nested inside them. A
+   * nested volume is omitted if mounting it would hide files of its parent volume.
    */
   async mounts(): Promise<readonly string[]> {
     const paths = [...this.#declared];

@@ -63,8 +63,8 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
     if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
       if (inParent !== undefined) {
-        // Stop the live version first, so that the files are not moved out from under it. Its restart waits for this call to
-        // finish and then also mounts the new volume.
+        // Stop the live version first, so that its files are not moved while it is using them. When the live version
+        // restarts, it waits for this call to finish and then mounts the new volume too.
         await request.vacate(layout.folderOf((await layout.parentOf(path)) ?? path));
         await request.withoutBackup(() => takeFromParent(inParent, folder));
       } else if (isFirstStart && (await entriesOf(folder)).length === 0)
@@ -102,8 +102,8 @@ async function copyFromImage(
   }
   if (await hasFile(part)) await run("sync", ["-f", part]).catch(() => run("sync"));
   const user = `${account.uid}:${account.gid}`;
-  // Keep the image's file ownership, unless the program runs as the substitute user for root. Such a program expects to be
-  // able to write everywhere.
+  // Keep the image's file ownership, unless the program was meant to run as root and runs as the substitute user instead.
+  // Such a program expects to be able to write everywhere.
   if (account.uid === SUBSTITUTE_ID) await rm(userFile, DELETE);
   else {
     await chown("-fh", user, folder);

@@ -6,8 +6,8 @@ import type { Program } from "./objects.ts";
 import type { RolloutTerms } from "./rollout-terms.ts";
 
 /**
- * How long a reservation lasts after the traffic switch, in milliseconds. Until then, an autoscaler's metrics may still
- * reflect idle pods.
+ * How long a reservation lasts after the traffic switch, in milliseconds. During this time, an autoscaler's metrics might
+ * still reflect the idle pods from before the switch.
  */
 const RESERVED_AFTER_SWITCH_MS = 60_000;
 
@@ -27,8 +27,8 @@ export interface LiveSize {
 }
 
 /**
- * Pods reserved for a program until it receives traffic. A reservation exists only if the pod count exceeds the program's
- * minimum.
+ * The number of pods reserved for a program until it receives traffic. A reservation exists only if that number exceeds the
+ * program's minimum.
  */
 export interface Reservation {
   readonly replicas: number;
@@ -186,9 +186,12 @@ export function reservationFor(terms: RolloutTerms, live: LiveSize | undefined):
 }
 
 /**
- * Returns true if the new version inherits the live version's size. It does not if the user changed `instances` or removed
- * the autoscaler, because either sets the size explicitly. With an autoscaler, the size is inherited unless the live version
- * is autoscaled and has not scaled above its configured count.
+ * Returns true if the new version inherits the live version's replica count.
+ *
+ * - If the new version has no autoscaler, it inherits the count unless the user changed `instances` or removed the
+ *   autoscaler. Either change sets the size explicitly.
+ * - If the new version has an autoscaler, it inherits the count unless the live version is also autoscaled and has not
+ *   scaled above its configured count.
  */
 function isInherited({ count, autoscaler }: RolloutTerms, live: LiveSize): boolean {
   if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;
