@@ -137,7 +137,7 @@ export function invokeRecord(
     }),
     target,
     input: encodeMessage({ type: MessageType.Input, headers, value: body }),
-    // A request that another server has forwarded may arrive again with the same ID.
+    // Also hash the body of a request that another server forwarded, because it may arrive again with the same ID.
     inputHash:
       idempotencyKey !== undefined ? hashJson(body) : req.forwarded === undefined ? 0 : hashBytes(body),
     idempotencyKey,
@@ -164,8 +164,8 @@ function call(
       else early = result;
     });
   const stopWaiting = wait();
-  // Responds from the invocation's current state. The result that arrived early may belong to a previous invocation with the
-  // same key, which was cancelled before it started and has been replaced by this call.
+  // Responds based on the invocation's current state, and not on the early result alone. That result may belong to an
+  // earlier invocation with the same key, which was cancelled before it started and then replaced by this call.
   const answerPresent = (ended: Result): void => {
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
@@ -251,8 +251,8 @@ export function refusalFor(outcome: Outcome & { readonly ok: false }, record: In
 }
 
 /**
- * Returns the invocation ID header if there is an invocation: the call was accepted, or its idempotency key belongs to
- * another call.
+ * Returns the invocation ID header for an error response, if an invocation exists. That is the case if the engine accepted
+ * the record, or if the idempotency key belongs to another call.
  */
 function headersOfRefusal(outcome: Outcome, id: string): string[] {
   if (outcome.ok) return [IngressHeader.invocationId, outcome.detail?.id ?? id];

@@ -27,9 +27,9 @@ export type SchemaProblem = { readonly at: string; readonly message: string };
 
 const PROBLEMS_MAX = 20;
 /**
- * Matches input for which a schema check of the JSON text is not conclusive. That applies to `$` keys, which may encode a
- * non-JSON value (docs/reference/http-api.md, Values). It also applies to characters beyond U+FFFF, which libraries and
- * patterns count as either one or two characters.
+ * Matches JSON text for which a failed schema check is not conclusive. A `$` key may encode a non-JSON value
+ * (docs/reference/http-api.md, Values). A character beyond U+FFFF counts as one character in some libraries and patterns,
+ * and as two in others.
  */
 const MAY_MEAN_MORE = /"\$|[\ud800-\udfff]|\\u[dD][89a-fA-F]/;
 /** Keywords whose errors only report that a nested value does not match. */
@@ -111,7 +111,8 @@ function schemaProblems(schema: unknown, value: unknown): readonly SchemaProblem
   try {
     outcome = validator.validate(value);
   } catch {
-    // A dangling reference is only detected here. The handler still runs its own check.
+    // Validation throws if the schema has a dangling reference, which is not detected earlier. Skip the schema, because the
+    // handler runs its own check.
     validators.set(schema, undefined);
     return [];
   }

@@ -1,7 +1,7 @@
 /**
- * Handles a send from an outbox row or from an operator. Operators send through the admin API, because the console can use
- * only that port. The checks are the same as in the ingress, except that private handlers are allowed. No headers are stored
- * with the call, because one of them contains the operator's token.
+ * Handles a send from an outbox row or from an operator. Operators send through the admin API, because the console can reach
+ * only the admin port. The checks are the same as in the ingress, except that private handlers are allowed. No headers are
+ * stored with the call, because one of them contains the operator's token.
  */
 
 import type { DocumentChange, InvocationSource } from "@holdfast/engine";

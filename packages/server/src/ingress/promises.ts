@@ -41,8 +41,8 @@ export type PromiseContext = {
 };
 
 /**
- * Selects the workflows whose promises are accessible: all, or only public ones. A private workflow is either rejected or
- * reported as not found.
+ * Selects the workflows whose promises are accessible. "all" allows every workflow. "public" rejects requests for a private
+ * workflow, and "hides-private" reports a private workflow as not found.
  */
 export type PromiseReach = "all" | "public" | "hides-private";
 

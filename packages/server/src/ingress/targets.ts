@@ -18,8 +18,8 @@ export type IdempotentTarget = {
 };
 
 /**
- * An invocation that a caller wants to look up. If it does not exist, `missing` creates an error that identifies it in the
- * same way as the request did.
+ * An invocation that a caller wants to look up. `missing` creates the error for an invocation that does not exist. The error
+ * identifies the invocation in the same way as the request did.
  */
 export type Sought = {
   readonly id: string;

@@ -32,8 +32,8 @@ export class WaitingRequests {
    */
   wait(res: HttpResponse, id: string, completed: (result: Result) => void): () => void {
     this.#waiting += 1;
-    // Clear this after the wait. A Map with high churn keeps removed listeners alive until the next full garbage collection,
-    // and this listener would keep the whole request alive.
+    // This variable is cleared when the wait ends. A Map with high churn keeps removed callbacks alive until the next full
+    // garbage collection, and the callback would otherwise keep the whole request alive.
     let listener: ((result: Result) => void) | undefined = completed;
     const unsubscribe = this.#engine.onCompleted(id, (result) => {
       const present = listener;

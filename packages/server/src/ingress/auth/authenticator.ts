@@ -19,8 +19,8 @@ export type AuthenticatorOptions = {
 };
 
 /**
- * The maximum number of concurrent verifications for one address. A failure only counts once its verification ends, so a
- * burst could otherwise bypass the failure limit.
+ * The maximum number of concurrent verifications for one address. A failure is counted only when its verification ends, so
+ * without this cap a burst of requests could bypass the failure limit.
  */
 export const VERIFICATIONS_MAX = 8;
 const BEARER = /^bearer +(\S+)$/i;
@@ -29,9 +29,10 @@ const BEARER = /^bearer +(\S+)$/i;
 export type Authenticate = (req: HttpRequest) => string | Promise<string>;
 
 /**
- * Creates the authentication function. It rate-limits invalid tokens per address, because each one costs a signature
- * verification. (Guessing a token is not feasible.) While an address is over the limit, new tokens from it are rejected.
- * Previously valid tokens are still accepted until they expire, because the address may be a proxy with many callers.
+ * Creates the authentication function. It rate-limits invalid tokens per address. The purpose is to limit the cost of
+ * signature verification, since guessing a token is not feasible. While an address is over the limit, new tokens from it are
+ * rejected. Previously valid tokens are still accepted until they expire, because the address may be a proxy with many
+ * callers.
  */
 export function authenticator(options: AuthenticatorOptions): Authenticate {
   const { verifier, now } = options;
@@ -86,7 +87,7 @@ export function authenticator(options: AuthenticatorOptions): Authenticate {
   };
 }
 
-/** Returns the same error for every invalid token, so that callers cannot learn how close a forgery came. */
+/** Returns the same error for every invalid token, so that an attacker cannot learn which check a forged token failed. */
 function unauthorized(): HoldfastError {
   const hint =
     "Send Authorization: Bearer <token> with a token that is configured on this server or signed by its JWT issuer.";

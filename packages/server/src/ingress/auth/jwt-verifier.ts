@@ -1,7 +1,7 @@
 /**
  * Verifies an issuer's tokens. A verified token is cached and accepted for a minute without another check, because verifying
- * a signature costs more than a whole call. The cache entry is kept after that minute, so that the token's owner is not
- * throttled because of other callers' invalid tokens.
+ * a signature costs more than a whole call. The cache entry is kept after that minute, so that the token is not throttled
+ * when other callers at the same address send invalid tokens.
  */
 
 import { hash } from "node:crypto";

@@ -26,7 +26,7 @@ export const jwtAlgorithms = [
 
 export type JwtAlgorithm = (typeof jwtAlgorithms)[number];
 
-/** Returns the supported algorithm with this name. RFC 9864 names EdDSA after its curve. */
+/** Returns the supported algorithm with this name. "Ed25519" is the name that RFC 9864 uses for EdDSA. */
 export function jwtAlgorithm(name: unknown): JwtAlgorithm | undefined {
   return name === "Ed25519" ? "EdDSA" : jwtAlgorithms.find((known) => known === name);
 }
@@ -105,8 +105,8 @@ function decode(token: string): { readonly header: Fields; readonly claims: Fiel
 }
 
 /**
- * Returns true for canonical base64url. jose ignores the unused bits, which would give one signature several valid
- * encodings.
+ * Returns true for canonical base64url. jose ignores the unused trailing bits, so without this check one signature would
+ * have several valid encodings.
  */
 function isCanonical(part: string): boolean {
   return part !== "" && Buffer.from(part, "base64url").toString("base64url") === part;

@@ -31,7 +31,7 @@ type Key = {
 
 type KeyCheck = (key: CryptoKey) => Promise<boolean>;
 
-/** The age at which keys are fetched again, in ms. Older keys are used only if that fails. */
+/** The age at which keys are fetched again, in ms. Older keys are used only if the fetch fails. */
 const FRESH_MS = 10 * 60_000;
 /** The age at which keys are discarded because the issuer may have withdrawn them, in ms. */
 const USABLE_MS = 24 * 60 * 60_000;

@@ -16,8 +16,8 @@ export interface TokenVerifier {
   /** Returns the principal of a token that needs no verification, or was verified recently. */
   known(token: string): string | undefined;
   /**
-   * Returns true if a token was valid at its last verification and has not expired since, which makes it unlikely to be an
-   * attack.
+   * Returns true if a token was valid at its last verification and has not expired since. Such a token is unlikely to be
+   * part of an attack.
    */
   wasValid(token: string): boolean;
   /** Returns the principal, or undefined for an invalid token. Rejects if the token cannot be verified at present. */

@@ -1,6 +1,6 @@
 /**
- * Logs why tokens are rejected, which is not revealed to callers. Each reason is logged at most once per period, however
- * many tokens are invalid.
+ * Logs the reasons for rejecting tokens. Callers are never told these reasons. Each reason is logged at most once per
+ * period, however many tokens are invalid.
  */
 
 const PERIOD_MS = 60_000;

@@ -1,4 +1,7 @@
-/** Static tokens. The configuration lists only their digests, so that reading the file does not reveal them. */
+/**
+ * Verifies static tokens. The configuration lists only their digests, so that the configuration file does not reveal the
+ * tokens.
+ */
 
 import { hash, timingSafeEqual } from "node:crypto";
 

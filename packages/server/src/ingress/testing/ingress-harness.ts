@@ -97,7 +97,10 @@ export class IngressHarness {
     this.defects = defects;
   }
 
-  /** Starts the harness. `change` returns the settings to override. It receives the engine, so that it can use its clock. */
+  /**
+   * Starts the harness. `change` returns the settings to override. It receives the engine, so that settings can use the
+   * engine's clock.
+   */
   static async start(
     change: (engine: FakeEngine) => Partial<IngressSettings> = () => ({}),
   ): Promise<IngressHarness> {
