@@ -1,17 +1,20 @@
 /**
- * Two marks that were added to the stored form of values after the first Holdfast release. That release ignores the marks
- * when it reads a value, so newer handlers can call handlers that still use it. A replay must also ignore the marks when it
- * compares values that the first release recorded.
+ * Defines two marks that were added to the stored form of values after the first Holdfast release. That release ignores the
+ * marks when it reads a value, so newer handlers can call handlers that still run on that release. A replay must also ignore
+ * the marks when it compares values that the first release recorded.
  */
 
 /**
- * A Buffer is stored like a Uint8Array, but with a space before the key. No JSON string can contain this by accident,
- * because its quotes would be escaped.
+ * The prefix of a stored Buffer. A Buffer is stored like a Uint8Array, but with a space before the key. This sequence cannot
+ * occur inside a JSON string, because the quotes would be escaped there.
  */
 export const BUFFER_MARK = '{ "$bytes":"';
 export const BYTES = '{"$bytes":"';
 
-/** Returns the field that records an error's class. It comes first, in errors whose name differs from their class name. */
+/**
+ * Returns the JSON field that records an error's class. The field is written first, and only if the error's name differs
+ * from its class name.
+ */
 export function errorClassMark(className: string): string {
   return `"$class":${JSON.stringify(className)},`;
 }

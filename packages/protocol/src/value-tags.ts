@@ -1,6 +1,6 @@
 /**
- * A tag is the only key of an object that represents a value that JSON cannot represent. A user's object whose only key is a
- * tag is escaped with `$object`. All other keys that start with "$" are ordinary keys.
+ * The tags for values that JSON cannot represent. Such a value is stored as an object whose only key is a tag. A user's
+ * object whose only key is a tag is escaped with `$object`. All other keys that start with "$" are ordinary keys.
  */
 export const VALUE_TAGS = [
   "$undefined",

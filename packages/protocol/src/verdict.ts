@@ -26,9 +26,9 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
   /** The invocation is compatible only because it fails in the same way with its current code. */
   readonly failsAlready?: true;
   /**
-   * No objection was found, but not all values of completed steps were compared with the current code. If the only reason is
-   * that the current code is unreachable, the verdict is unknown. An operator's move or rollback includes the invocation in
-   * either case.
+   * Set if no objection was found, but some values of completed steps were not compared with the current code. The verdict
+   * is unknown if the comparison was skipped only because the current code is unreachable, and compatible otherwise. With
+   * either verdict, an operator's move or rollback includes the invocation.
    */
   readonly valuesNotCompared?: true;
   /** The current code was needed for a comparison but did not respond, so a later check may give a different verdict. */
@@ -39,7 +39,7 @@ export type Verdict = (Objection | { readonly kind: "goes-on" }) & {
    */
   readonly valuesDiffer?: true;
   /**
-   * The verdict is unknown only because an older SDK does not support look-ahead. It replayed the journal without a
+   * The verdict is unknown only because the SDK is too old to support look-ahead. The journal itself replayed without a
    * mismatch.
    */
   readonly replays?: true;
@@ -69,19 +69,19 @@ export type ObjectionCause =
   | "replaced"
   | "other-arguments"
   /**
-   * A random value, awakeable or signal that the invocation has used would, or might, go to a different `ctx` call. Also
-   * used if a completed step used a different value.
+   * A random value, awakeable or signal that the invocation has already used would, or might, be assigned to a different
+   * `ctx` call in the new code. Also used if a completed step used a different value.
    */
   | "other-values"
   /** A step that the invocation has started no longer has an undo function. */
   | "undo-removed"
-  /** The code no longer waits for a signal or an awakeable that the invocation waits for. */
+  /** The new code no longer waits for a signal or an awakeable that the invocation is waiting for. */
   | "other-wait"
   /** A stored value does not match a schema. */
   | "schema"
   | "throws"
   | "handler-gone"
-  /** Only for invocations that wait for a version that no deployment serves. */
+  /** Used only for invocations that are waiting for a code version that no deployment serves. */
   | "deployment-removed"
   | "handler-kind"
   /** The verdict depends on what the current code does, and that code is gone, unreachable or has an older SDK. */
@@ -148,8 +148,8 @@ function fieldsOf(json: string): Readonly<Record<string, unknown>> {
 }
 
 /**
- * Returns true for an unknown verdict that `--unchecked` can override in a rollback. This excludes a target that did not
- * respond, in which case the check is repeated instead.
+ * Returns true for an unknown verdict that `--unchecked` can override in a rollback. Returns false if the target deployment
+ * did not respond, because that check is repeated instead.
  */
 export function isUncheckable({ kind, cause }: Objection): boolean {
   return kind === "cannot-tell" && cause !== "unreachable";

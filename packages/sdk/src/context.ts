@@ -37,8 +37,9 @@ export interface Context {
   /** Limit key of this call, if the caller set one. */
   readonly limitKey: string | undefined;
   /**
-   * Aborts when the attempt ends before the handler returns, because it was suspended, killed, paused or timed out, or
-   * because the connection was lost. Cancelling the invocation does not abort this signal. Use `cancelSignal` for that.
+   * Aborts when the attempt ends before the handler returns. This happens if the invocation is suspended, killed or paused,
+   * if the attempt times out, or if the connection is lost. Cancelling the invocation does not abort this signal. Use
+   * `cancelSignal` for that.
    */
   readonly abortSignal: AbortSignal;
   /**
@@ -132,8 +133,8 @@ export interface Context {
 
   /**
    * Creates a promise that can be settled once by any handler, program or HTTP client that has its id. With a schema, an
-   * invalid value makes the promise throw a TerminalError. If the engine can detect that a value is invalid, it rejects the
-   * sender's request instead.
+   * invalid value rejects the promise with a TerminalError. If the engine can detect that a value is invalid, it rejects the
+   * sender's request instead, and the promise stays pending.
    *
    * @example
    * const approval = ctx.awakeable(z.object({ by: z.string() }));
@@ -172,9 +173,9 @@ export interface Context {
   uuid(): string;
 
   /**
-   * Guards a code change inside a handler. Returns true for an invocation that reaches this point for the first time, and
-   * false for one that had already passed it before the call was added. The first result for a name is permanent, even in a
-   * loop. `holdfast deployments since` reports when the call can be deleted.
+   * Guards a code change inside a handler. Returns true for an invocation that reaches this point for the first time.
+   * Returns false for an invocation that had already passed this point before the call was added. Within an invocation, the
+   * result for a name never changes, even in a loop. `holdfast deployments since` reports when the call can be deleted.
    *
    * @example
    * if (ctx.since("charge-tax")) await ctx.run("charge tax", () => chargeTax(order));
@@ -190,7 +191,10 @@ export interface SharedContext<State = OpenStateView> extends Context {
   readonly state: State;
 }
 
-/** The context of an object's exclusive handler. No other exclusive handler runs for its key, so it can write state. */
+/**
+ * The context of an object's exclusive handler. No other exclusive handler runs for the same key at the same time, so the
+ * handler can write state.
+ */
 export interface ObjectContext<State = OpenState> extends Context {
   readonly state: State;
 }

@@ -46,8 +46,8 @@ export class CheckedWaits {
   }
 
   /**
-   * Also reports the awakeable's `CertainSchema` to the engine, so that a definitely invalid value does not settle the
-   * awakeable.
+   * Returns the reader for an awakeable. Also reports the awakeable's `CertainSchema` to the engine, so that a definitely
+   * invalid value does not settle the awakeable.
    */
   awakeable(index: number, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
     const { notes } = this.#session;
@@ -91,15 +91,15 @@ export class CheckedWaits {
   }
 
   /**
-   * Earlier SDKs did not apply the schema in `peek` and `resolve`, so any entries they recorded after such a call are based
-   * on the unvalidated value.
+   * Returns true if the value may have been used without validation. Earlier SDKs did not apply the schema in `peek` and
+   * `resolve`, so any entries that they recorded after such a call are based on the unvalidated value.
    */
   #wasUnchecked(subject: string): boolean {
     const { notes, start } = this.#session;
     return start.takesSchemaNotes !== true || notes.isBehindReplay(subject);
   }
 
-  /** Numbers repeated subjects, to distinguish equal values by their order. */
+  /** Appends a sequence number to a repeated subject, so that equal values get distinct subjects. */
   #numbered(subject: string): string {
     const count = (this.#counts.get(subject) ?? 0) + 1;
     this.#counts.set(subject, count);

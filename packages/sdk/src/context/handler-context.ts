@@ -64,7 +64,10 @@ function enter(context: HandlerContext | undefined, what: string): Session {
   return session;
 }
 
-/** All installed copies of the SDK share this key, because a library may depend on its own copy. */
+/**
+ * The key of the method that returns a context's session. It is a global symbol, because a library may depend on its own
+ * copy of the SDK.
+ */
 const ENTER = Symbol.for("holdfast.enter");
 
 /** Like `enter`, for functions of the SDK that take `ctx` as an argument. */
@@ -475,7 +478,10 @@ function targetOf(invocation: InvocationRef, what: string): InvocationTarget {
   };
 }
 
-/** Returns the `ValuePlace` of the invocation's output, with only the fields that the target provides. */
+/**
+ * Returns the `ValuePlace` of the target invocation's output. It contains only the fields that can be determined from
+ * `target`.
+ */
 function outputOf(target: InvocationTarget): ValuePlace {
   if (target.kind === "invocation") return { kind: "output", invocationId: target.id };
   const { service, key } = target;

@@ -27,7 +27,7 @@ export function withRecordedDurations<Given>(session: Session, given: Given): Gi
   return given === undefined || session.peekRecorded() === undefined ? given : (unambiguous(given) as Given);
 }
 
-/** Rewrites ambiguous durations in milliseconds. Returns the same value if it contains none. */
+/** Converts ambiguous durations to explicit milliseconds. Returns `given` unchanged if it contains none. */
 function unambiguous(given: unknown): unknown {
   if (typeof given === "string") {
     const size = given.trim().replace(/^[+-]/, "");

@@ -6,8 +6,8 @@ type Path = readonly PropertyKey[];
 type Fields = Record<PropertyKey, unknown>;
 
 /**
- * Returns the issues that indicate that the schema expects a different shape. Other issues may be caused by external changes
- * since the value was accepted, such as a name that is now taken or a date that has passed.
+ * Returns the validation issues that show that the schema expects a different shape. Other issues may be caused by external
+ * changes since the value was accepted, such as a name that is now taken or a date that has passed.
  */
 export function issuesOfForm(
   issues: readonly StandardIssue[],

@@ -29,7 +29,7 @@ export interface StoredValue {
   readonly what: string;
   readonly bytes: Uint8Array;
   readonly place: ValuePlace;
-  /** True if an operation that a cancellation can interrupt is waiting for the value. */
+  /** True if the operation that is waiting for the value can be interrupted by a cancellation. */
   readonly isAwaited: boolean;
   /** Returns a new copy each time, because schemas and handlers may mutate the value. */
   decode(): unknown;
@@ -41,7 +41,7 @@ export interface StoredValue {
 }
 
 /**
- * Values up to this size, in bytes, are copied into the note even if the schema's output differs from the input only in
+ * The size limit, in bytes, up to which the schema's output is stored in the note even if it differs from the input only in
  * encoding.
  */
 const COPIED_BYTES_MAX = 256;
@@ -109,8 +109,8 @@ class Reading {
       return this.#run(
         (checked) => this.#judge(checked),
         (error) => this.#threw(error),
-        // Let a cancellation interrupt the schema only if a note can record the interruption and no recorded command may
-        // depend on the schema's result.
+        // Let a cancellation interrupt the schema only if a note can record the interruption, and only if no recorded
+        // command could depend on the schema's result.
         start.takesSchemaNotes === true && !notes.isReplaying && !notes.isOutputNext,
       );
     const { note, result } = noted;
@@ -163,8 +163,8 @@ class Reading {
   }
 
   /**
-   * If a cancellation interrupted the schema, the wait stays pending until the cancellation is delivered, so that the
-   * handler sees it only once.
+   * Returns the error for a recorded failure. If a cancellation interrupted the schema, the wait stays pending until the
+   * cancellation is delivered, so that the handler sees the cancellation only once.
    */
   #errorOf(failure: Failure): unknown {
     const { isCancelAhead, isCancelBehind } = this.#session;
@@ -241,7 +241,7 @@ class Reading {
       // The sender may have encoded the value with whitespace, or encrypted it.
       return bytes.length > COPIED_BYTES_MAX && isSame(plain, encodeValue(this.#stored.decode()));
     } catch {
-      return false; // The value can be stored only by a custom codec, if at all.
+      return false; // The default codec cannot encode the value, although a custom codec might.
     }
   }
 
@@ -268,8 +268,8 @@ class Reading {
   }
 
   /**
-   * Only user code in a schema can throw. A `TypeError` from a changed schema indicates that such code accessed a missing
-   * field.
+   * Handles an error that the schema threw during revalidation. Only user code in a schema can throw. If the schema has
+   * changed, a `TypeError` indicates that this code accessed a missing field.
    */
   #threwAgain({ note, result }: Noted, error: unknown): unknown {
     if (error instanceof TypeError && this.#isOtherThan(note)) return this.#failed(error);

@@ -4,7 +4,7 @@
  * journal.
  *
  * A crash can lose a note, along with everything that the attempt sent after it. A missing note therefore counts as evidence
- * only if code that makes the call would already have recorded it. There are two kinds of evidence:
+ * only if the note would be in the journal by now had the earlier code contained the call. There are two kinds of evidence:
  *
  * - The journal has a command that the handler has not issued yet, or a suspension after the call site.
  * - An earlier attempt received the results that precede the call site, but did not record the change name.

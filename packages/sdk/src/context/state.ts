@@ -92,8 +92,9 @@ export class StateOfKey implements OpenState {
   }
 
   /**
-   * Fetches a value, and caches it if it is still current. A replayed read returns an old value, and the writes that
-   * followed it are replayed without being cached. The state may also be cleared between a read and its result.
+   * Fetches a value, and caches it only if it is still current. A replayed read is not cached, because it returns an old
+   * value and the replayed writes that follow it do not update the cache. A read is also not cached if the state is cleared
+   * before its result arrives.
    */
   #fetch(key: string): Promise<unknown> {
     const session = this.#session;
@@ -115,7 +116,10 @@ export class StateOfKey implements OpenState {
     return operation.promise;
   }
 
-  /** A replay uses the kind of read that was recorded. A new read is eager if the value is known. */
+  /**
+   * Returns true if the read is served from memory (eager) instead of being fetched (lazy). A replay uses the kind of read
+   * that was recorded. A new read is eager if the value is known.
+   */
   #isEager(eagerType: number, isKnown: boolean): boolean {
     const recorded = this.#session.peekRecorded();
     const lazyType =

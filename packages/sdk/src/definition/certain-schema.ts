@@ -43,7 +43,7 @@ interface ZodDefinition {
   readonly inclusive?: boolean;
 }
 
-/** Deeper levels are checked by the handler only. */
+/** The maximum nesting depth that is inspected. Only the handler validates deeper levels. */
 const DEPTH_MAX = 12;
 /** Formats that zod validates only with a pattern. */
 const PATTERN_FORMATS: ReadonlySet<unknown> = new Set([
@@ -135,8 +135,8 @@ function objectSchema(
 }
 
 /**
- * Returns an `enum` constraint, or undefined if JSON cannot represent one of the values, because that value would arrive in
- * a different form.
+ * Returns an `enum` constraint. Returns undefined if JSON cannot represent one of the values, because the engine would see
+ * that value in its encoded form, which would not match.
  */
 function oneOf(values: readonly unknown[]): Certain | undefined {
   const isJson = (value: unknown): boolean =>
@@ -173,7 +173,7 @@ function bounds(def: ZodDefinition): JsonSchema {
   for (const check of checks) {
     const bound = boundOf(check, def.type === "array" ? "Items" : "Length");
     if (bound === undefined) break;
-    // A later bound overwrites an earlier bound of the same kind. A valid value satisfies both, so it is never rejected.
+    // A later bound overwrites an earlier bound of the same kind. This is safe, because a valid value satisfies both bounds.
     Object.assign(found, bound);
   }
   return found;
