@@ -10,7 +10,7 @@ export function assert(condition: boolean, what: string): asserts condition {
   if (!condition) throw new AssertionFailedError(what);
 }
 
-/** Asserts that the value is defined and returns it. `why` states why it must be. */
+/** Asserts that the value is defined, and returns it. `why` explains why the value must be defined. */
 export function must<T>(value: T | undefined, why: string): T {
   if (value === undefined) throw new AssertionFailedError(why);
   return value;

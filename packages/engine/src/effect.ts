@@ -24,7 +24,10 @@ export type StartAttemptEffect = {
   readonly attempt: number;
   /** Undefined if no deployment serves the handler. */
   readonly deployment: string | undefined;
-  /** The start message as of this record, including `knownEntries`. Entries from later records are delivered separately. */
+  /**
+   * The start message, including `knownEntries`, at the time the record was applied. Entries from later records are
+   * delivered separately.
+   */
   readonly start: StartMessage;
 };
 export type DeliverEffect = {
@@ -81,7 +84,8 @@ export type OutcomeDetail = {
   /** expire: the number of invocations removed. */
   readonly removed?: number;
   /**
-   * `pending`: a cancel was sent to a running handler, and takes effect later. `unchanged`: there was nothing to do.
+   * `pending` means that a cancellation was sent to a running handler and takes effect later. `unchanged` means that the
+   * record had no effect.
    */
   readonly pending?: boolean;
   readonly unchanged?: boolean;

@@ -7,9 +7,9 @@ import { asFirstStored } from "@holdfast/protocol";
 
 import { finishHash, hashBytes, mix, SEED_HIGH, SEED_LOW } from "./hash.ts";
 
-/** More deeply nested input is hashed as bytes, so that the stack cannot overflow. */
+/** The maximum nesting depth. Input that is nested more deeply is hashed as bytes, so that the stack cannot overflow. */
 const DEPTH_MAX = 256;
-/** Arithmetic on a longer exponent would not be exact. */
+/** The maximum number of digits in an exponent. Arithmetic on a longer exponent would not be exact. */
 const EXPONENT_DIGITS_MAX = 9;
 /** Up to this many keys, a linear search is faster than a Set. */
 const KEYS_SEARCHED_MAX = 32;
@@ -78,8 +78,8 @@ class JsonHasher {
   }
 
   /**
-   * Sums the hashes of the members, so their order is ignored. Order matters if a key is repeated, so such input is hashed
-   * as bytes.
+   * Hashes an object by summing the hashes of its members, so that their order is ignored. If a key is repeated, the order
+   * matters, so the input is hashed as bytes instead.
    */
   #object(depth: number): number {
     this.#at += 1;

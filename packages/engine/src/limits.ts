@@ -22,7 +22,7 @@ export type FoldSettings = HandlerDurations & {
   readonly inboxMax: number;
   /**
    * The highest Restate service protocol version used for new invocations. Absent in records from older servers, which chose
-   * a version per attempt. Those records are replayed with their original behavior, so no version is pinned.
+   * a version for each attempt. Replaying those records preserves that behavior and does not pin a version.
    */
   readonly restateVersionMax: number;
   /**
@@ -160,8 +160,8 @@ export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
 export const KEY_LENGTH_MAX = 65_536;
 
 /**
- * The cleanup period after a cancel. Once it has passed, a handler that is only sleeping or waiting for a response is no
- * longer considered to be cleaning up.
+ * The time allowed for cleanup after a cancellation, in milliseconds. After this period, a handler that has no step or call
+ * in flight is no longer considered to be cleaning up.
  */
 export const CLEAN_UP_MS = 3_600_000;
 
@@ -180,7 +180,10 @@ export const RESUME_STREAK_MAX = 4;
 /** The maximum number of limit rules. They are stored in one row, which is rewritten in full on every change. */
 export const LIMIT_RULES_MAX = 10_000;
 
-/** The maximum number of invocations that deadlock detection visits. Beyond that, the search stops and the call waits. */
+/**
+ * The maximum number of invocations that deadlock detection visits. If the limit is reached, the search stops and the call
+ * is treated as not deadlocked.
+ */
 export const DEADLOCK_SEARCH_MAX = 10_000;
 /** The maximum number of invocations named in a deadlock message. */
 export const DEADLOCK_NAMES_MAX = 8;
@@ -192,7 +195,7 @@ export const DEADLOCK_NAMES_MAX = 8;
 export const RELEASES_MAX = 50;
 export const RELEASE_CHANGES_MAX = 100;
 export const RELEASE_HANDLERS_MAX = 100;
-/** The number of successes after which a handler's `opening` counts on a release are final. */
+/** The number of successes after which a handler's `opening` snapshot of its outcome counts on a release is frozen. */
 export const OPENING_SUCCESSES = 100;
 
 /** The number of entries in a schedule's history. The keys of their rows depend on this value. */
@@ -200,7 +203,7 @@ export const SCHEDULE_ENTRIES_MAX = 100;
 /** The maximum number of periods that a schedule stores to track which occurrences ran. */
 export const SCHEDULE_PERIODS_MAX = 100;
 /**
- * The maximum number of in-flight runs per schedule, and also of waiting runs. Backfills have a separate allowance of the
- * same size. The schedule's row lists all of these runs.
+ * The maximum number of in-flight runs per schedule. The same limit applies separately to waiting runs. Backfills have their
+ * own allowance of the same size. The schedule's row lists all of these runs.
  */
 export const SCHEDULE_RUNS_MAX = 1_000;

@@ -35,11 +35,14 @@ export class ConsoleHarness {
   #browser!: Browser;
   /** The tab that all tests share. Reloading it takes a third as long as opening a new one. */
   #tab: Page | undefined;
-  /** Errors reported by the browser. An error fails the test during which it occurs. */
+  /** The errors that the browser has reported. Any error fails the test that is running at the time. */
   readonly #complaints: string[] = [];
   readonly #opened = new AsyncDisposableStack();
 
-  /** Call this inside a `describe`. The harness starts and registers the services before the tests, and stops after them. */
+  /**
+   * Call this inside a `describe`. The harness starts and registers the services before the tests, and shuts down after the
+   * tests.
+   */
   constructor(services: readonly Servable[], settings: () => EngineOptions["settings"] = () => ({})) {
     before(() => this.#start(services, settings()));
     afterEach(() => assert.deepEqual(this.#complaints.splice(0), []));

@@ -9,7 +9,10 @@ type Count = { running: number; waiting: number; promised: number };
 const NONE: Readonly<Count> = { running: 0, waiting: 0, promised: 0 };
 
 export class BucketCounts {
-  /** The root buckets are always checked, because their counts include every slot that a descendant leaked. */
+  /**
+   * The recomputed counts by bucket. The root buckets are always included, because a slot that leaks in any descendant also
+   * shows up in their counts.
+   */
   readonly #counts = new Map([ROOT_BUCKET, HANDLERS_BUCKET].map((bucket) => [bucket, { ...NONE }]));
 
   add(row: Readonly<Invocation>): void {

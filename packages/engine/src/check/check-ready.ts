@@ -17,7 +17,7 @@ export function checkReady(tables: Tables, row: Readonly<Invocation>): string | 
     (claim && idAt(tables, placeOfClaim(claim)) !== row.id)
   )
     return "is ready, but not in the queue for a concurrency slot, so it would never start";
-  // If an earlier invocation in the queue holds a claim, it is enough to check that invocation.
+  // The queue is parked if an earlier invocation in it holds a claim. Checking that earlier invocation is then sufficient.
   const isParked = pathTo(placeOf(row).bucket).some((bucket) => tables.buckets.get(bucket)?.isParked);
   if (isParked && claim === undefined) return undefined;
   const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);

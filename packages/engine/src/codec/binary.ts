@@ -21,7 +21,10 @@ const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
  * character.
  */
 const SHORT_TEXT_BYTES = 64;
-/** The number of characters to join at a time when the runtime cannot decode a string. */
+/**
+ * The number of characters that the fallback decoder joins at a time. The fallback is used when `TextDecoder` rejects a
+ * string.
+ */
 const JOINED_CHARACTERS = 4096;
 
 const utf8Encoder = new TextEncoder();
@@ -124,7 +127,7 @@ export class BinaryWriter {
     if (value !== undefined) this.string(value);
   }
 
-  /** Discards everything after the first `length` bytes, such as the remains of a failed write. */
+  /** Discards everything after the first `length` bytes, such as the partial output of a failed write. */
   truncate(length: number): void {
     this.#length = length;
   }
@@ -143,8 +146,8 @@ export class BinaryWriter {
 
   /**
    * Like `take`, but small results share blocks of memory. A block stays allocated while any result in it is referenced. Use
-   * this for results that are created in large numbers and released together. A separate buffer has more overhead than the
-   * size of most rows, and it adds work for the garbage collector.
+   * this for results that are created in large numbers and released together. For most rows, the overhead of a separate
+   * buffer exceeds the size of the row, and each buffer adds work for the garbage collector.
    */
   takeShared(): Uint8Array {
     const length = this.#length;

@@ -64,7 +64,7 @@ const BREAK_KINDS: ReadonlyArray<Break["why"]> = ["suspended", "ready", "backing
 
 const writer = new BinaryWriter();
 
-/** Starts a row, discarding the remains of any failed write. */
+/** Starts a row, discarding any partial output of a failed write. */
 function begin(version: number): void {
   writer.truncate(0);
   writer.byte(version);

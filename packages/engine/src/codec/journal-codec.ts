@@ -14,7 +14,7 @@ import { checkVersion } from "./row-version.ts";
 const CHUNK_FORMAT_VERSION = 3;
 /** The format used when no result is omitted, so that an older server can read the chunk. */
 const WHOLE_CHUNK_VERSION = 2;
-/** The minimum size of an omitted result, in bytes. */
+/** The minimum size at which a result is omitted from the chunk, in bytes. */
 const LEFT_OUT_BYTES_MIN = 64;
 
 /** Common causes. Any other cause is written as a string. Array indexes are stored on disk, so only append to this list. */
@@ -24,7 +24,7 @@ const NO_DEPLOYMENT = 0;
 const SAME_DEPLOYMENT = 1;
 const NEW_DEPLOYMENT = 2;
 const DEPLOYMENT_BITS = 2;
-/** The high bits hold the cause's index in `CAUSES` plus one, or 0 if the cause follows as a string. */
+/** The high bits of an entry's origin hold the cause's index in `CAUSES` plus one, or 0 if the cause follows as a string. */
 const CAUSE_FOLLOWS = 0;
 
 const writer = new BinaryWriter();
@@ -48,7 +48,7 @@ type ResultPlace = {
  */
 export function encodeChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
   const place = placeOfResult(entries, result);
-  // Discard the remains of any failed write.
+  // Discard any partial output of a failed write.
   writer.truncate(0);
   writer.byte(place === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
   if (place !== undefined) {
@@ -126,7 +126,8 @@ export function* entriesFromEnd(
   yield* tail.toReversed();
   const stored = journalLength - tail.length;
   for (const first of chunks.toReversed()) {
-    // A checkpoint in progress has already listed the chunk that it is creating from the tail. Skip that chunk.
+    // A checkpoint that is in progress may already have added a chunk for the tail's entries. Skip that chunk, because the
+    // tail was yielded above.
     const value = first < stored ? chunkAt(first) : undefined;
     if (value !== undefined) yield* decodeChunk(value, result).toReversed();
   }

@@ -78,7 +78,7 @@ export const KIND_CODES = {
   ...Object.fromEntries(ACTION_KINDS.map((kind) => [kind, ACTION_RECORDS[kind].code])),
 } as Readonly<Record<RecordBody["kind"], number>>;
 
-/** The index of a kind is its code. */
+/** The record kinds, indexed by their on-disk code. */
 export const RECORD_KINDS = (Object.keys(KIND_CODES) as Array<RecordBody["kind"]>).toSorted(
   (a, b) => KIND_CODES[a] - KIND_CODES[b],
 );

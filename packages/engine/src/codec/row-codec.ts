@@ -41,7 +41,7 @@ const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
 
 const writer = new BinaryWriter();
 
-/** Starts a row, discarding the remains of any failed write. */
+/** Starts a row, discarding any partial output of a failed write. */
 function begin(version = VERSION): void {
   writer.truncate(0);
   writer.byte(version);
@@ -184,8 +184,8 @@ const NO_REST: BucketRest = {
 };
 
 /**
- * Serializes a bucket's extra fields. A `resumeStreak` of 0 is omitted, so that such a row has the same bytes as before that
- * field was added.
+ * Serializes a bucket's extra fields. A `resumeStreak` of 0 is omitted, so that the row's bytes match those written by
+ * versions that predate the field.
  */
 function restText({
   lines,
