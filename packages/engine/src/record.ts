@@ -37,7 +37,10 @@ export type InvokeRecord = {
   readonly target: Target;
   /** The encoded Input command, with headers and value. */
   readonly input: Uint8Array;
-  /** 0 if there is no idempotency key, because the hash is only compared between calls with the same key. */
+  /**
+   * The hash of the input. It is 0 if there is no idempotency key, because hashes are compared only between calls with the
+   * same key.
+   */
   readonly inputHash: number;
   readonly idempotencyKey: string | undefined;
   /** The start time, or 0 to start immediately. */
@@ -103,7 +106,7 @@ export type ActionFieldTypes = {
   readonly time: number;
   /** Milliseconds. */
   readonly duration: number;
-  /** `undefined` keeps the pinned deployment. */
+  /** A deployment id. `undefined` keeps the invocation on its pinned deployment. */
   readonly deployment: string | undefined;
   /** The completion id of one of the invocation's commands. */
   readonly completion: number;
@@ -125,7 +128,7 @@ export const ACTION_RECORDS = {
   kill: { action: "kill", code: 8, fields: {} },
   pause: { action: "pause", code: 9, fields: {} },
   resume: { action: "resume", code: 10, fields: { deployment: "deployment" } },
-  // Keeps the journal up to and including the command `fromCommand`. 0 keeps only the input.
+  // A restart keeps the journal up to and including the command `fromCommand`. A value of 0 keeps only the input.
   restart: {
     action: "restart",
     code: 11,
@@ -196,7 +199,10 @@ type RestartRest = {
 export type CarryOver = {
   /** The journal positions of the results and cancels to omit, so that their commands are executed again. */
   readonly dropped: readonly number[];
-  /** The callees of kept calls that were themselves restarted, each paired with the invocation that the call now waits for. */
+  /**
+   * The restarted callees of the calls that the restart keeps. Each pair holds the original callee and its restart, which
+   * the call now waits for.
+   */
   readonly callees: ReadonlyArray<readonly [old: string, restarted: string]>;
   readonly inherited: Inheritance;
 };
@@ -260,7 +266,7 @@ export type SetTagPathsRecord = {
   readonly paths: Readonly<Record<string, string | null>>;
 };
 
-/** Applied atomically: if one change is rejected, none takes effect. */
+/** Changes limit rules atomically: if one change is rejected, none takes effect. */
 export type ChangeLimitRulesRecord = {
   readonly kind: "change-limit-rules";
   readonly changes: readonly LimitRuleChange[];
@@ -275,7 +281,10 @@ export type LimitRuleChange = {
    * check.
    */
   readonly expectedVersion: number;
-  /** For a handler rule: the running invocations of its service. The state machine cannot list them itself. */
+  /**
+   * The ids of the service's running invocations, for a handler rule. The proposer supplies them because the state machine
+   * cannot list them.
+   */
   readonly running?: readonly string[];
 };
 
@@ -290,7 +299,10 @@ export type PatchStateRecord = {
   readonly entries: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
 };
 
-/** Pins an invocation to a deployment, provided that neither has changed since the replay check of its journal. */
+/**
+ * Pins an invocation to a deployment, provided that neither the journal nor the deployment's code has changed since the
+ * replay check.
+ */
 export type MoveRecord = {
   readonly kind: "move";
   readonly id: string;
@@ -302,7 +314,7 @@ export type MoveRecord = {
   readonly resumes: boolean;
 };
 
-/** A no-op record that carries documents that do not belong to any other record. */
+/** A record with no effect of its own. It is used to store documents when there is no other record to attach them to. */
 export type KeepDocumentsRecord = { readonly kind: "keep-documents" };
 
 export type ChangeScheduleRecord = {
@@ -311,7 +323,7 @@ export type ChangeScheduleRecord = {
   readonly change: ScheduleChange;
 };
 
-/** The timers of these schedules are due. */
+/** Fires the timers of the schedules that are due. */
 export type SchedulesDueRecord = { readonly kind: "schedules-due"; readonly ticks: readonly ScheduleTick[] };
 
 export type RecordBody = ActionRecord | OtherRecord;
@@ -345,8 +357,8 @@ export type LogRecord = {
   readonly at: number;
   readonly body: RecordBody;
   /**
-   * Documents to store with the record. They are stored only if the record is accepted and changes something, so the
-   * server's notes about a change are atomic with the change, even if the process crashes.
+   * Documents to store with the record. They are stored only if the record is accepted and changes something. A change and
+   * the documents that describe it are therefore stored atomically, even if the process crashes.
    */
   readonly documents?: readonly DocumentChange[] | undefined;
 };

@@ -107,7 +107,10 @@ function byArrival(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   return byCodeUnit(one.bucket, other.bucket) || byCodeUnit(one.line, other.line) || one.seq - other.seq;
 }
 
-/** Returns the number of rules after the change. Rules that the change removes do not make room for rules that it adds. */
+/**
+ * Returns the number of existing rules plus the number that the changes add. Rules that the changes remove are not
+ * subtracted.
+ */
 function countWith(rules: ReadonlyMap<string, LimitRule>, changes: readonly LimitRuleChange[]): number {
   const added = changes.filter(({ pattern, rule }) => rule !== undefined && !rules.has(pattern));
   return rules.size + new Set(added.map(({ pattern }) => pattern)).size;

@@ -19,9 +19,9 @@ export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
 }
 
 /**
- * Removes an invocation, or only its journal. An invocation that an idempotency key or a workflow key refers to is never
- * removed before its retention has passed. An invocation whose awakeables are forwarded to its restart is kept while the
- * restart is in flight.
+ * Removes an invocation, or only its journal. An invocation with an idempotency key or a workflow key is never removed
+ * before its retention period has passed. If an invocation's awakeables are forwarded to its restart, the invocation is kept
+ * while that restart is in flight.
  */
 function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boolean {
   if (!budget && known.nextRemovalAt > fold.at) return false;

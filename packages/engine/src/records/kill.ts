@@ -10,8 +10,8 @@ import { createdBy } from "../rules/restate.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**
- * Terminates an invocation without notifying its handler, along with the callees that it waits for. For Restate handlers,
- * this also includes the invocations started by sends.
+ * Terminates an invocation without notifying its handler, and also terminates the callees that the invocation is waiting
+ * for. For Restate handlers, the invocations started by sends are terminated too.
  */
 export function killInvocation(fold: Fold, id: string): Outcome {
   const outcome = previewKill(fold.tables, id);

@@ -1,7 +1,7 @@
 /**
  * Pins an invocation to a deployment against which its journal was replay-checked. The verdict is valid only for that
- * journal and that code. The move does nothing if either has changed since, or if a running attempt could still append to
- * the journal.
+ * journal and that code. The move does nothing if the journal or the code has changed since the check, or if a running
+ * attempt could still append to the journal.
  */
 import type { Outcome } from "../effect.ts";
 import type { MoveRecord } from "../record.ts";

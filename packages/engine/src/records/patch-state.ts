@@ -7,8 +7,8 @@ import { editObject } from "../rules/locks.ts";
 import { objectKeyOf } from "../tables/tables.ts";
 
 /**
- * Replaces the state. The request is rejected while an attempt that may write the state is running. That attempt uses the
- * state it started with, so it would overwrite the change without having seen it.
+ * Replaces the state. The request is rejected while an attempt that can write the state is running. That attempt works with
+ * the state from its start, so it could overwrite the operator's change without having seen it.
  */
 export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   const { service, key } = record;

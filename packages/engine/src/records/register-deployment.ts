@@ -124,8 +124,8 @@ function withoutAbilities(manifest: EndpointManifest): object {
 }
 
 /**
- * Returns true for a forced registration of a superseded deployment, which makes it the newest again. This excludes embedded
- * servers, which force a registration at every start.
+ * Returns true for a forced registration of a superseded deployment, which makes that deployment the newest again. Always
+ * false for embedded servers, because they force a registration at every start.
  */
 function isRollBack(
   tables: Tables,

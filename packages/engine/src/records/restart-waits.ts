@@ -1,6 +1,6 @@
 /**
  * Handles commands that a restart keeps even though they have no result, such as a sleep that lost a race or a step that was
- * interrupted. The new invocation waits for them as the old one did.
+ * interrupted. The new invocation waits for these commands, as the original invocation did.
  */
 import { MessageType, type Command } from "@holdfast/protocol";
 
@@ -22,8 +22,8 @@ export type Unanswered = {
 };
 
 /**
- * Returns true if the new invocation can wait for the command. That is not possible if the source of its result no longer
- * exists or is not recorded in the journal.
+ * Returns true if the new invocation can wait for the command. It cannot if whatever would produce the result no longer
+ * exists or cannot be identified from the journal.
  */
 export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): boolean {
   switch (command.type) {

@@ -19,8 +19,8 @@ import {
 import { run, sleep, output } from "./steps.ts";
 
 /**
- * Applies a command. The command's function calls `record` once it knows that the command can be applied, and before it
- * appends anything else. A command's entry therefore always precedes its completion, and a rejected command leaves no trace.
+ * Applies a command. Each command's function calls `record` after validating the command and before appending any other
+ * entry. A command's entry therefore always precedes its completion, and a rejected command adds nothing to the journal.
  */
 export function applyCommand(
   context: CommandContext,

@@ -69,8 +69,8 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
       refuse(fold, row, refusal);
       return OK;
     }
-    // A command can end its own attempt, by cancelling its own invocation or through a kill that propagates to it along
-    // calls.
+    // A command can end its own attempt, either by cancelling its own invocation or by killing an invocation that is waiting
+    // for this one.
     if (row.status !== "running" || row.attempt !== record.attempt) return OK;
   }
   if (context.hasOverfilled && openSteps(row).length === 0)
@@ -133,8 +133,8 @@ function awaitingOf({ completions, signals, namedSignals }: SuspensionMessage): 
 }
 
 /**
- * Decodes a message. The proposer has already decoded it once, so this should not fail. If it does, every replay rejects the
- * message in the same way.
+ * Decodes a message. The proposer has already decoded the message once, so decoding should not fail. If it does fail, every
+ * replay rejects the message in the same way.
  */
 function decode({ type, body }: SessionMessage): Message | Refusal {
   try {
@@ -193,8 +193,8 @@ function recordCommand(context: RecordContext, sent: SessionMessage, message: Me
 }
 
 /**
- * Records the result of a step. A duplicate proposal, from a session that missed the acknowledgement of the first, changes
- * nothing.
+ * Records the result of a step. A duplicate proposal is acknowledged again but not recorded. A session sends a duplicate if
+ * it missed the first acknowledgement.
  */
 function proposeRunResult(context: RecordContext, completionId: number, result: Result): Refusal | undefined {
   const { fold, row } = context;

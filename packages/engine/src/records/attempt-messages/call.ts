@@ -34,12 +34,12 @@ export function takeId(context: CommandContext): string {
 }
 
 /**
- * The result of submitting a call. The kind `inherited` means that this invocation is a restart and the original made the
- * same call. `row` is then the original callee.
+ * The result of submitting a call. The kind `inherited` means that this invocation is a restart, and that the original
+ * invocation made the same call. `row` is then the callee of that original call.
  */
 type Called = Submitted | { readonly kind: "inherited"; readonly row: Readonly<Invocation> };
 
-/** Creates the called invocation, or finds the existing one. A rejection leaves no trace in the caller's row. */
+/** Creates the callee invocation, or finds the existing one. If the call is rejected, the caller's row is not modified. */
 function submitCallee(
   context: CommandContext,
   callee: CallCommand | OneWayCallCommand,
@@ -80,7 +80,10 @@ function submitCallee(
   return submitted;
 }
 
-/** Consumes an inherited call. Each call of the earlier invocation matches only one call of this one. */
+/**
+ * Removes a matched call from the inherited calls, so that each call of the original invocation matches only one call of its
+ * restart.
+ */
 function useUp(row: Invocation, call: InheritedCall | undefined): void {
   if (call === undefined || row.inherited === undefined) return;
   row.inherited = { ...row.inherited, calls: row.inherited.calls.filter((each) => each !== call) };
@@ -116,8 +119,8 @@ export function callHandler(
 }
 
 /**
- * Fails a call that cannot succeed on retry. The SDK also waits for the callee's invocation id, so an unused id is returned
- * to it.
+ * Fails a call that cannot succeed on retry. The SDK also waits for the callee's invocation id, so it is given an id that
+ * belongs to no invocation.
  */
 function failCall(
   { fold, row, ids, nextId }: CommandContext,

@@ -142,7 +142,10 @@ export function getLazyStateKeys(
   return undefined;
 }
 
-/** Records an eager read, which the SDK served from the state in the Start message. The entry contains the result. */
+/**
+ * Records an eager read, which the SDK served from the state in the Start message. The command's entry already contains the
+ * result, so no completion is needed.
+ */
 export function readEagerState(context: CommandContext, record: () => void): Refusal | undefined {
   const refusal = refuseRead(context.row);
   if (refusal !== undefined) return refusal;

@@ -6,7 +6,7 @@ import type { Refusal } from "../../rules/fold.ts";
 import { setTimer } from "../../rules/timers.ts";
 import type { CommandContext } from "./context.ts";
 
-/** Registers a command that waits for its completion. */
+/** Registers a command as an open operation that is waiting for its completion. */
 export function openOperation(
   row: Invocation,
   completionId: number,
