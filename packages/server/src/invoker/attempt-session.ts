@@ -153,8 +153,8 @@ export class AttemptSession {
 
   /**
    * Checks the attempt's timeouts. If the inactivity timeout passes without a message, the handler is asked to suspend. If
-   * the abort timeout then also passes, the attempt is aborted. A shorter `patienceMs` sends the suspend request earlier,
-   * but does not move the abort.
+   * the abort timeout then also passes, the attempt is aborted. If `patienceMs` is shorter than the inactivity timeout, the
+   * suspend request is sent earlier, but the time of the abort does not change.
    */
   checkTimeouts(now: number, patienceMs: number): TimeoutAction {
     if (this.#isOver) return "none";

@@ -1,10 +1,10 @@
 /**
- * Finds attempts whose handler is waiting for an invocation that is queued for the attempt's own concurrency slot.
- * Suspending releases the slot, so such an attempt must not wait for the whole inactivity timeout.
+ * Finds attempts that hold a concurrency slot while their handler is waiting for an invocation that needs the same slot.
+ * Suspending releases the slot, so such an attempt is asked to suspend before its inactivity timeout.
  */
 import { occupiesAwaitedSlot, type SearchBudget, type Tables } from "@holdfast/engine";
 
-/** The idle time after which such a handler is asked to suspend, in ms. It exceeds an intercontinental round trip. */
+/** The idle time after which such a handler is asked to suspend, in ms. This is longer than an intercontinental round trip. */
 export const AWAITED_SLOT_SILENCE_MS = 250;
 /** The maximum number of invocations visited in one check of all attempts. This takes a few milliseconds. */
 export const WAITERS_SEEN_MAX = 1_000;

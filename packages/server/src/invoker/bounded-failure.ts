@@ -1,7 +1,8 @@
 /**
  * Bounds the resources that failures can consume. Error text is truncated, because several copies of it are stored with the
  * invocation and a handler's message can be megabytes long. Retry delays that a handler requests have a minimum, because
- * those retries do not count against the attempt limit. Outcomes are never modified, because they belong to the caller.
+ * those retries do not count against the attempt limit. An invocation's outcome is never modified, because the caller must
+ * receive it unchanged.
  */
 
 import { encodeMessage, MessageType, shortText, type SdkMessage } from "@holdfast/protocol";

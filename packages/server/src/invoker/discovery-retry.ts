@@ -1,7 +1,6 @@
 /**
  * Retries the manifest request after transient errors, so that a registration does not fail while the endpoint is starting.
- * During startup, the endpoint refuses connections or its proxy returns an error status. Other errors are reported
- * immediately.
+ * A starting endpoint refuses connections, or its proxy returns an error status. All other errors are reported immediately.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";

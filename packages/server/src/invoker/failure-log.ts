@@ -1,6 +1,6 @@
 /**
- * Logs attempts that the engine failed, for example because a handler called an unregistered service. The handler process
- * does not log these failures, because its own code did not fail.
+ * Logs attempt failures that the engine detects, such as a call to an unregistered service. The handler process does not log
+ * these failures, because its own code did not fail.
  */
 
 import type { Invocation } from "@holdfast/engine";

@@ -26,8 +26,8 @@ export function identityKeyPath(dataDirectory: string): string {
 }
 
 /**
- * Reads the key, or creates it if the file is missing. Throws `config-invalid` if it is not an Ed25519 key or if other users
- * can read it. Anyone with the key could invoke every handler that trusts this engine.
+ * Reads the key, or creates it if the file is missing. Throws `config-invalid` if the file does not contain an Ed25519 key,
+ * or if other users can read the file. Anyone with the key could invoke every handler that trusts this engine.
  */
 export function identityKey(path: string): KeyObject {
   if (!existsSync(path)) makeKey(path);

@@ -12,7 +12,10 @@ const DIALS_MAX = 3;
  * may have chosen a hung process.
  */
 const SILENCE_MS_MAX = 1_000;
-/** The factor by which the miss limit is multiplied when attempts are waiting for a specific process. */
+/**
+ * When attempts are waiting for a specific process, the search tolerates this many times more connections that find no new
+ * process.
+ */
 const THOROUGHNESS = 4;
 
 /**

@@ -56,7 +56,10 @@ const SWEEP_MS_MAX = 1_000;
 /** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
 const SWEEPS_PER_TIMEOUT = 4;
 
-/** The idle time before a handler is asked what it awaits. A busier handler would move on before it responded. */
+/**
+ * The idle time before a handler is asked what it is waiting for. For a busier handler, the response would be out of date by
+ * the time it arrived.
+ */
 const SILENT_MS_MIN = 100;
 /** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
@@ -124,7 +127,7 @@ export class Invoker implements AttemptEffects {
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
   #isDraining = false;
-  /** The limit rules that the invoker last saw. */
+  /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
   readonly #traces: TraceContexts;
@@ -167,7 +170,10 @@ export class Invoker implements AttemptEffects {
     return found;
   }
 
-  /** The number of attempts held back by `attemptsMax`. It is 0 below that limit, where only `RestingKeys` delays them. */
+  /**
+   * The number of attempts held back by `attemptsMax`. Below that limit it is 0, because any waiting attempts are then
+   * delayed only by `RestingKeys`.
+   */
   get waitingCount(): number {
     return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
   }
@@ -236,7 +242,7 @@ export class Invoker implements AttemptEffects {
   }
 
   #start(effect: StartAttemptEffect): void {
-    // The invocation stays "running", so the next process starts it.
+    // Start no attempts during a drain. The invocation stays "running", so the next server process starts the attempt.
     if (this.#isDraining) return;
     const { tables, clock, meters } = this.#options;
     const row = tables.invocations.get(effect.id);
@@ -464,7 +470,8 @@ export class Invoker implements AttemptEffects {
   }
 
   #makeRoom(): void {
-    // The process may have been frozen for a long time before capacity was freed, so confirm leadership first.
+    // Confirm leadership before starting attempts, because the process may have been frozen for a long time while they were
+    // waiting.
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
 
@@ -478,7 +485,7 @@ export class Invoker implements AttemptEffects {
     }
   }
 
-  /** Starts the timer that checks all attempts several times per shortest timeout. */
+  /** Starts the timer that checks all attempts. It fires several times within the shortest timeout. */
   #watch(timeoutMs: number): void {
     if (timeoutMs >= this.#shortestTimeoutMs && this.#stopSweeping !== undefined) return;
     this.#shortestTimeoutMs = Math.min(timeoutMs, this.#shortestTimeoutMs);
@@ -524,8 +531,8 @@ export class Invoker implements AttemptEffects {
   }
 
   /**
-   * Returns true if a running step may outlast the default abort timeout. Pings or TCP keep-alive already detect a dead
-   * handler process, and a cancel does not have to wait for the step to finish.
+   * Returns true if a running step is allowed to exceed the default abort timeout. This is safe because pings or TCP
+   * keepalive already detect a dead handler process, and a cancellation does not have to wait for the step to finish.
    */
   #mayTakeLonger(attempt: AttemptSession): boolean {
     return (

@@ -5,9 +5,9 @@ import { MessageType } from "@holdfast/protocol";
 import type { FailureMessage } from "./attempt-session.ts";
 
 /**
- * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. Draining
- * the attempt defers the retry to the next attempt. This is needed only for attempts that started before the rule was
- * created. Later attempts start with `isMetered` set.
+ * Returns true if a step has failed and the SDK would retry it within the same attempt, bypassing the rate limit. The caller
+ * then drains the attempt, which defers the retry to the next attempt. This is needed only for attempts that started before
+ * the rate limit was set, because later attempts start with `isMetered` set.
  */
 export function mustRetryInTurn(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
   if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;

@@ -53,13 +53,19 @@ export type NativeConnectionOptions = {
   readonly onAtWork: (invocationIds: readonly string[], goesOn: boolean) => void;
   /** Called when an attempt is lost or aborted. The process may still be executing the attempt's steps. */
   readonly onBrokenOff: (invocationId: string) => void;
-  /** Called after `onBrokenOff` has run for every session on the connection, and before the sessions' own listeners. */
+  /**
+   * Called when the connection has closed. The call comes after `onBrokenOff` has run for every session on the connection,
+   * and before the sessions' own listeners are notified.
+   */
   readonly onClosed: () => void;
 };
 
 /** Session numbers are 32 bits wide and are never reused on a connection. */
 const SESSION_NUMBER_MAX: number = 2 ** 32 - 1;
-/** Frame types from this value up are connection-level frames. Unknown ones come from a later version and are ignored. */
+/**
+ * Frame types from this value up are connection-level frames. An unknown type in this range comes from a later protocol
+ * version and is ignored.
+ */
 const FIRST_CONNECTION_TYPE = 0xfc00;
 
 type OpenSession = {
@@ -91,7 +97,10 @@ export class NativeConnection {
   readonly #creditBytes: number;
   readonly #sessions = new BusyMap<number, OpenSession>();
   #nextSession = 1;
-  /** The payload of the latest unanswered ping. Only one is kept, so a ping flood cannot exhaust memory. */
+  /**
+   * The payload of the latest ping that this end has not responded to. Only one is kept, so a ping flood cannot exhaust
+   * memory.
+   */
   #owedPong: Uint8Array | undefined;
   #isWriteScheduled = false;
   #isBlocked = false;
@@ -271,12 +280,12 @@ export class NativeConnection {
       return;
     }
     const session = this.#sessions.get(frame.session);
-    // The session has already ended. The peer sent this frame before it found out.
+    // The session has already ended. The peer sent this frame before it learned of that.
     if (session === undefined) return;
     switch (frame.type) {
       case FrameType.CloseSession:
-        // If the peer closes a session without responding, it rejected the session because it has too many attempts or is
-        // shutting down.
+        // If the peer closes a session without having sent a message, the peer rejected the session because it has too many
+        // attempts or is shutting down.
         if (session.mayBeAtWork) this.#options.onBrokenOff(session.invocationId);
         this.#end(session);
         session.listener.onLost("connection-lost", this.#reason(frame.body), session.hasAnswered);

@@ -85,7 +85,7 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
         fail(`${url} sent an invalid handshake for the native transport: ${messageOf(error)}`);
         return;
       }
-      // With HTTP/1.1, with or without TLS, this is always a socket.
+      // The cast is safe: an HTTP/1.1 upgrade always provides a socket, with or without TLS.
       listener.opened(socket as Socket, { head, instance: instanceIn(response), sealer });
     });
     request.on("response", ({ statusCode }) => {
