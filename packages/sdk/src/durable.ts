@@ -36,9 +36,11 @@ export interface NotDurable<Reason extends string> {
 }
 
 /**
- * Resolves to `unknown` if a result of type `T` can be stored, and otherwise to a shape that the step's function does not
- * have. A type parameter counts as storable, because the compiler skips the true branch of a deferred conditional type if
- * not even `any` would satisfy the condition.
+ * Resolves to `unknown` if a result of type `T` can be stored. Otherwise resolves to a shape that the step's function does
+ * not have, which causes a compile error.
+ *
+ * A generic type parameter counts as storable. For a deferred conditional type, the compiler ignores the true branch if not
+ * even `any` would satisfy the condition.
  */
 export type CheckDurable<T> = [Storable<T>] extends [never] ? { readonly result: Durable<T> } : unknown;
 

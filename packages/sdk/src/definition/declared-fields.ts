@@ -9,8 +9,8 @@ import { traitsOf } from "./schema-traits.ts";
 type Node = Record<PropertyKey, unknown>;
 
 /**
- * The properties in which zod 4, zod 3, valibot and JSON Schema store an object's fields, the item schema, and inner schemas
- * for the same value.
+ * The property names that zod 4, zod 3, valibot and JSON Schema use for an object's fields, for a collection's item schema,
+ * and for nested schemas that apply to the same value.
  */
 const FIELDS = ["shape", "entries", "properties"];
 const ITEMS = ["element", "valueType", "type", "item", "value", "items", "additionalProperties"];
@@ -36,7 +36,8 @@ export function declaredFields(schema: StandardSchema): (path: readonly Property
     const fields = FIELDS.map(part).find(isNode);
     if (fields !== undefined && Object.hasOwn(fields, key))
       return rest.length === 0 || declares(fields[key], rest);
-    // A user-defined check can route the same value to a different branch, unless a discriminator selects the branch.
+    // A user-defined check can make the same value match a different union branch each time. With such checks, search the
+    // branches only if a discriminator selects one.
     const inner = callsUser && part("discriminator") === undefined ? INNER : [...INNER, ...BRANCHES];
     return (
       ITEMS.some((name) => declares(part(name), rest)) ||

@@ -133,7 +133,7 @@ export function requireSchema(schema: StandardSchema | undefined, what: string):
   );
 }
 
-/** Throws a TypeError if `name` cannot be part of an address. */
+/** Throws a TypeError if `name` is not a valid service or handler name. */
 export function checkName(what: "service" | "handler", name: string): void {
   if (typeof name !== "string")
     throw new TypeError(`A ${what} requires a name as its first argument, but received ${shown(name)}.`);
@@ -232,7 +232,10 @@ function handlerManifest(handler: DefinedHandler): HandlerManifest {
   };
 }
 
-/** The server validates the schedule at registration, because the calendar logic lives in the server. */
+/**
+ * Converts a schedule to its manifest form. The server validates the schedule at registration, because only the server has
+ * the calendar logic.
+ */
 function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   if (typeof schedule !== "object")
     throw new TypeError(`schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${shown(schedule)}.`);

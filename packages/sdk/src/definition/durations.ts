@@ -46,7 +46,10 @@ export function waitMs(wait: Duration, what: string, now: number): number {
   return ms === undefined || Number.isNaN(ms) ? refuse(given, what) : wholeMs(ms);
 }
 
-/** Requires "Z" or an offset, because a time without one depends on the machine's time zone. A date alone means midnight UTC. */
+/**
+ * Matches an ISO date or timestamp. A timestamp must have "Z" or an offset, because its meaning would otherwise depend on
+ * the machine's time zone. A date alone means midnight UTC.
+ */
 const ISO_TIME = /^\d{4}-\d\d-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?$/;
 
 /**

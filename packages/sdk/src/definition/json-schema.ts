@@ -30,8 +30,9 @@ export function jsonSchemaOf(schema: StandardSchema | undefined, side: "input" |
 const CLOCK_MS = 60_000;
 
 /**
- * Removes generated defaults. Libraries call a default's function and embed the result in the JSON Schema. A random id or a
- * timestamp would change the manifest on every start. It would also prefill every user's input form with the same id.
+ * Removes generated defaults, such as random ids and timestamps. Libraries call a default's function and embed the result in
+ * the JSON Schema. If such a value were kept, it would change the manifest on every start, and prefill every user's input
+ * form with the same id.
  */
 function withoutDrawnDefaults(one: unknown, other: unknown): unknown {
   if (typeof one !== "object" || one === null || typeof other !== "object" || other === null) return one;

@@ -23,8 +23,8 @@ export interface ExecutionOptions {
   /** How long a handler may go without a recorded event before it is asked to suspend. Default "1m". */
   readonly inactivityTimeout?: Duration;
   /**
-   * How long the handler has after the inactivity timeout before its attempt is aborted. Default "10m". The default does not
-   * apply while a step is executing, but a value that you set does.
+   * How long the handler may keep running after the inactivity timeout before its attempt is aborted. Default "10m". The
+   * default timeout does not apply while a step is executing. A timeout that you set explicitly applies even then.
    */
   readonly abortTimeout?: Duration;
   /** How long the journal is kept after the invocation completes. Default "1d". */
@@ -38,9 +38,9 @@ export interface ExecutionOptions {
   /** If true, only other handlers can call this service or handler, and HTTP clients cannot. Default false. */
   readonly ingressPrivate?: boolean;
   /**
-   * With "newest", registering this code moves in-flight invocations from older deployments to it if their journals are
-   * compatible. Incompatible invocations are not moved. With "pinned" (the default), all invocations stay on the deployment
-   * where they started.
+   * With "newest", registering this code moves in-flight invocations from older deployments to the new deployment if their
+   * journals are compatible. Incompatible invocations are not moved. With "pinned" (the default), all invocations stay on
+   * the deployment where they started.
    */
   readonly versioning?: Versioning;
   /** A description that is shown to operators and included in the OpenAPI document. */

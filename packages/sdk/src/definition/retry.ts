@@ -34,7 +34,7 @@ export function requireRetryOptions(retry: RetryOptions): void {
 
 /** Returns the delay after the given number of failed executions, in whole milliseconds. */
 export function retryDelayMs({ initialMs, factor, maxMs }: StepRetryPolicy, failures: number): number {
-  // 0 times Infinity is NaN.
+  // Handle 0 separately, because the power can overflow to Infinity, and 0 times Infinity is NaN.
   return initialMs === 0 ? 0 : wholeMs(Math.min(maxMs, initialMs * factor ** (failures - 1)));
 }
 

@@ -1,7 +1,7 @@
 /**
- * Distinguishes schemas without running them. Standard Schema exposes only `validate`, so this module reads the internal
- * structure of the common libraries. Function source is excluded from the structure, because every bundler emits it
- * differently.
+ * Computes properties of a schema, including a fingerprint, without running it. Standard Schema exposes only `validate`, so
+ * this module reads the internal structure of the common libraries. Function source is excluded from the structure, because
+ * every bundler emits it differently.
  */
 import type { StandardIssue, StandardSchema } from "../standard-schema.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
@@ -46,7 +46,7 @@ export function traitsOf(schema: StandardSchema): SchemaTraits {
 /** Returns true if the issue comes from a function such as `refine`, whose result may depend on more than the value. */
 export function isOwnCheck(issue: StandardIssue): boolean {
   const field = (name: string): unknown => Reflect.get(issue, name);
-  // A date bound is usually computed from the clock when the process starts.
+  // Treat a date bound like a user-defined check, because it is usually computed from the clock when the process starts.
   if (OWN_CHECKS.has(field("code") ?? field("type")) || field("origin") === "date") return true;
   // A union reports issues for each branch. If one branch has only user-defined issues, the value has a valid shape.
   const branches = field("errors") ?? field("unionErrors") ?? field("issues");
@@ -85,7 +85,8 @@ function structureOf(schema: StandardSchema): string | undefined {
     if (hasStructure) return textOf(schema, new Map(), 0);
     const described: unknown =
       vendor === "arktype" ? Reflect.get(schema, "json") : jsonSchemaOf(schema, "input");
-    // arktype numbers user functions in the order in which it encounters them.
+    // Remove the names that arktype generates for user functions, because they depend on the order in which it encountered
+    // the functions.
     return JSON.stringify(described)?.replaceAll(/\$ark\.[\w$]+/g, "function");
   } catch {
     return undefined; // A user-defined getter threw, e.g. for a schema that is defined later.

@@ -42,7 +42,7 @@ export function entriesOf(returned: unknown): Array<[string, unknown]> {
   );
 }
 
-/** A placeholder for a field that the function converted to a string. Real strings do not contain these characters. */
+/** Returns the placeholder for a field that the `tags` function converted to a string. Real strings do not contain U+FFFF. */
 const markOf = (number: number): string => `\uffff${number}\uffff`;
 
 class Probe {
@@ -53,8 +53,8 @@ class Probe {
   #hasCompared = false;
 
   /**
-   * True if the function may have branched on the input, because it compared a field or read one that ended up in no tag.
-   * Read this after calling `pathOf` for all tags.
+   * True if the `tags` function may have branched on the input, because it compared a field or read a field that no tag
+   * uses. Read this after calling `pathOf` for all tags.
    */
   get hasDecided(): boolean {
     return this.#hasCompared || this.#unused.size > 0;

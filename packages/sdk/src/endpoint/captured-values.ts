@@ -39,14 +39,17 @@ export class CapturedValues {
   /** Hashes by path, such as "item.sku". */
   readonly hashes: Map<string, number> = new Map();
   /**
-   * True if the hashes may be incomplete: a function's `this` could not be found, or class instances may have exhausted the
-   * limits before other values were hashed.
+   * True if the hashes may be incomplete. Either a function's `this` could not be found, or the traversal may have reached
+   * its limits on class instances before hashing other values.
    */
   isPartial: boolean = false;
   readonly #sources: Sources;
   /** The step's function, and the local functions that it refers to. */
   readonly #functions = new Map<unknown, Use>();
-  /** The paths of the methods and getters whose source has been followed. `super.save` counts as the path "this.super.save". */
+  /**
+   * The paths of the methods and getters whose source has already been scanned. The path of `super.save` is
+   * "this.super.save".
+   */
   readonly #methods = new Set<string>();
   readonly #privateFields = new Map<object, ReadonlyMap<string, unknown>>();
   #visits = 0;
@@ -123,10 +126,10 @@ export class CapturedValues {
     // A built-in method, as in `items.map(…)`, may use the whole value.
     if (isNative(code) || hasJson(value)) return [[path, value]];
     if (!this.#addMethod(inner)) return [];
-    // An injected function captures process configuration, so its variables are not followed.
+    // Do not scan the variables of an injected dependency's function, because they hold process configuration.
     const isInjected = path.startsWith("this.") && this.#sources.isShared(code);
-    // A function stored in a field may have captured variables of the invocation. Assume that its `this` is the object, as
-    // for a method.
+    // A function stored in a field may have captured variables of the invocation. Treat it like a method, and assume that
+    // its `this` is the object.
     if (own !== undefined && !isInjected) this.#addFunction(code, { hasKnownThis: true });
     return this.#followThis(path, value, code);
   }
@@ -135,7 +138,8 @@ export class CapturedValues {
   #addBreadthFirst(queue: Entry[]): void {
     for (const [path, value] of queue) {
       if (this.hashes.size >= VALUES_MAX || (this.#visits += 1) > VISITS_MAX) {
-        // The first replay check that encounters a client cannot know that it is shared, and may exhaust the limits on it.
+        // When a replay check first encounters a client object, it cannot tell yet that the client is shared. The client's
+        // fields may therefore have used up the limits.
         this.isPartial ||= this.#privateFields.size > 0;
         return;
       }

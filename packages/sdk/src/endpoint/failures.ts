@@ -13,7 +13,7 @@ export interface Failed {
   readonly isThrown: boolean;
   /** The objection to use if the journal proves that earlier code got past this point. */
   readonly certain: Objection;
-  /** The objection to use if the current code may also fail here and is not available for comparison. */
+  /** The objection to use if the current code is not available for comparison, and might fail at this point too. */
   readonly alone: Objection;
 }
 
@@ -74,7 +74,10 @@ function withSchema(failed: Failed, { what, detail }: Omit<Misfit, "message">): 
   return { ...failed, certain, alone: certain };
 }
 
-/** Describes a call whose callee would fail with status 400. The caller of a send never sees that failure. */
+/**
+ * Describes a call that the callee would reject with status 400. If the call is a send, the calling handler never sees that
+ * failure.
+ */
 export function rejectedCall(
   { service, handler }: { service: string; handler: string },
   detail: string,

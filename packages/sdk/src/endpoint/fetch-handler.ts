@@ -61,7 +61,7 @@ export interface FetchHandlerOptions extends SessionOptions {
 }
 
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/;
-/** Matches the end of a path, regardless of where the handler is mounted. */
+/** Matches the route at the end of a request path, so that the handler can be mounted under any prefix. */
 const PLACE = /\/(?:discover|health|invoke\/[^/]+\/[^/]+)$/;
 
 /**
@@ -169,8 +169,8 @@ class FetchEndpoint {
   #run(start: StartMessage, journal: readonly EngineMessage[]): Response {
     if (start.isTrial !== true && this.#environment.left.isOpen(start))
       return json(409, { message: "this attempt or a newer one is already running on this endpoint" });
-    // Cloudflare's runtime drops the callbacks of a finished request. A `turns` queue shared between requests would wait for
-    // them forever.
+    // Give each request its own `turns` queue. Cloudflare's runtime drops the callbacks of a finished request, so a shared
+    // queue would wait for those callbacks forever.
     const environment = { ...this.#environment, turns: createTurns(systemDefer()) };
     const body = respond({
       environment,

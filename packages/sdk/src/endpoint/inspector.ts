@@ -77,7 +77,7 @@ export class Inspector {
     this.isProxy = builtins.getBuiltinModule("node:util").types.isProxy;
     this.#session = new (builtins.getBuiltinModule("node:inspector").Session)();
     this.#session.connect();
-    // The box is a global only until the inspector has a reference to it.
+    // Expose the box as a global just long enough for the inspector to get a reference to it.
     Reflect.set(globalThis, Symbol.for(GROUP), this.#box);
     const expression = `globalThis[Symbol.for("${GROUP}")]`;
     this.#boxId = this.#post("Runtime.evaluate", { expression }).result?.objectId;
@@ -109,8 +109,8 @@ export class Inspector {
    * so a `debugger` statement in user code cannot stop the process. Returns undefined if it is not safe to pause.
    */
   whilePaused<Result>(read: (frames: never) => Result): Result | undefined {
-    // Do not pause if an external debugger may be attached, because it would stop and wait for its user. Also do not pause
-    // in a worker, because the watchdog can connect only to the main thread.
+    // Do not pause if an external debugger may be attached, because that debugger would keep the process paused until its
+    // user resumes it. Also do not pause in a worker, because the watchdog can connect only to the main thread.
     if (this.#builtins.getBuiltinModule("node:inspector").url() !== undefined) return undefined;
     if (!this.#builtins.getBuiltinModule("node:worker_threads").isMainThread) return undefined;
     const watchdog = this.#enableDebugger();

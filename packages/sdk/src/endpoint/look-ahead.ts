@@ -81,9 +81,9 @@ export class LookAheadRun {
   }
 
   /**
-   * Returns true if a pending timer is now matched to a sleep with a different duration, although the code still contains a
-   * sleep with the recorded duration. The journal stores only a sleep's wake-up time, so the sleep is assumed to have
-   * started at the time of the last entry.
+   * Returns true if the replay matched a pending timer to a sleep with a different duration, although the code still
+   * contains a sleep with the recorded duration. The journal stores only a sleep's wake-up time, so the sleep is assumed to
+   * have started at the time of the last entry.
    */
   hasDisplacedSleep(source: string): boolean {
     const { lookAhead, sinceLastEntryMs } = this.#session.start;
@@ -135,7 +135,7 @@ export class LookAheadRun {
     const waits = [...this.#waits];
     const untaken = this.#untaken();
     const known = awaitedBefore === undefined ? [] : waitsIn(awaitedBefore);
-    // The engine does not know what a started invocation waits for unless the invocation is suspended.
+    // The engine does not know what a started invocation is waiting for unless the invocation is suspended.
     const mayWaitUnseen = attempt > 1 && awaitedBefore === undefined && !this.#hasOpenStep;
     return {
       end: thrown !== undefined ? "error" : hasReturned ? "return" : isBlocked ? "step" : "wait",
@@ -186,7 +186,7 @@ export class LookAheadRun {
   }
 }
 
-/** Returns the signals and awakeables in the set. */
+/** Returns the wait identifiers of the signals and awakeables in the set. */
 export function waitsIn({ signals, namedSignals }: AwaitingSet): readonly string[] {
   return [
     ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),
