@@ -8,15 +8,18 @@ export type OutcomeCounts = {
   /** Invocations that completed with a terminal error. */
   failed: number;
   /**
-   * Invocations that had a retryable error and have not made progress on this release since. Moving or killing them does not
-   * lower the count.
+   * The number of invocations that had a retryable error and have made no progress on this release since then. Moving or
+   * killing such an invocation does not lower the count.
    */
   stalled: number;
 };
 
 export type HandlerOutcomes = OutcomeCounts & {
   readonly handler: string;
-  /** Invocations that reached their first wait. For long workflows this is the only early evidence. */
+  /**
+   * The number of invocations that reached their first wait. For long workflows, this is the only early sign that the
+   * release works.
+   */
   suspended: number;
   /**
    * A snapshot of the counts, updated at each of the first `OPENING_SUCCESSES` successes and then frozen. A later outage
@@ -55,5 +58,8 @@ export type StoredReleaseChange = {
   readonly cause: ReleaseCause;
 };
 
-/** Both lists are oldest first. The last change names the current release, which is always in `releases`. */
+/**
+ * The release history of a service. Both lists are sorted oldest first. The last change refers to the current release, which
+ * is always in `releases`.
+ */
 export type ReleaseHistoryRow = { releases: StoredRelease[]; changes: StoredReleaseChange[] };

@@ -64,7 +64,7 @@ export type OpenOperation = {
   nextTryAt: number;
 };
 
-/** An operation that waits for an invocation to complete. */
+/** An operation that is waiting for an invocation to complete. */
 export type Waiter = {
   readonly id: string;
   readonly completionId: number;
@@ -122,9 +122,9 @@ export type InheritedCall = {
   readonly input: number;
   /** True if a call with a different input also matches. */
   readonly takesAnyInput: boolean;
-  /** The original callee. A call with the same input joins it, if it still exists. */
+  /** The id of the original callee. A call with the same input attaches to that callee, if the callee still exists. */
   readonly callee?: string;
-  /** The data that a new callee inherits if the call does not join the original one. */
+  /** The data that a new callee inherits if the call does not attach to the original callee. */
   readonly inherited: Inheritance;
 };
 
@@ -146,14 +146,17 @@ export type InvocationExtras = CallExtras & {
   readonly tags?: Tags;
   /** The key of the timer that expires the invocation if it has not started in time. */
   readonly expiry?: string;
-  /** The key of the handler's bucket, while the invocation holds or waits for a slot in it. */
+  /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
   readonly handlerBucket?: string;
   readonly claim?: Claim;
   /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
   readonly stalledOn?: number;
 };
 
-/** A position in a scope's queue, held by an invocation that also waits in its handler's queue. See `rules/limit-queues.ts`. */
+/**
+ * A position in a scope's queue, held by an invocation that is also waiting in its handler's queue. See
+ * `rules/limit-queues.ts`.
+ */
 export type Claim = {
   /** The key of the bucket that is excluded from round-robin scheduling while the claim exists. */
   readonly parked: string;
@@ -169,12 +172,12 @@ export type Invocation = {
   /** The hash of the input, which detects a repeated idempotency key with a different input. */
   readonly inputHash: number;
   /**
-   * The string from which the handler's random seed is derived: the invocation's id, or the seed of the invocation whose
-   * work it continues. A reusable id gets a suffix. See `rules/identity.ts`.
+   * The string from which the handler's random seed is derived. It is the invocation's id, or the `seedId` of the earlier
+   * invocation whose work this invocation continues. An id that can be reused gets a suffix. See `rules/identity.ts`.
    */
   readonly seedId: string;
   inherited: Inheritance | undefined;
-  /** Never an empty object. */
+  /** The optional fields. Undefined, instead of an empty object, if none is set. */
   extras: InvocationExtras | undefined;
   readonly createdAt: number;
   modifiedAt: number;
@@ -207,8 +210,8 @@ export type Invocation = {
   /** The sequence number in the object's inbox while queued, or in the bucket's inbox while ready. 0 otherwise. */
   inboxSeq: number;
   /**
-   * The notifications that start the next attempt. Set while suspended, and while backing off if the handler also waits for
-   * something other than the failed step.
+   * The notifications whose arrival starts the next attempt. Set while the invocation is suspended. Also set while it is
+   * backing off, if the handler is waiting for something besides the failed step.
    */
   awaiting: AwaitingSet | undefined;
   /**
@@ -219,13 +222,19 @@ export type Invocation = {
   events: InvocationEvent[];
   readonly open: Map<number, OpenOperation>;
   readonly waiters: Waiter[];
-  /** The signal indexes of settled awakeables, plus the cancel's index while a cancel is held (`rules/cancel-signal.ts`). */
+  /**
+   * The signal indexes of the settled awakeables. Also contains `CANCEL_SIGNAL` while a repeated cancellation is being held
+   * back (see `rules/cancel-signal.ts`).
+   */
   readonly settledSignals: Set<number>;
   /** Number of signals in the journal, by name. */
   readonly namedSignals: Map<string, number>;
   /** The attempt during which the last cancel was appended, or 0 if there was no cancel. */
   cancelledInAttempt: number;
-  /** The result of the journal's last Output command, from any attempt. It is kept because a replay does not send it again. */
+  /**
+   * The result in the journal's last Output command, from any attempt. It is stored in the row because the SDK does not
+   * resend the command during a replay.
+   */
   output: Result | undefined;
   result: Result | undefined;
   /** The periods without an attempt, in chronological order. If there are too many, adjacent ones are merged. */
@@ -286,8 +295,9 @@ export type InboxRow = { readonly id: string };
 export type Places = { head: number; tail: number; length: number };
 
 /**
- * A scope, or the part of it that a limit key selects: `s`, `s/a`, `s/a/b`. An invocation counts in the bucket of its scope
- * and limit key, and in all ancestor buckets. Service and handler rules also have buckets. See `rules/limit-rules.ts`.
+ * The counters and queues of a limit bucket. A bucket is a scope, or the part of a scope that a limit key selects: `s`,
+ * `s/a`, `s/a/b`. An invocation counts in the bucket of its scope and limit key, and in all ancestor buckets. Service and
+ * handler rules also have buckets. See `rules/limit-rules.ts`.
  */
 export type BucketRow = {
   /** The number of invocations that hold a slot in this bucket or its descendants. */
@@ -314,8 +324,8 @@ export type BucketRow = {
   /** True if the bucket is excluded from round-robin scheduling because one of its invocations holds a claim. */
   isParked: boolean;
   /**
-   * The number of invocations that hold a slot here but still wait for a slot in their handler's bucket. The rate limit
-   * reserves a start for each of them.
+   * The number of invocations that hold a slot in this bucket but are still waiting for a slot in their handler's bucket.
+   * The rate limit reserves a start for each of them.
    */
   promised: number;
   debt: Debt | undefined;
@@ -331,7 +341,7 @@ export type GroupRow = {
   /** The call that is waiting for its debounce period to end, and the arrival time of the first call in its series. */
   debounced: string;
   since: number;
-  /** The current singleton, and the call that starts when it completes. */
+  /** The active call of a `singleton` group, and the call that starts when the active call completes. */
   active: string;
   next: string;
 };

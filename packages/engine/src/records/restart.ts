@@ -106,9 +106,9 @@ function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRec
   const { fromCommand } = record;
   const refusal = refuseRestart(tables, known, record);
   if (refusal !== undefined) return refusal;
-  // Keep only the caller's input. Signals that arrived before the first command are dropped, because they may be the reason
-  // for the restart. A restart that reuses the seed skips this shortcut, because it needs those signals and the input's
-  // schema validation result.
+  // When restarting from the beginning, keep only the input. Signals that arrived before the first command are dropped,
+  // because they may be the reason for the restart. This shortcut does not apply to a restart that reuses the random seed,
+  // because such a restart needs those signals and the input's schema validation result.
   if (fromCommand === 0 && record.carryOver?.inherited.seedId === undefined)
     return { entries: tables.journal(known, 1), unanswered: new Map() };
   const copied = copyPrefix(carriedOver(tables.journal(known), record), fromCommand);
@@ -168,7 +168,8 @@ function refuseRestart(
   const { deployment } = record;
   if (deployment !== undefined)
     return refuseDeployment(tables, deployment, { target: known.target, restateVersion });
-  // The handler is not checked here. If the newest deployment no longer has it, the first attempt fails and reports that.
+  // Do not check here that the handler exists. If the newest deployment no longer has the handler, the first attempt fails
+  // with an error that says so.
   return refuseVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 
@@ -206,9 +207,9 @@ function carriedOver(
 }
 
 /**
- * Copies the entries up to and including the command, plus later completions of those commands, in order. A cancel is kept
- * only if a kept command follows it, because the handler may have issued that command in response to the cancel. A cancel
- * after the last kept command is dropped, since the purpose of the restart is to get past it.
+ * Copies the journal entries up to and including the command `lastCommand`, plus the later completions of the copied
+ * commands, in order. A cancellation is kept only if a kept command follows it, because the handler may have issued that
+ * command in response. A cancellation after the last kept command is dropped, so that the restart is not cancelled too.
  */
 function copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Kept | Outcome {
   const kept: JournalEntry[] = [];
@@ -297,7 +298,7 @@ function hasFreeResult(command: Command): command is ResultCommand {
   );
 }
 
-/** Records the callee of an unanswered call. A call receives the callee's id before its result. */
+/** Records the callee's id for a call that has no result yet. A call receives the callee's id before the result. */
 function noteCallee(unanswered: Map<number, Unanswered>, answered: Unanswered, message: Message): void {
   const { command } = answered;
   if (command.type !== MessageType.Call || !("result" in message)) return;

@@ -99,7 +99,7 @@ function whyNotActive({ ended, paused, resumedAt = 0 }: ScheduleRow, due: number
   return paused !== undefined || due < resumedAt ? "paused" : undefined;
 }
 
-/** How an occurrence is admitted. Its overlap policy considers only the runs for which `isRival` holds. */
+/** The options for admitting an occurrence. The overlap policy considers only the runs for which `isRival` returns true. */
 type Admission = {
   readonly overlap: Overlap;
   readonly isRival: (run: ScheduleRun) => boolean;
@@ -126,9 +126,9 @@ function admitRegular(fold: Fold, row: ScheduleRow, time: DueTime, isLate: boole
 }
 
 /**
- * Applies the `skip` overlap policy to an on-time occurrence. A delayed run is exempt from the overlap check for one such
- * occurrence. If the run is still in flight at the next occurrence, then runs take longer than the interval, and the waiting
- * delayed occurrences are skipped too. A backlog therefore always drains.
+ * Applies the `skip` overlap policy to an on-time occurrence. A delayed run does not count as an overlap for the first
+ * on-time occurrence that finds it in flight. If that run is still in flight at the next occurrence, runs evidently take
+ * longer than the interval. The waiting delayed occurrences are then skipped too, so a backlog always drains.
  *
  * The rule does not measure durations, because the state machine cannot distinguish run time from downtime.
  */

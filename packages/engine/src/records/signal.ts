@@ -1,4 +1,4 @@
-/** Delivers signals: awakeable outcomes, named signals, and the cancel, which is signal 1. */
+/** Delivers signals: awakeable outcomes, named signals, and cancellations, which use signal index 1. */
 import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
@@ -32,7 +32,8 @@ export function sendSignal(fold: Fold, to: SignalAddress, result: Result, cause:
     const heir = heirOf(fold.tables, known);
     return heir === undefined ? hasCompleted(to.id) : sendSignal(fold, { ...to, id: heir.id }, result, cause);
   }
-  // Check this before the limit, so that a retried request succeeds even if the journal is now full.
+  // Check for a duplicate before checking the journal limit, so that a retried request succeeds even if the journal is now
+  // full.
   if (to.index !== undefined && known.settledSignals.has(to.index))
     return { ok: true, detail: { unchanged: true } };
   const full = refuseFullJournal(fold, known);
@@ -52,8 +53,8 @@ function sendsSignalsToNewest({ tables }: Fold, { deployment }: Invocation): boo
 }
 
 /**
- * Rejects signals if the journal is full, because anyone who knows the id can send any number of them. The handler's own
- * entries are limited where they are recorded.
+ * Rejects a signal if the journal is full. Without this limit, anyone who knows the invocation id could grow the journal
+ * indefinitely. The handler's own entries are checked when they are recorded.
  */
 function refuseFullJournal(fold: Fold, row: Readonly<Invocation>): Outcome | undefined {
   if (!mayBeFull(fold.tables.settings, row)) return undefined;

@@ -19,8 +19,8 @@ import { setTimer, timeAfter } from "./timers.ts";
 export function begin(fold: Fold, row: Invocation, wanted: number): void {
   const queueing = row.extras?.queueing;
   const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
-  // Leave the status "queued" now. If the invocation completed in this record with that status, it would be removed from an
-  // object inbox that it never joined.
+  // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
+  // completion would try to remove it from an object inbox that it never joined.
   if (queueing !== undefined) enterStatus(fold, row, "scheduled");
   const startAt = isDebounced ? Math.max(wanted, debounce(fold, row, queueing, wanted)) : wanted;
   if (startAt <= fold.at) {
@@ -74,8 +74,8 @@ export function becomeDue(fold: Fold, row: Invocation): void {
 }
 
 /**
- * Returns true if the call will cancel a singleton that has started or cannot expire. Such a replacement must not expire,
- * for example while it waits for the cleanup, because then neither call would succeed.
+ * Returns true if the new call will replace a singleton call that has already started or cannot expire. The new call must
+ * then not expire, for example while it is waiting for the old call's cleanup. Otherwise, neither call would succeed.
  */
 function replacesUnexpiring({ tables }: Fold, key: string, { singleton }: Queueing): boolean {
   if (singleton !== "replace" || !isSixthEdition(tables.settings)) return false;

@@ -25,8 +25,8 @@ export const ENGINE_RESTARTED = "engine-restarted";
  */
 const LOST_RETRY_MS_MAX = 10_000;
 /**
- * An invocation that is retried within this many milliseconds keeps its concurrency slot. Otherwise a broken connection
- * could make it lose the slot to a long-running invocation.
+ * The longest retry delay during which an invocation keeps its concurrency slot, in milliseconds. Without this grace period,
+ * a broken connection could cost the invocation its slot, which a long-running invocation might then take.
  */
 const SLOT_KEPT_MS = 2_000;
 /** The maximum jitter as a fraction of the backoff, so that invocations that failed together are not retried together. */
@@ -120,8 +120,9 @@ function repeats(last: InvocationEvent | undefined, { code }: InvocationEvent): 
 }
 
 /**
- * Returns true if this failure does not end a series of engine crashes. After a crash, an invocation may at first fail to
- * reach its endpoint. That is not progress, so the crash count continues. A planned restart resets it.
+ * Returns true if this failure leaves the count of consecutive engine crashes intact. After a crash, an invocation may at
+ * first fail to reach its endpoint. Such a failure is not progress, so it does not reset the count. A planned restart does
+ * reset the count.
  */
 function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFailure): boolean {
   return (
@@ -198,7 +199,7 @@ function scheduleRetry(
   row.timer = setTimer(fold, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
 }
 
-/** Pauses an invocation until an operator resumes it, or an operation that it still waits for completes. */
+/** Pauses an invocation. It resumes at an operator's request, or when an operation that it is still waiting for completes. */
 export function pauseInvocation(fold: Fold, row: Invocation, code: string, message: string): void {
   releaseSlot(fold, row);
   if (row.timer !== "") clearTimer(fold, row.timer);

@@ -1,4 +1,4 @@
-/** Records the periods in which an invocation had no attempt, so that operators can see where its time went. */
+/** Records the periods in which an invocation had no attempt, so that operators can see how the invocation spent its time. */
 import { BREAKS_MAX } from "../limits.ts";
 import type { Break, Invocation, InvocationStatus } from "../rows.ts";
 

@@ -1,10 +1,10 @@
 /**
- * The signal that notifies a handler of a cancel. A Holdfast SDK handler receives it only once, unless the handler ignores
- * it and continues its work.
+ * The signal that notifies a handler of a cancellation. A Holdfast SDK handler receives the signal only once, unless the
+ * handler ignores the cancellation and continues its work.
  *
  * Restate's SDKs throw on every cancel signal, so a second signal would interrupt a cleanup. However, a Restate handler may
- * also be waiting for a second signal, and the server cannot distinguish the two cases. The state machine therefore holds a
- * repeated cancel until it can no longer interrupt a cleanup.
+ * also be waiting for a second signal, and the server cannot distinguish the two cases. The state machine therefore holds
+ * back a repeated cancellation until delivering it can no longer interrupt a cleanup.
  */
 import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
@@ -25,8 +25,8 @@ export function isCancel({ type, cause }: JournalEntry): boolean {
 }
 
 /**
- * Returns true if the handler caught its cancel long ago and is now idle, with no step or call in flight that could be its
- * cleanup.
+ * Returns true if the handler was cancelled at least `CLEAN_UP_MS` ago and has no step or call in flight that could be part
+ * of its cleanup.
  */
 export function hasGoneOn(fold: Fold, row: Invocation): boolean {
   const { tables, at } = fold;
@@ -48,13 +48,14 @@ export function holdsCancel(row: Readonly<Invocation>): boolean {
 }
 
 /**
- * Delivers a held cancel once the invocation is suspended and is not waiting for any operation that it may have started
- * after the previous cancel.
+ * Delivers a cancellation that was held back. This happens only if the invocation is suspended and is not waiting for any
+ * operation that it may have started after the previous cancellation.
  */
 export function releaseCancel(fold: Fold, row: Invocation): void {
   const { awaiting } = row;
   if (!holdsCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
-  // Keep holding the cancel if the handler waits for a signal, because the journal does not record when that wait started.
+  // Keep holding back the cancellation if the handler is waiting for a signal, because the journal does not record when that
+  // wait started.
   if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
   const begun = begunSinceCancel(fold, row);
   if (awaiting.completions.some((completionId) => begun.has(completionId))) return;

@@ -1,4 +1,4 @@
-/** Propagates a cancel to an invocation and to the callees that it waits for. */
+/** Propagates a cancellation to an invocation and to the callees that it is waiting for. */
 import type { Failure } from "@holdfast/protocol";
 
 import { isFifthEdition } from "../limits.ts";
@@ -14,14 +14,14 @@ import { cancelRepeatedMessage, cancelRequestedMessage } from "./stored-messages
 const CANCELLED: Failure = { code: 409, message: "cancelled" };
 
 /**
- * Cancels an invocation. If it has not started, it completes immediately. Otherwise its handler receives the cancel signal.
- * A running attempt receives it directly. A suspended, paused or backing-off invocation gets a new attempt immediately, so
- * that the handler can clean up. The cancel propagates to the callees that the invocation waits for, unless its handler does
- * that itself. One-way sends are not affected.
+ * Cancels an invocation. An invocation that has not started completes immediately. Otherwise, its handler receives the
+ * cancel signal. A running attempt receives the signal directly. A suspended, paused or backing-off invocation gets a new
+ * attempt immediately, so that the handler can clean up. The cancellation propagates to the callees that the invocation is
+ * waiting for, unless the handler's SDK cancels them itself. One-way sends are not affected.
  *
- * An invocation that was already cancelled is assumed to be cleaning up. A repeated cancel interrupts neither the invocation
- * nor its callees, unless the handler has evidently continued its work. `by` is the id of the cancelling invocation, if
- * there is one.
+ * An invocation that was already cancelled is assumed to be cleaning up. A repeated cancellation interrupts neither the
+ * invocation nor its callees, unless the handler has evidently continued its work. `by` is the id of the cancelling
+ * invocation, if there is one.
  */
 export function cancelCallTree(fold: Fold, id: string, by: string): void {
   visitCallTree(fold, id, (row) => {

@@ -1,4 +1,4 @@
-/** Completes an invocation: records its one outcome, and notifies everything that waits for it. */
+/** Completes an invocation: records its outcome, and notifies everything that is waiting for the invocation. */
 import { MessageType, type Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
@@ -51,8 +51,8 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
 }
 
 /**
- * Removes the invocation's timers and its entries in other waiter lists. Otherwise long-lived invocations would accumulate
- * completed waiters.
+ * Removes the invocation's timers, and removes the invocation from every waiter list. Without this, long-lived invocations
+ * would accumulate waiters that have already completed.
  */
 function stopWaiting(fold: Fold, row: Invocation): void {
   if (row.timer !== "") clearTimer(fold, row.timer);
@@ -88,7 +88,7 @@ function leaveWaiters(fold: Fold, row: Invocation, target: string): void {
   removeWaiter(fold.tables.invocations.edit(target).waiters, row.id);
 }
 
-/** Removes all entries of an invocation that is no longer waiting. */
+/** Removes all entries for the invocation `id` from a waiter list. */
 function removeWaiter(waiters: Array<{ readonly id: string }>, id: string): void {
   for (let i = waiters.length - 1; i >= 0; i--) if (waiters[i]?.id === id) waiters.splice(i, 1);
 }

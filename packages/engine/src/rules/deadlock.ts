@@ -1,7 +1,7 @@
 /**
- * Detects deadlocks. A call or attach that would close a cycle fails with a message that names the chain, instead of
- * blocking every invocation in it. An invocation counts as waiting for every in-flight invocation that it has called or
- * attached to, because the engine cannot know whether its handler awaits the result.
+ * Detects deadlocks. A call or attach that would close a cycle fails with a message that lists the cycle, instead of
+ * blocking every invocation in the cycle. An invocation counts as waiting for every in-flight invocation that it has called
+ * or attached to, because the engine cannot know whether the handler awaits the result.
  */
 import type { Failure } from "@holdfast/protocol";
 
@@ -14,8 +14,8 @@ import { usesRestateSdk } from "./restate.ts";
 
 /**
  * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
- * locks. A cycle that consists only of Restate SDK handlers is allowed, because Restate lets them wait and their code treats
- * a failure with code 409 as a cancel.
+ * locks. A cycle that consists only of Restate SDK handlers is allowed, for two reasons. Restate itself lets such handlers
+ * wait, and their code would mistake a failure with code 409 for a cancellation.
  */
 export function findDeadlock(
   tables: Tables,
@@ -37,7 +37,7 @@ function usesHoldfastSdk(row: Readonly<Invocation>): boolean {
   return row.attempt > 0 && !usesRestateSdk(row);
 }
 
-/** Returns true if `id` cannot continue before `caller` does, because it is the caller or transitively waits for it. */
+/** Returns true if the invocation `id` is `caller`, or is waiting for `caller` directly or indirectly. */
 export function isBlockedBy(tables: Tables, id: string, caller: string): boolean {
   const row = tables.invocations.get(id);
   return row !== undefined && findChain(tables, caller, row) !== undefined;
@@ -84,9 +84,9 @@ function findChain(
 export type SearchBudget = { invocations: number };
 
 /**
- * Returns true if `row` transitively waits for an invocation that needs a concurrency slot that `row` holds. This is not a
- * deadlock, because suspending releases the slot. `budget` bounds the number of invocations visited, because this check runs
- * repeatedly and an invocation can wait for ten thousand others.
+ * Returns true if `row` holds a concurrency slot and is waiting, directly or indirectly, for an invocation that needs that
+ * slot. This is not a deadlock, because suspending releases the slot. `budget` bounds the number of invocations visited,
+ * because this check runs repeatedly and an invocation can wait for ten thousand others.
  */
 export function occupiesAwaitedSlot(
   tables: Tables,
@@ -108,8 +108,8 @@ export function occupiesAwaitedSlot(
 }
 
 /**
- * Returns the invocations that this one waits for: the holder of the lock that it needs, or those that it called or attached
- * to.
+ * Returns the invocations that `row` is waiting for: the holder of the lock that it needs, or the invocations that it called
+ * or attached to.
  */
 function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
   if (needsLock(row)) {
@@ -124,8 +124,8 @@ function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
 }
 
 /**
- * Returns true if the invocation needs its object's lock. This includes a scheduled invocation, because a lock holder that
- * waits for it will still hold the lock when it becomes due.
+ * Returns true if the invocation needs its object's lock. This includes a scheduled invocation. If the lock holder is
+ * waiting for a scheduled invocation, the lock will still be held when that invocation becomes due.
  */
 function needsLock({ status, target }: Readonly<Invocation>): boolean {
   return target.kind === "exclusive" && (status === "queued" || status === "scheduled");

@@ -27,8 +27,8 @@ export function refuseDeployment(
 }
 
 /**
- * Returns the manifest as the log stores it. In-process manifests can contain values that JSON cannot represent, and a
- * replay would not see them.
+ * Returns the manifest as the log stores it. An in-process manifest can contain values that JSON cannot represent. They must
+ * be dropped now, because they would be missing when the log is replayed.
  */
 export function asStored(manifest: EndpointManifest): EndpointManifest {
   return JSON.parse(JSON.stringify(manifest)) as EndpointManifest;
