@@ -14,7 +14,7 @@ const MESSAGE_LETTERS = 600;
 const DETAILS_LETTERS = 4_000;
 const PAGE_ITEMS = 500;
 /**
- * The longest `Retry-After` delay that a request waits for, in milliseconds. If the server requests a longer delay, the
+ * The longest `Retry-After` delay that a request waits for, in milliseconds. If the server asks for a longer delay, the
  * request fails so that users see the reason.
  */
 const RETRY_WAIT_MS_MAX = 10_000;
@@ -25,7 +25,7 @@ const ATTEMPTS_MAX = 4;
 export class ApiError extends Error {
   override readonly name = "ApiError";
   readonly status: number;
-  /** A less truncated version of the message, for long lists of validation errors. */
+  /** The message, truncated at a higher limit than `message`, so that long lists of validation errors are preserved. */
   readonly details: string;
   /** Set if the API server asks for a delay before the next request. */
   readonly retryAfterMs: number | undefined;

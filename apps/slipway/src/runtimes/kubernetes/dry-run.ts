@@ -1,4 +1,7 @@
-/** Submits a version's objects to the API server as a dry run, which stores nothing. It needs only permission to create them. */
+/**
+ * Submits a version's objects to the API server as a dry run, which stores nothing. The dry run requires only the permission
+ * to create those objects.
+ */
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -37,8 +40,8 @@ export interface DryRunOptions {
   /** How long a deployment waits for this region if it can proceed without it. */
   readonly dispensableMs: number;
   /**
-   * Returns whether an unfinished request for the same environment is using part of the quota. That request releases its
-   * share only after this dry run has finished.
+   * Returns whether another in-flight request for the same environment is using part of the quota. Waiting for that quota is
+   * pointless, because the other request releases it only after this dry run has finished.
    */
   readonly hasRival: () => boolean;
   readonly signal: AbortSignal;
@@ -164,8 +167,8 @@ async function budgetWarnings(
 }
 
 /**
- * Returns a function that adds a dry-run result to `findings`. `needsRoom` is true if the pods must fit into the quota now.
- * Otherwise they may use the quota freed by the pods that they replace.
+ * Returns a function that adds a dry-run result to `findings`. If `needsRoom` is true, the pods must fit into the quota now.
+ * If it is false, they can use the quota that is freed by the pods they replace.
  */
 function reporter(findings: Findings, { metadata }: WantedObject, owner: string, needsRoom: boolean) {
   return (kind: string, { errors, warnings }: Verdict): void => {
@@ -191,8 +194,8 @@ function linesOf(messages: Messages): readonly string[] {
 }
 
 /**
- * Builds a sample pod. A missing service account is omitted, because it is already reported and would hide the results of
- * later admission plugins.
+ * Builds a sample pod. If the service account does not exist, omits it from the pod. That problem has already been reported,
+ * and it would stop the request before the later admission plugins run.
  */
 function podOf({ kind, metadata: { name }, spec }: WantedObject, lacksAccount: boolean): WantedObject {
   const template = spec?.["template"] as Required<ClusterObject>;

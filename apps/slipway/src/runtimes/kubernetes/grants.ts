@@ -12,7 +12,10 @@ import { hasStatus } from "./cluster-api.ts";
 import { annotationOf, ANNOTATIONS, type ClusterObject } from "./kinds.ts";
 import type { Namespace } from "./namespace.ts";
 
-/** Matches any valid object name. A matching name cannot be mistaken for a kubectl option. */
+/**
+ * Matches any valid object name. A valid name cannot start with "-", so it is safe to include in a suggested kubectl
+ * command.
+ */
 const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 
 export interface MissingGrant extends Reference {

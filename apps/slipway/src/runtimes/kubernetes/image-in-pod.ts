@@ -6,10 +6,12 @@ import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
 import { CONTAINER, type Fields } from "./kinds.ts";
 
 /**
- * The preStop hook script. The kubelet signals only a container's first process, and kills all others when that one exits. A
- * launcher such as a shell or npm exits without waiting for its child. This hook runs before the kubelet's signal. It
- * suspends such launchers, signals their child programs, and waits for those programs to exit. It does nothing if the first
- * process is not a launcher. $1 is the signal number, and $2 is an optional delay in seconds.
+ * The preStop hook script. $1 is the signal number, and $2 is an optional delay in seconds.
+ *
+ * The kubelet signals only a container's first process, and all other processes are killed when that process exits. A
+ * launcher such as a shell or npm exits without waiting for its child, so the child cannot shut down gracefully. This hook
+ * runs before the kubelet's signal. It suspends such launchers, signals their child programs, and waits for those programs
+ * to exit. It does nothing if the first process is not a launcher.
  */
 const PRE_STOP = `
 field() { value=; while read -r key rest; do [ "$key" = "$2:" ] && value=$rest; done <"/proc/$1/status"; }

@@ -30,8 +30,8 @@ export interface Interruption {
 }
 
 /**
- * Returns the Job's failure condition as soon as the Job controller has decided. `Failed` itself is set only after the pod
- * has terminated.
+ * Returns the Job's failure condition as soon as the Job controller has decided that the Job failed. Checks `FailureTarget`
+ * first, because `Failed` is set only after the pod has terminated.
  */
 export function failureOfJob(job: ClusterObject | undefined): Condition | undefined {
   return [conditionOf(job, "FailureTarget"), conditionOf(job, "Failed")].find(
@@ -40,8 +40,8 @@ export function failureOfJob(job: ClusterObject | undefined): Condition | undefi
 }
 
 /**
- * Returns how the cluster interrupted the pod, if it did. `earlier` is the previous result for the same pod. It preserves
- * the original interruption time, which the pod's final deletion overwrites.
+ * Returns how the cluster interrupted the pod, or undefined if it did not. `earlier` is the previous result for the same
+ * pod. It is needed because the pod's final deletion overwrites the original interruption time.
  */
 export function interruptionOf(
   pod: ClusterObject | undefined,

@@ -69,7 +69,10 @@ export interface KubeContext {
   readonly warnings: readonly string[];
 }
 
-/** Ignores the file's `current-context`. Otherwise `kubectl config use-context` would move the region to another cluster. */
+/**
+ * Parses a kubeconfig and returns the context named `wanted`, or the only context. Ignores the file's `current-context`, so
+ * that `kubectl config use-context` cannot move the region to another cluster.
+ */
 export function selectContext(content: string, path: string, wanted: string | undefined): KubeContext {
   const { contexts, clusters, users } = parseFile(content, path);
   const [found, other] = contexts?.filter(({ name }) => wanted === undefined || name === wanted) ?? [];

@@ -52,7 +52,10 @@ const IDLE_MS = 1_000;
 const DISPENSABLE_MS = 10_000;
 /** How long to wait for a command's remaining log lines after it exits, in milliseconds. */
 const LAST_LINES_MS = 5_000;
-/** Caps the placeholders listed per program for pods that do not exist yet, because `minReplicas` is unbounded. */
+/**
+ * The maximum number of placeholder instances that `list` returns per program for pods that do not exist yet. A limit is
+ * needed because `minReplicas` is unbounded.
+ */
 const MISSING_PODS_MAX = 100;
 
 export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
@@ -96,7 +99,10 @@ export class KubernetesRegion implements Region {
   readonly #listeners = new Set<() => void>();
   /** Called after each change and each tick. */
   readonly #waiters = new Set<() => void>();
-  /** Release commands and `slipway run` commands. The latter map to a promise of their exit. */
+  /**
+   * The running release commands and `slipway run` commands. For a `slipway run` command, the value is a promise that
+   * resolves when the command exits.
+   */
   readonly #commands = new Map<Program, Promise<unknown> | undefined>();
   /** The reason each deployment's dry run is waiting. */
   readonly #checkNotes = new Map<string, string>();
@@ -198,7 +204,7 @@ export class KubernetesRegion implements Region {
     return this.#workers.of(deployment, worker);
   }
 
-  /** Waits for an unreachable cluster only if the deployment was placed in it. */
+  /** See `Region.whenStopped`. If the cluster is unreachable, waits for it only if the deployment might have objects in it. */
   async whenStopped(deployment: string): Promise<void> {
     await this.#until(() => (this.#desired === undefined || this.#isLeaving(deployment) ? undefined : true));
   }
@@ -418,7 +424,8 @@ export class KubernetesRegion implements Region {
     const refusal = this.#reconciler.refusals.get(name);
     if (role === "release" || role === "run")
       return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
-    // Skip `minReadySeconds` when the live version restarts. It only delays a traffic switch, and requests are waiting.
+    // Apply `minReadySeconds` only before a traffic switch. When the live version restarts, the delay would only hold up
+    // waiting requests.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
     return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {
@@ -489,7 +496,10 @@ export class KubernetesRegion implements Region {
     });
   }
 
-  /** Resolves with the first defined result of `ask`, which sees every namespace state, including a pod's final one. */
+  /**
+   * Resolves with the first defined result of `ask`. `ask` is called after every change in the namespace, so it cannot miss
+   * a short-lived state such as a pod's final status.
+   */
   #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const look = (): void => {

@@ -24,8 +24,8 @@ import { withStopDelay } from "./stop-delay.ts";
 /** A pod on a lost node is replaced after this many seconds. The Kubernetes default is five minutes. */
 const LOST_NODE_S = 30;
 /**
- * The maximum length of a name prefix. A Job's name becomes a label value, and the names of its pods are a few characters
- * longer.
+ * The maximum length of a name prefix. It leaves room for suffixes, because a Job's name is used as a label value and the
+ * names of the Job's pods are a few characters longer.
  */
 const NAME_LETTERS = 44;
 const PORTS = { from: 20_000, count: 10_000 };

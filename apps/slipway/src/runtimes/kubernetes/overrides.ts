@@ -1,4 +1,7 @@
-/** Finds settings in a patch's referenced objects that Slipway's own pod fields override. */
+/**
+ * Finds settings that have no effect because Slipway's own pod fields override them. Checks the ConfigMaps, Secrets and
+ * service accounts that a patch refers to.
+ */
 
 import { appContainersOf, documentsFor, fieldsAt, itemsOf, type Fields } from "../../model/cluster-patch.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";

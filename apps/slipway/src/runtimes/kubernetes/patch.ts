@@ -104,8 +104,8 @@ const LEGACY_KEYS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * The merge for versions with `hasLegacyPatch`. Its results must never change, because a different pod template would
- * restart their pods.
+ * The merge function for versions with `hasLegacyPatch`. Its results must never change, because a different pod template
+ * would restart the pods of those versions.
  */
 export const legacyMerge: Merge = (base, patch, field = "") => {
   if (patch === undefined) return base;
