@@ -30,8 +30,8 @@ export interface CommandPod {
   readonly namespace: Namespace;
   readonly name: string;
   /**
-   * Resolves with the pod once it satisfies `isSo`. Resolves with undefined if the pod is gone, or is cancelled before it
-   * starts.
+   * Resolves with the pod once it satisfies `isSo`. Resolves with undefined if the pod has been deleted, or if the command
+   * is cancelled before the pod starts.
    */
   readonly until: (isSo: (pod: ClusterObject) => boolean) => Promise<ClusterObject | undefined>;
   /** False once Slipway itself has asked the command to stop. */

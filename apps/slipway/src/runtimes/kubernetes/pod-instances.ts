@@ -30,8 +30,8 @@ const UNRESPONSIVE_MS = 30_000;
 /** After this many milliseconds without a response, a pod's retryable requests move to another pod. */
 const STALLED_MS = 10_000;
 /**
- * An address that has not responded for this many milliseconds may have been reassigned to another pod. Only the cluster can
- * rule that out.
+ * If a pod's address has not responded for this many milliseconds, it might have been reassigned to another pod. A later
+ * response from it is trusted only if the cluster's state is current.
  */
 const DOUBT_MS = 30_000;
 /** The number of exits after which a program counts as broken. */
@@ -64,7 +64,7 @@ export interface PodInstance {
   answeredAt: number;
   /** When the next check is due. Infinity while a check is in flight. */
   checkAt: number;
-  /** The last exit for which events were fetched, and the cause that they report. */
+  /** The most recent exit for which the pod's events were fetched, and the cause that those events report. */
   examined?: { readonly finishedAt: string | undefined; cause?: string | undefined };
 }
 
@@ -78,8 +78,8 @@ interface Check {
 
 /**
  * Decides which pods receive traffic. A pod must pass Slipway's health check, and its kubelet must report all containers as
- * ready. The kubelet's last report stays valid while the API server is down or the node cannot reach it, so neither outage
- * affects traffic.
+ * ready. The kubelet's last report stays valid if the API server is down or the node cannot reach the API server, so neither
+ * outage affects traffic.
  */
 export class PodInstances {
   readonly #namespace: Namespace;
@@ -204,8 +204,8 @@ export class PodInstances {
       instance.misses = 0;
       instance.answeredAt = now;
     }
-    // An error status or a closed port does not count as silence. Both show that the pod is alive, so it may still finish
-    // its requests.
+    // Only a check without any response counts as silent. An error status or a closed port shows that the pod is alive, so
+    // the pod might still finish its requests.
     instance.silentSince = result.kind === "silent" ? (instance.silentSince ?? begunAt) : undefined;
     const isShared = this.of(instance.program).some((other) => other !== instance && other.isServing);
     const silentMs = now - (instance.silentSince ?? now);
@@ -298,7 +298,10 @@ export function isOfVersion({ pod }: PodInstance, version: string): boolean {
   return annotationOf(pod, "version") === version;
 }
 
-/** Returns an obstacle if the program is in a crash loop: it has exited too often and has not run for long since. */
+/**
+ * Returns an obstacle if the program is in a crash loop. That is the case if it has exited at least `ENDS_MAX` times and has
+ * not since run for `FORGIVEN_MS`.
+ */
 export function endsOf({ pod, program }: PodInstance): Obstacle | undefined {
   const { restartCount = 0, state } = containerOf(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);

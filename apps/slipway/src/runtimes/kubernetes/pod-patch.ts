@@ -90,8 +90,8 @@ function withoutPortVariable(template: PodTemplate): PodTemplate {
 }
 
 /**
- * Moves the application's container after the containers that precede it in a document. The kubelet starts containers in
- * order and waits for each `postStart` hook.
+ * Reorders the containers so that those listed before the application's container in a patch document also precede it in the
+ * pod. The order matters because the kubelet starts containers sequentially and waits for each `postStart` hook.
  */
 function inManifestOrder(template: PodTemplate, documents: readonly PatchDocument[]): PodTemplate {
   const earlier = documents.flatMap(({ spec }) => {
@@ -109,7 +109,10 @@ function inManifestOrder(template: PodTemplate, documents: readonly PatchDocumen
   };
 }
 
-/** Omits a shared document's server-specific fields. This includes the probes of sidecars, which may depend on the server. */
+/**
+ * Removes the fields that apply only to the web server from a document that other processes share. This includes the probes
+ * of sidecars, which might depend on the server.
+ */
 function scopedTo({ role, spec }: Program, document: PatchDocument): PatchDocument {
   const { template } = document.spec ?? {};
   const isOwn = role === "web" || (role === "worker" && document.metadata?.name === spec.worker);
@@ -158,9 +161,9 @@ function withPortResolved(app: Fields, port: number): Fields {
 }
 
 /**
- * Moves the deployed image's user and group from the pod to the individual containers for which a complete manifest
- * specifies no user. At pod level, they would override a sidecar image's own USER and the default group of an explicit
- * `runAsUser`.
+ * Moves the deployed image's user and group from the pod's security context to individual containers. Only containers for
+ * which the complete manifest specifies no user receive them. At pod level, these settings would override a sidecar image's
+ * own USER, and the default group of an explicit `runAsUser`.
  */
 function withContainerUsers(pod: Fields, base: Fields, documents: readonly PatchDocument[]): Fields {
   const { runAsUser, runAsGroup } = fieldsAt(base, "securityContext");

@@ -55,7 +55,7 @@ export interface Goal {
 
 const NO_POD: Obstacle = { code: "region_unhealthy", reason: "the cluster has not created its pod yet" };
 
-/** Returns the wait that prevents a program's objects from being created or observed, if any. */
+/** Returns what is preventing a program's objects from being created or observed, or undefined if nothing is. */
 export function waitOfObjects(namespace: Namespace, refusal: Refusal | undefined): Wait | undefined {
   if (!namespace.isCurrent)
     return {
@@ -112,8 +112,8 @@ function waitOfStart(namespace: Namespace, pod: ClusterObject): Wait | undefined
 }
 
 /**
- * Returns whether the pod's node has stopped responding. In that case, the control plane clears `Ready` but not
- * `ContainersReady`. An unmet readiness gate looks the same, so it is excluded.
+ * Returns whether the pod's node has stopped responding. In that case, the control plane sets `Ready` to false but leaves
+ * `ContainersReady` true. An unmet readiness gate produces the same combination, so this function excludes that case.
  */
 function isOnSilentNode(pod: ClusterObject): boolean {
   const { status, reason } = conditionOf(pod, "Ready") ?? {};
@@ -209,7 +209,7 @@ export function waitOfCommand(
 /** Tracks the time spent in each stage of a wait. Waiting for the cluster never times out. */
 export class Patience {
   readonly #limits: { readonly rollout: number; readonly health: number };
-  /** Milliseconds spent, both per stage and per stage and pod. */
+  /** The time spent so far, in milliseconds. There is one entry for each stage and one for each combination of stage and pod. */
   readonly #spent = new Map<string, number>();
   /** Containers whose image the kubelet has failed to pull at least once. */
   readonly #backedOff = new Set<string>();

@@ -77,7 +77,7 @@ export function obstacleOf(pod: ClusterObject): Obstacle | undefined {
     return undefined;
   if (phase === "Failed")
     return { code: "no_node", reason: `its pod failed on its node: ${trimmed(message)}` };
-  // Init containers start in order, so the last running one is the one that the pod waits for.
+  // Init containers start in order, so the pod is waiting for the last one that is running.
   const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
   if (init !== undefined && conditionOf(pod, "Initialized")?.status !== "True") {
     const reason = pendingStartupOf(pod) ?? `its init container "${init.name}" has not finished`;

@@ -75,7 +75,10 @@ export class Reconciler {
   /** When each desired object was last applied, and whether it has been observed since. */
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
   readonly #deleted = new WeakMap<ClusterObject, number>();
-  /** Cached object versions that have already been resized. The watch replaces each with a newer version. */
+  /**
+   * The cached objects for which a resize request has been sent. This prevents a second request until the watch delivers the
+   * updated object.
+   */
   readonly #resized = new WeakSet<ClusterObject>();
 
   constructor(options: ReconcilerOptions) {
@@ -224,7 +227,7 @@ export class Reconciler {
     await namespace
       .creatingIfMissing(send, (message) => onWarning(`${site.region}: ${message}`))
       .catch((error: unknown) => {
-        // `changesByHand` reports a conflict.
+        // Ignore a conflict on an existing object. It indicates a manual change, which `changesByHand` reports.
         if (!hasStatus(error, 409) || there === undefined) throw error;
       });
     if (there === undefined && this.#applied.get(key)?.wasThere === true)
@@ -240,7 +243,8 @@ export class Reconciler {
   /** Throws if a grant is missing. Returns the optional objects that do not exist. */
   async #requireGrants({ spec }: Program): Promise<readonly Reference[]> {
     const { missing, absent } = await checkGrants(this.#options.namespace, spec);
-    // End with a separate sentence, so that the period that callers append does not become part of the last command.
+    // Callers append a period. End with a separate sentence, so that the period does not become part of the last suggested
+    // command.
     if (missing.length > 0)
       throw new NotGranted([...missing.map(({ reason }) => reason), "Then try again"].join("\n"));
     return absent;

@@ -39,7 +39,10 @@ export class Releases {
     return Object.fromEntries(this.#records);
   }
 
-  /** Must be called for every state of the namespace. `begun` contains the Jobs whose result may still be requested. */
+  /**
+   * Updates the records. Must be called after every change in the namespace. `begun` contains the Jobs whose result might
+   * still be requested.
+   */
   follow(begun: ReadonlyMap<string, unknown>): void {
     for (const name of this.#records.keys()) if (!begun.has(name)) this.#records.delete(name);
     for (const pod of this.#namespace.all("Pod")) if (labelOf(pod, "role") === "release") this.#record(pod);

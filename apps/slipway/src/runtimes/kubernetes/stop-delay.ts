@@ -5,9 +5,11 @@ import { CONTAINER, type Fields } from "./kinds.ts";
 const DELAY_S = 3;
 
 /**
- * Delays SIGTERM for a release command, without shortening its grace period. The Job controller then sees the deleted pod
- * while it is still running, and fails the Job. Otherwise a command that quickly exits with 0 on SIGTERM would complete its
- * Job. If Slipway were down at that time, it would find no trace of the interruption.
+ * Delays SIGTERM for a release command, without shortening its grace period. If the pod is deleted, the Job controller then
+ * sees the deletion while the command is still running, and fails the Job.
+ *
+ * Without the delay, a command that quickly exits with 0 on SIGTERM would complete its Job. If Slipway were down at that
+ * time, it would later find no trace of the interruption.
  */
 export function withStopDelay<Template extends { readonly spec: Fields }>(template: Template): Template {
   const { spec } = template;

@@ -1,7 +1,7 @@
 import type { ClusterObject, Kind } from "../kinds.ts";
 import { Namespace, type NamespaceOptions } from "../namespace.ts";
 
-/** A namespace whose objects and connection the test sets directly. */
+/** A fake namespace. Tests set its objects and its connection state directly. */
 export class FakeNamespace extends Namespace {
   objects: Partial<Record<Kind, readonly ClusterObject[]>> = {};
   isAway = false;
