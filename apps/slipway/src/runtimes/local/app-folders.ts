@@ -42,11 +42,17 @@ export class AppFolders {
   readonly #store: TreeStore;
   readonly #apps: string;
   readonly #files: string;
-  /** Holds directories that are being deleted. Deletion runs in the background, because dependencies have many files. */
+  /**
+   * The directory that holds directories awaiting deletion. They are deleted in the background, because installed
+   * dependencies can contain many files.
+   */
   readonly #trash: string;
   readonly #old: string;
   readonly #regions: readonly string[];
-  /** The most recent operation for each environment, or for each deployment without files. Operations run sequentially. */
+  /**
+   * The most recently queued operation for each environment. A deployment without persistent files has its own entry.
+   * Operations with the same key run sequentially.
+   */
   readonly #work = new Map<string, Promise<unknown>>();
   /** Regions that have not yet decided which of the previous Slipway process's instances to keep. */
   readonly #unsorted: Set<string>;
@@ -112,8 +118,8 @@ export class AppFolders {
       if (await this.#hasCompany(version, instance)) return folder;
       const isAlone = users.flat().length === 0;
       if (isAlone) for (const other of others) await this.#putAway(other, true);
-      // While another version is running, move the files in only if this version already owns them. If it started without
-      // its own files, it would overwrite them when it stops.
+      // While another version is running, move the files in only if this version already owns them. An owner that started
+      // without its files would overwrite them when it stopped.
       if (isAlone || environment.owner === deployment) await environment.moveInto(version);
       return folder;
     });
@@ -125,8 +131,9 @@ export class AppFolders {
   }
 
   /**
-   * Deletes the directory of a deployment without instances, after saving the files that it created. An environment's last
-   * version keeps its directory until another version starts, so a request that wakes it does not wait for unpacking.
+   * Deletes the directory of a deployment without instances, after saving the files that the deployment created. The last
+   * version that ran in an environment keeps its directory until another version starts, so that waking it does not require
+   * unpacking.
    */
   clear(deployment: string): Promise<void> {
     const version = this.#versionOf(deployment);
@@ -172,8 +179,8 @@ export class AppFolders {
   }
 
   /**
-   * Returns true if this deployment or an earlier one has written files that the next one needs. After a restore, the
-   * deployment has no directory that identifies its environment yet, so the caller passes `environment`.
+   * Returns true if this deployment or an earlier one has written files that the next deployment needs. `environment` is the
+   * fallback for a deployment that has no directory yet, as after a restore.
    */
   async keepsFiles(deployment: string, environment?: string): Promise<boolean> {
     const files = this.filesOf(deployment) ?? environment;
@@ -183,8 +190,8 @@ export class AppFolders {
   }
 
   /**
-   * Returns true if created files exist in any of these places: the waiting area, the owner version's directory, or the
-   * directory of a version that has been live.
+   * Returns true if the application has created files in any of these places: the environment's `app/` directory, the
+   * directory of the version that owns the files, or the directory of a version that has been live.
    */
   async #hasCreatedFiles(files: string): Promise<boolean> {
     const { owner } = new EnvironmentFiles(this.#files, files);
@@ -202,7 +209,8 @@ export class AppFolders {
   async filesInFolder(deployment: string, environment?: string): Promise<readonly string[]> {
     const version = this.#versionOf(deployment);
     const files = environment === undefined ? undefined : new EnvironmentFiles(this.#files, environment);
-    // Files can move in either direction during the search, so the waiting ones are listed before and after it.
+    // Files can move between the environment's `app/` directory and the version's directory during the search, so list the
+    // waiting files both before and after it.
     const paths = new Set(await files?.waiting());
     for (const path of await createdBy(version)) if (await hasFile(join(version.app, path))) paths.add(path);
     for (const name of (await files?.waiting()) ?? []) paths.add(name);
@@ -286,8 +294,8 @@ export class AppFolders {
   async #putAway(version: VersionFolder, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
-      // A version that was never live passes on its files only if no version is running and no other version has files to
-      // pass on.
+      // Decide whether the next version inherits this version's files. If this version was never live, its files are
+      // inherited only if no version is running and no other version has files to pass on.
       const keepsOwnership = async (owner: string): Promise<boolean> =>
         version.hasBeenLive
           ? (await this.#versionOf(owner).instances()).length > 0 &&

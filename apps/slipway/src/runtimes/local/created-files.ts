@@ -1,10 +1,12 @@
 /**
- * Determines which files an application has created in its working directory, and moves them to its next version.
+ * Determines which files an application has created in its working directory, and moves them to its next version. These
+ * rules decide what counts as data:
  *
- * A new entry in one of the artifact's directories is data, unless its name shows that it can be regenerated. Everything in
- * a new directory is data, because file names are unreliable there. For example, LevelDB's `000005.log` is not a log. The
- * same applies to an artifact directory that exists only to be filled, meaning that it was shipped empty or is named like an
- * upload directory. A modified artifact file is not data, unless it is a SQLite database.
+ * - A new entry in one of the artifact's directories is data, unless its name shows that it can be regenerated.
+ * - Everything in a new directory is data, regardless of its name. For example, LevelDB's `000005.log` is not a log file.
+ * - Every new entry is data in an artifact directory that is meant to be filled at run time. Such a directory was shipped
+ *   empty or is named like an upload directory.
+ * - A modified artifact file is not data, unless it is a SQLite database.
  */
 
 import { closeSync, type Dirent, openSync, readSync, type Stats } from "node:fs";
@@ -35,7 +37,10 @@ const FOR_PROCESSES = /^(run|pids?)$/;
 /** Dependency directories, which contain no data and are too large to scan. */
 const DEPENDENCIES = new Set(["node_modules", ".venv", "venv"]);
 export const SQLITE = "SQLite format 3\0";
-/** The suffixes of SQLite's auxiliary files. These must never end up next to a different database. */
+/**
+ * The suffixes of SQLite's auxiliary files. An auxiliary file must never end up next to a database that it does not belong
+ * to.
+ */
 export const BESIDE_DATABASE = ["-wal", "-shm", "-journal"];
 const FOLDER = "folder";
 
@@ -69,7 +74,8 @@ export async function findCreated(root: string, contents: Contents): Promise<rea
       const stamp = contents.get(path);
       if (stamp === undefined && isMovable(entry) && (isWhole || !canBeMadeAgain(entry.name))) {
         created.add(path);
-        // An unmodified database must move together with its auxiliary files, which hold the changes.
+        // Move the database together with its auxiliary files, even if the database file itself is unmodified. The auxiliary
+        // files contain its changes.
         const database = BESIDE_DATABASE.find((ending) => path.endsWith(ending));
         if (database !== undefined && contents.has(path.slice(0, -database.length)))
           created.add(path.slice(0, -database.length));

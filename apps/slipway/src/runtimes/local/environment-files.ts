@@ -68,8 +68,8 @@ export class EnvironmentFiles {
   }
 
   /**
-   * Moves a version's created files out of its directory, which no instance may be using. If `keepsOwnership` returns true
-   * for the current owner, the files are set aside.
+   * Moves the files that a version has created out of its directory. No instance may be using that directory. If
+   * `keepsOwnership` returns true for the current owner, the files go to `aside/` instead of `app/`.
    */
   async moveOutOf(
     version: VersionFolder,

@@ -5,8 +5,8 @@
 const EXEC_DENIED = /\bexec\b[^\n]{0,500}: operation not permitted/i;
 
 /**
- * Returns advice to append to an exit reason, or an empty string unless the output shows that the program could not be
- * executed.
+ * Returns advice to append to an exit reason if the output shows that the kernel refused to execute the program. Otherwise
+ * returns an empty string.
  */
 export function fileCapabilitiesAdvice(output: string, place: "cluster" | "container"): string {
   if (!EXEC_DENIED.test(output)) return "";

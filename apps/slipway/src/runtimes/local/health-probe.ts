@@ -144,7 +144,7 @@ async function ask(address: Address, hostHeader: string, path: string | undefine
   const status = first === STATUS_NOT_FOUND ? await get(address, "/", hostHeader, true) : first;
   // A gRPC-only server may reset other requests. Use its response to the gRPC call.
   if (typeof status === "string") return typeof grpc === "object" ? grpc.status : status;
-  // The server may have started listening after the gRPC call.
+  // If the gRPC call failed, repeat it. The server might have started listening since then.
   if (typeof grpc === "string") grpc = await askGrpc();
   if (typeof grpc === "string") return GRPC_ONLY_STATUSES.includes(status) ? grpc : status;
   return grpc?.isKnown === true ? grpc.status : status;

@@ -25,7 +25,7 @@ const DROPPED = /ECONNRESET|EPIPE/;
 export interface WatchTimes {
   /** The interval between health checks once an instance has been healthy, in milliseconds. */
   readonly checkMs: number;
-  /** How long a program may listen only on ports other than its own before it counts as broken, in milliseconds. */
+  /** A program that listens on other ports but not on its assigned port counts as broken after this many milliseconds. */
   readonly otherPortMs: number;
 }
 

@@ -37,7 +37,7 @@ export function readLog(path: string, linesMax: number, before?: LogPosition): L
     let lines: readonly string[] = [];
     let older: LogPosition | undefined = undefined;
     let end: LogPosition | undefined = undefined;
-    // The rotated file may have been deleted since. In that case there are no older lines.
+    // If the file that `before` refers to has been deleted by a rotation, there are no older lines.
     for (const [index, log] of files.entries()) {
       if (first === -1 || index < first) continue;
       const offset = index === first ? Math.min(before?.offset ?? log.offset, log.offset) : log.offset;

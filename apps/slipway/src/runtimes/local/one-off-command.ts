@@ -15,9 +15,9 @@ import { containersIn, enterFolder, type StartOptions } from "./start-program.ts
 const SIGNALLED = 128;
 
 /**
- * Returns a command-line prefix that leaves a second shell in the process group, waiting on file descriptor 3. That shell
- * kills the group when the descriptor closes, either because Slipway closes it or because Slipway is killed. Unlike a
- * watchdog, this leaves stdin free for the command.
+ * Returns a command-line prefix that starts a second shell in the process group. That shell blocks on file descriptor 3, and
+ * kills the group when the descriptor closes, either because Slipway closes it or because Slipway is killed. Unlike the
+ * watchdog in `watchdog.ts`, this approach leaves stdin available to the command.
  */
 function guard(graceMs: number): string {
   const end = `kill -TERM 0; sleep ${Math.ceil(graceMs / 1_000)}; kill -KILL 0`;

@@ -30,7 +30,7 @@ export interface RegionsOptions {
   readonly graceMs?: number;
   /** The interval between health checks of an instance in service, in milliseconds. */
   readonly checkMs?: number;
-  /** How long a program may listen only on ports other than its own before it counts as broken, in milliseconds. */
+  /** A program that listens on other ports but not on its assigned port counts as broken after this many milliseconds. */
   readonly otherPortMs?: number;
 }
 

@@ -93,7 +93,8 @@ export class ProcessRegion implements Region {
 
   async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
     const { clock } = this.#options;
-    // The timeout starts when the instance is allowed to start. The previous version's workers may take 30 seconds to stop.
+    // Start the timeout only when the instance is allowed to start, because it might first have to wait 30 seconds for the
+    // previous version's workers to stop.
     let begunAt = Number.POSITIVE_INFINITY;
     void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
       () => (begunAt = clock.now()),
@@ -107,7 +108,7 @@ export class ProcessRegion implements Region {
       );
       const [address] = addresses;
       if (address !== undefined && addresses.length === instances.length) return address;
-      // After a restart, a caller may ask before the region has its desired state.
+      // Fail only if the desired state has been applied. After a restart, this method can be called before that.
       if (instances.length === 0 && this.#generation >= 0)
         throw this.#unhealthy(deployment, "it is no longer scheduled to run");
       for (const { failures, isHopeless, reason } of instances) {
@@ -281,8 +282,8 @@ export class ProcessRegion implements Region {
    */
   async #whenAlone({ deployment, files }: InstanceSpec, name: string): Promise<void> {
     const { folders, departures } = this.#options;
-    // Wait until all regions have received the same change, so that programs that are stopping in other regions are known
-    // too.
+    // Wait until every region has applied the same desired state, so that `departures` also includes the programs that are
+    // stopping in other regions.
     await folders.whenSorted;
     const isInTheWay = (each: Departure): boolean =>
       each.deployment === deployment

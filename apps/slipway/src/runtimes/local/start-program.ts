@@ -34,8 +34,8 @@ export interface StartedProgram {
   readonly port: number;
   readonly log: string;
   /**
-   * Data to store with the process. The port that it must listen on is added as `ownPort`, which may differ from `port` in a
-   * container.
+   * Data to store with the process. `startProgram` adds the field `ownPort`, the port that the program must listen on. In a
+   * container, `ownPort` can differ from `port`.
    */
   readonly note: object;
 }
@@ -64,10 +64,7 @@ export async function startProgram(
   });
 }
 
-/**
- * Returns a program's working directory and environment, and registers it under its name as a user of the deployment's
- * directory.
- */
+/** Returns a program's working directory and environment. Also registers the program as a user of the deployment's directory. */
 export async function enterFolder(
   spec: InstanceSpec,
   program: Pick<StartedProgram, "name" | "commandLine" | "port" | "needsCode"> & {

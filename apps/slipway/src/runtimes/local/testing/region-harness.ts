@@ -14,7 +14,7 @@ import { endAll } from "../../../testing/end-all.ts";
 import { openRegions, type RegionsOptions } from "../open-regions.ts";
 import type { ProcessRegion } from "../process-region.ts";
 
-enableCompileCache(); // Supervisors inherit it, as they do from Slipway.
+enableCompileCache(); // Supervisors inherit the cache, as they do in production.
 
 export const HOST = "shop.localhost";
 /** Long enough for a busy machine. Only tests that expect a failure wait this long. */
@@ -51,7 +51,10 @@ export async function openHarness(
     return regions[0] as ProcessRegion;
   }
 
-  /** Polls, because supervisors exit a few milliseconds after they report their instance's exit. */
+  /**
+   * Waits until no process of the data directory is left. Supervisors exit a few milliseconds after they report their
+   * instance's exit, so this function polls.
+   */
   async function untilNothingRuns(): Promise<void> {
     await until(
       () => findAllWithin(root).length === 0,
