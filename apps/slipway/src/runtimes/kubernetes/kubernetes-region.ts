@@ -52,10 +52,7 @@ const IDLE_MS = 1_000;
 const DISPENSABLE_MS = 10_000;
 /** How long to wait for a command's remaining log lines after it exits, in milliseconds. */
 const LAST_LINES_MS = 5_000;
-/**
- * The maximum number of placeholder instances that `list` returns per program for pods that do not exist yet. A limit is
- * needed because `minReplicas` is unbounded.
- */
+/** The maximum number of pods per program that `list` reports before they exist. `minReplicas` itself has no limit. */
 const MISSING_PODS_MAX = 100;
 
 export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
@@ -99,10 +96,7 @@ export class KubernetesRegion implements Region {
   readonly #listeners = new Set<() => void>();
   /** Called after each change and each tick. */
   readonly #waiters = new Set<() => void>();
-  /**
-   * The running release commands and `slipway run` commands. For a `slipway run` command, the value is a promise that
-   * resolves when the command exits.
-   */
+  /** The running release commands and `slipway run` commands. Each `slipway run` command maps to its exit promise. */
   readonly #commands = new Map<Program, Promise<unknown> | undefined>();
   /** The reason each deployment's dry run is waiting. */
   readonly #checkNotes = new Map<string, string>();
@@ -424,8 +418,7 @@ export class KubernetesRegion implements Region {
     const refusal = this.#reconciler.refusals.get(name);
     if (role === "release" || role === "run")
       return waitOfCommand(this.#namespace, this.#namespace.podsOf(name)[0], refusal);
-    // Apply `minReadySeconds` only before a traffic switch. When the live version restarts, the delay would only hold up
-    // waiting requests.
+    // Apply `minReadySeconds` only before a traffic switch. On a restart of the live version, it would only delay requests.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
     return waitOfInstances(this.#namespace, program, this.#currentOf(program), refusal, {
@@ -496,10 +489,7 @@ export class KubernetesRegion implements Region {
     });
   }
 
-  /**
-   * Resolves with the first defined result of `ask`. `ask` is called after every change in the namespace, so it cannot miss
-   * a short-lived state such as a pod's final status.
-   */
+  /** Calls `ask` after every namespace change, so that it misses no pod state. Resolves with its first defined result. */
   #until<Answer>(ask: () => Answer | undefined, signal?: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
