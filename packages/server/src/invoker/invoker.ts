@@ -56,10 +56,7 @@ const SWEEP_MS_MAX = 1_000;
 /** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
 const SWEEPS_PER_TIMEOUT = 4;
 
-/**
- * The idle time before a handler is asked what it is waiting for. For a busier handler, the response would be out of date by
- * the time it arrived.
- */
+/** The idle time before a handler is asked what it awaits. A busier handler's response would already be out of date. */
 const SILENT_MS_MIN = 100;
 /** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
@@ -170,10 +167,7 @@ export class Invoker implements AttemptEffects {
     return found;
   }
 
-  /**
-   * The number of attempts held back by `attemptsMax`. Below that limit it is 0, because any waiting attempts are then
-   * delayed only by `RestingKeys`.
-   */
+  /** The number of attempts held back by `attemptsMax`. It is 0 while fewer attempts than that are running. */
   get waitingCount(): number {
     return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
   }
