@@ -21,7 +21,7 @@ import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
 const SEARCH_AGAIN_MS = 10_000;
 /**
  * The initial limit on sessions per process. It applies until the first search ends, or until `SPREAD_MS` after the first
- * response. This leaves part of a burst for processes that respond slightly later.
+ * response. Without the limit, the first process to respond would get a whole burst of sessions.
  */
 const UNSPREAD_SESSIONS_MAX = 10;
 const SPREAD_MS = 1_000;
@@ -55,7 +55,7 @@ type PendingSession = {
   readonly journal: readonly JournalEntry[];
   readonly listener: SessionListener;
   session: Session | undefined;
-  /** Calls that were made before a connection was available. */
+  /** Calls to the session's methods that were made before a connection was available. */
   readonly backlog: Array<(session: Session) => void>;
 };
 
@@ -189,7 +189,7 @@ export class NativeWire implements Wire {
     if (this.#pending.size > 0) this.#seek();
   }
 
-  /** Starts a search and the wait timer. Call this when sessions are waiting. */
+  /** Starts a search for processes, and the timer that limits the wait. Call this when sessions are waiting for a connection. */
   #seek(): void {
     if (this.#stopHomeWait !== undefined) return;
     this.#stopHomeWait = this.#options.clock.after(HOME_WAIT_MS, () => this.#endHomeWait());

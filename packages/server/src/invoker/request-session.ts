@@ -26,8 +26,8 @@ const MESSAGE_BYTES = 512;
 /** How long to wait for a response to end after its last message. */
 const END_TIMEOUT_MS = 5_000;
 /**
- * The time without data after which the process is considered dead. Applies once a ping has arrived. The endpoint sends a
- * ping every 5 seconds.
+ * The time without data after which the handler process is considered dead. This timeout applies once a ping has arrived.
+ * The endpoint sends a ping every 5 seconds.
  */
 const SILENCE_MS_MAX = 60_000;
 /**
@@ -87,8 +87,8 @@ export class RequestSession implements Session, ExchangeListener {
   deliver(): void {}
 
   /**
-   * Closes the request so that a cancel does not have to wait for a long step. This aborts the step's signal, and the next
-   * attempt finds the cancel in its journal.
+   * Closes the request, so that a cancellation does not have to wait for a long step. This aborts the step's `AbortSignal`,
+   * and the next attempt finds the cancellation in its journal.
    */
   interrupt(): void {
     if (this.#isOver) return;

@@ -20,14 +20,18 @@ const OLD_MS = 30_000;
 /** Flow control windows: how many bytes the endpoint may send ahead, per stream and per connection. */
 const STREAM_WINDOW_BYTES: number = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: number = 16 * 1024 * 1024;
-/** The memory limit of a connection, above which Node rejects streams. It includes data that is waiting to be written. */
+/**
+ * The memory limit of a connection, above which Node rejects streams. Data that is waiting to be written counts toward the
+ * limit.
+ */
 const SESSION_MEMORY_MB = 256;
 /** The maximum number of concurrent streams per connection, even if the endpoint allows more or sets no limit. */
 const STREAMS_MAX = 500;
 /**
- * The number of streams that the engine may reset before it stops opening new ones on a connection. Node servers close a
- * connection, including all of its streams, after 1,000 resets in a short time. Without this limit, killing some invocations
- * could break others. This limit and `STREAMS_MAX` add up to 1,000.
+ * The number of streams that the engine may reset on a connection before it stops opening new ones there. Node servers close
+ * a connection, including all of its streams, after 1,000 resets in a short time. Without this limit, killing some
+ * invocations could break others. Up to `STREAMS_MAX` open streams may still be reset afterward, so the two limits add up to
+ * 1,000.
  */
 const RESETS_MAX = 500;
 /**
@@ -150,8 +154,8 @@ export class Http2Connection {
       ended: (wasTooMuch) => {
         answered();
         this.#streams -= 1;
-        // The endpoint rejected the stream because this connection uses too much of its memory. It may hold that memory
-        // until the connection closes, so replace the connection.
+        // The endpoint rejected the stream because this connection uses too much of the endpoint's memory. The endpoint
+        // might not free that memory until the connection closes, so replace the connection.
         if (wasTooMuch) this.#isRetired = true;
         if (this.#isRetired && this.#streams === 0) this.#hangUp();
         else this.#leave();
@@ -205,7 +209,10 @@ export class Http2Connection {
     });
   }
 
-  /** Starts the close timeout after the last stream. Node waits for the endpoint to close, which may never happen. */
+  /**
+   * Starts the close timeout once the last stream has ended. Without it, Node would wait for the endpoint to close the
+   * connection, which might never happen.
+   */
   #leave(): void {
     if (!this.#isLeaving || this.#streams > 0 || this.#state === "closed") return;
     this.#stopTimer();

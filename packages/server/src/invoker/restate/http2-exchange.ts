@@ -65,7 +65,7 @@ export class Http2Exchange implements Exchange {
     stream.on("data", (chunk: Uint8Array) => {
       const tell = (): void => this.#tell(() => this.#listener.onData(chunk));
       // On a `leadingSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
-      // queue.
+      // queue, so defer the data until after it.
       if (this.#hasHead) tell();
       else process.nextTick(tell);
     });

@@ -21,11 +21,11 @@ const CONNECTIONS_MAX = 256;
 /** The number of concurrent streams at which a second connection is opened. */
 const SPREAD_STREAMS_MIN = 4;
 /**
- * The number of streams per additional connection. Each connection needs its own writes, and for short streams that cost
- * outweighs the benefit of spreading the load.
+ * One more connection is opened for each group of this many short-lived streams. The number is high because each connection
+ * needs its own writes, and for short streams that cost outweighs the benefit of spreading the load.
  */
 const STREAMS_EACH = 32;
-/** The number of long-lived streams per additional connection. */
+/** One more connection is opened for each group of this many long-lived streams. */
 const LASTING_STREAMS_EACH = 4;
 const LASTING_MS = 1_000;
 /** The weight of each stream in the moving average `#lastingPart`. */
@@ -99,7 +99,10 @@ export class Http2Transport implements Transport {
     }
   }
 
-  /** Returns the connection with the fewest streams among the first `#wanted`. The others close once they have been idle. */
+  /**
+   * Returns the connection with the fewest streams among the first `#wanted` usable connections. The remaining connections
+   * get no new streams, and close once they are idle.
+   */
   #leastUsed(): Http2Connection | undefined {
     let least: Http2Connection | undefined;
     let usable = 0;

@@ -30,7 +30,7 @@ export function isAdvisory({ type, flags }: RestateFrame, version: number): bool
   return type === AWAITING_ON && flags === 0 && hasFutures(version);
 }
 
-/** Returns undefined if the message is malformed. That does not end the attempt. */
+/** Decodes an `AWAITING_ON` message. Returns undefined if the message is malformed, which does not end the attempt. */
 export function readAwaitingOn(body: Uint8Array): AwaitingMessage | undefined {
   try {
     return { type: MessageType.Awaiting, ...readRestateFuture(body, AWAITED) };
@@ -45,8 +45,8 @@ export function readIncoming({ type, flags, body }: RestateFrame, version: numbe
     throw new ProtocolError("message-type-unknown", `An SDK is not allowed to send ${messageTypeName(type)}`);
   }
   if (flags !== 0 && !(flags === WANTS_ACK && mayWantAck(type, version))) {
-    // Reject undefined flags. If the SDK requested an acknowledgement that this version does not support, it would wait
-    // forever.
+    // Reject flags that this protocol version does not define. Ignoring them is not safe: an SDK that requested an
+    // unsupported acknowledgement would wait forever.
     throw new ProtocolError(
       "value-invalid",
       `${messageTypeName(type)} has the flags 0x${flags.toString(16)}, which this protocol version does not define`,

@@ -1,13 +1,13 @@
 /**
- * A socket wrapper that stops a replaced leader from sending messages to handlers, which cannot know which server is the
+ * A socket wrapper that stops a former leader from sending messages to handlers. Handlers cannot know which server is the
  * leader. A late acknowledgement of a step would make a handler run the next step, which the new leader may have recorded
  * long ago.
  *
- * After the engine has sent a message, it can be delayed in two places:
+ * After the engine has sent a message, the message can be delayed in two places:
  * - In Node, until the end of the tick. If the process freezes in the meantime, this socket holds the message until
  *   leadership is confirmed.
- * - In the operating system, while the machine is cut off from the network. This socket resets the connection before another
- *   server can take over, which drops the message. Only Linux reports whether there is unsent data.
+ * - In the operating system, while the machine is cut off from the network. This socket drops the message by resetting the
+ *   connection before another server can take over. Only Linux reports whether there is unsent data.
  */
 
 import { readFile } from "node:fs/promises";

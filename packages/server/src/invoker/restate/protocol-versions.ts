@@ -7,7 +7,7 @@ export const PROTOCOL_VERSION_MIN = 5;
 export const PROTOCOL_VERSION_MAX = 7;
 /** The highest version to use, unless the settings specify another. */
 export const PROTOCOL_VERSION_DEFAULT: number = PROTOCOL_VERSION_MAX;
-/** The first version in which failures can have metadata. SDKs for earlier versions reject it. */
+/** The first version in which failures can have metadata. SDKs for earlier versions reject such metadata. */
 const FAILURE_METADATA_SINCE = 6;
 /** The first version in which waits are trees of futures and steps are acknowledged by a separate message. */
 const FUTURES_SINCE = 7;

@@ -14,7 +14,10 @@ const RETRY_AFTER_MS_MAX: number = 24 * 60 * 60 * 1_000;
 
 export type Refusal = { readonly code: LossCode; readonly reason: string; readonly next: NextTry };
 
-/** Returns undefined if the response starts a session. Otherwise the reason quotes only the status and the media type. */
+/**
+ * Describes why a response does not start a session, or returns undefined if it does start one. The reason quotes nothing
+ * from the response except its status and media type.
+ */
 export function refusalOf(
   status: number,
   headers: IncomingHttpHeaders,
