@@ -39,7 +39,7 @@ export class TerminalError extends MarkedError {
   }
 }
 
-/** Accepts any unsigned 32-bit integer, which every protocol can carry as a failure code. */
+/** Returns true for any unsigned 32-bit integer. Every protocol can carry such a number as a failure code. */
 function isStatus(value: unknown): value is number {
   return typeof value === "number" && value >>> 0 === value;
 }

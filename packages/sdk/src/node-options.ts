@@ -63,8 +63,8 @@ export interface AesGcmCodecOptions {
   /** The id of the key that encrypts new values. */
   readonly current: string;
   /**
-   * The kinds of values that are also accepted unencrypted, e.g. ["input"] for HTTP callers that have no key. Such a value
-   * could come from anyone with write access to the engine. Default: none.
+   * The kinds of values that are also accepted unencrypted, e.g. ["input"] for HTTP callers that have no key. Anyone with
+   * write access to the engine could supply an unencrypted value of these kinds. Default: none.
    */
   readonly acceptPlain?: ReadonlyArray<ValuePlace["kind"]>;
 }

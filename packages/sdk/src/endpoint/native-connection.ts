@@ -55,15 +55,15 @@ export interface NativeConnectionOptions {
    */
   readonly creditBytes?: number;
   /**
-   * True if the engine requested the identity of this process. The connection then also reports the invocations whose step
-   * functions are still executing here after their attempt ended, so that the engine routes their next attempts to this
-   * process.
+   * True if the engine requested the identity of this process. In that case, the connection also reports the invocations
+   * whose step functions are still executing here after their attempt ended. The engine then routes the next attempts of
+   * those invocations to this process.
    */
   readonly saysAtWork?: boolean;
   /**
-   * Invocations with open attempts on connections from other engines. One of those engines may be this engine before a
-   * restart, if its old connections have not been detected as broken yet. These invocations are reported along with those
-   * that still have executing steps.
+   * The invocations that have open attempts on connections from other engines. They are reported along with the invocations
+   * that still have executing steps. One of the other engines may be this engine before it restarted, if its old connections
+   * have not been detected as broken yet.
    */
   readonly openElsewhere?: readonly string[];
   /** Called with the reason when the connection is dropped because of a problem. */
@@ -91,8 +91,8 @@ interface OpenSession {
 const CREDIT_PORTION = 1 / 2;
 /**
  * The maximum number of sessions that an engine may open while it is not reading from the connection. Credit limits the data
- * per session but not the number of sessions, and each session buffers at least a rejection. A healthy engine reads before
- * it reaches this limit.
+ * per session but not the number of sessions, and each session buffers at least one frame, even if it is rejected. A healthy
+ * engine reads before it reaches this limit.
  */
 const OPENED_UNREAD_MAX = 10_000;
 

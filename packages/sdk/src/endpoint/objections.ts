@@ -36,8 +36,9 @@ export const LOOPS: Objection = {
 const MOVE = "holdfast invocations move ID --unchecked";
 
 /**
- * Returns the objection for a handler that calls its own locked key. The verdict is "unknown" for two reasons: the handler
- * may catch the deadlock error, and the lock also depends on the invocation's scope, which the SDK does not know.
+ * Returns the objection for a handler that calls an exclusive handler of the key that it has locked. The verdict is
+ * "unknown" for two reasons: the handler may catch the deadlock error, and the lock also depends on the invocation's scope,
+ * which the SDK does not know.
  */
 export function selfDeadlock({
   service,
@@ -105,8 +106,8 @@ export interface NewCode {
   /** The source of the handler function. */
   readonly source: string;
   /**
-   * Returns true if the invocation has already evaluated `ctx.since` with this name. Its result is fixed, so the name cannot
-   * guard another change.
+   * Returns true if the invocation has already evaluated `ctx.since` with this name. The result for that name is then fixed,
+   * so the name cannot guard another change.
    */
   readonly hasMet: (name: string) => boolean;
 }
@@ -183,14 +184,14 @@ function hasStep(source: string, { type, name }: Command): boolean {
   return type === MessageType.Run && calls.some(([, , written]) => written === name);
 }
 
-/** Returns true for the commands that are issued after a handler has finished. */
+/** Returns true for the commands that the SDK issues after a handler has finished: the output and the undo steps. */
 export function isEnding({ type, name = "" }: Command): boolean {
   return type === MessageType.Output || (type === MessageType.Run && name.startsWith(UNDO_PREFIX));
 }
 
 /**
- * Returns an objection for waits that only the current code could confirm. `known` lists the waits of the invocation, if it
- * is suspended.
+ * Returns an objection if the waits of the new code cannot be confirmed without comparing them with the current code.
+ * `known` lists the waits of the invocation, if it is suspended.
  */
 export function unconfirmedWait(
   outlook: Outlook,

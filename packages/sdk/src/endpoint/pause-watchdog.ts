@@ -62,7 +62,10 @@ export class PauseWatchdog {
     Atomics.wait(this.#shared, IS_STARTED, 0, START_TIMEOUT_MS);
   }
 
-  /** False after a blocked pause, because every later pause would also block. */
+  /**
+   * True if it is safe to pause. Becomes false once the watchdog has had to resume a blocked pause, because every later
+   * pause would also block.
+   */
   get allowsPause(): boolean {
     return Atomics.load(this.#shared, IS_STARTED) === 1 && Atomics.load(this.#shared, HAS_RESUMED) === 0;
   }

@@ -101,8 +101,8 @@ function programOf(handler: DefinedHandler): Trial["program"] {
           if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
           if (!session.isCancelAhead)
             waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
-          // An older SDK recorded no note. The unvalidated input is the closest match for the value that the recorded steps
-          // used.
+          // An older SDK recorded no note, so the schema's original output is unknown. The unvalidated input is the best
+          // approximation of the value that the recorded steps used.
           return hasBegun ? { value: decode() } : new CancelledError();
         },
       });
@@ -136,7 +136,8 @@ function callHandler(
 function mayHaveFitted({ start, environment, notes }: Session, schema: StandardSchema): boolean {
   const { fingerprint, isDescribed } = traitsOf(schema);
   if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
-  // The engine cannot detect a process that restarts with different code at the same address.
+  // The engine cannot detect a process that restarts with different code at the same address, so also check whether this
+  // process started after the last journal entry.
   return (
     start.isCodeReplaced === true ||
     start.sinceLastEntryMs > environment.elapsed() - environment.process.startedAt

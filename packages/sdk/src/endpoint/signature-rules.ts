@@ -14,8 +14,8 @@ import {
 } from "@holdfast/protocol";
 
 /**
- * The maximum number of stored nonces. This is more than one process can verify during a signature's lifetime. Only trusted
- * engines can add nonces.
+ * The maximum number of stored nonces. It exceeds the number of requests that one process can verify during a signature's
+ * lifetime. Only trusted engines can add nonces.
  */
 const NONCES_MAX = 1_000_000;
 
@@ -92,7 +92,10 @@ export class SignatureRules {
     return undefined;
   }
 
-  /** Runs last, so that only the nonces of authentic requests are stored. */
+  /**
+   * Returns true if the nonce has been seen before, and otherwise stores it. This check runs last, so that only the nonces
+   * of authentic requests are stored.
+   */
   #isRepeated({ nonce, expiresAt }: SignatureClaims): boolean {
     const now = this.#now();
     for (const [old, until] of this.#seen) {

@@ -12,8 +12,8 @@ import { referencesIn } from "./source-text.ts";
 /** These limits bound the duration of a replay check and the size of its verdict. */
 const STEPS_MAX = 50;
 /**
- * The maximum number of variables copied in one replay check, which takes about 40 ms. Each read copies every variable in a
- * function's enclosing scopes, and a bundled app has thousands.
+ * The maximum number of variables copied in one replay check. Copying this many takes about 40 ms. Each read copies every
+ * variable in a function's enclosing scopes, and a bundled app has thousands.
  */
 const COPIED_VARIABLES_MAX = 50_000;
 /** The fixed cost of a read, expressed as a number of variables. */
@@ -107,7 +107,10 @@ class Surroundings {
   /** The largest number of variables in the scopes that enclose the handler or one of its wrappers. */
   readonly variables: number = 0;
   readonly #shared: Array<{ readonly signature: string; readonly functions: readonly unknown[] }> = [];
-  /** The scope of a CommonJS module appears as the scope of an anonymous function. */
+  /**
+   * The V8 scope descriptions that identify a module's scope. The scope of a CommonJS module appears as the scope of an
+   * anonymous function.
+   */
   readonly #modules = new Set(["Module"]);
 
   constructor(reader: ScopeReader, handler: object) {
@@ -115,8 +118,8 @@ class Surroundings {
     for (const fn of functions) {
       const all = reader.scopesOf(fn);
       const scopes = all.filter(isNotGlobal);
-      // A bound function exposes no scopes. It is usually a method, whose own scope is named, so an unnamed closure scope
-      // can be treated as the module.
+      // A bound function exposes no scopes. Its target is usually a method, and a method's scope has a name. An unnamed
+      // closure scope can therefore be treated as the module's scope.
       if (all.length === 0 || scopes.at(-1)?.description === "Closure") this.#modules.add("Closure");
       const variables = scopes.reduce((sum, { object }) => sum + Object.keys(object).length, 0);
       this.variables = Math.max(this.variables, variables);
@@ -141,8 +144,9 @@ class Surroundings {
   }
 
   /**
-   * Returns true if the scope encloses the handler. Scopes are copies, so they are compared by their variable names and the
-   * functions they hold. The functions are needed because the same wrapper may enclose both a step and the handler.
+   * Returns true if the scope encloses the handler. Scopes are copies, so they are compared by their variable names and by
+   * the functions that they hold. Variable names alone are not enough, because the same wrapper function may wrap both a
+   * step and the handler.
    */
   #isShared(scope: Scope): boolean {
     const own = signatureOf(scope);

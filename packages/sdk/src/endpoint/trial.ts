@@ -164,7 +164,10 @@ class Replay implements EngineEnd {
     for (const message of journal) this.#session.receive(message);
   }
 
-  /** The session converts a TerminalError into undo steps and an output, so the replay check observes the handler directly. */
+  /**
+   * Wraps the program to observe the errors that the handler throws. The session's messages do not show them directly,
+   * because the session converts a TerminalError into undo steps and an output.
+   */
   #observed(program: Program): Program {
     const threw = (error: unknown): never => {
       if (this.#mismatch === undefined) this.#fail(failureOfHandler(error, this.#session.hasCalledHandler));
@@ -175,7 +178,7 @@ class Replay implements EngineEnd {
       invoke(session, input): unknown {
         try {
           const result = Promise.resolve(program.invoke(session, input));
-          // The session awaits the same promise, so its microtasks run in the same order as in a real attempt.
+          // Return the original promise, so that the session's microtasks run in the same order as in a real attempt.
           result.catch(threw).catch(() => {});
           return result;
         } catch (error) {
@@ -245,7 +248,10 @@ class Replay implements EngineEnd {
     if (start.lookAhead !== undefined && isOwnKey && bothLock === true) this.#deadlock ??= selfDeadlock(call);
   }
 
-  /** Checks only new calls. The callee of a recorded call is an invocation that gets its own verdict. */
+  /**
+   * Validates the input of a new call against the callee's schema. Recorded calls are not checked, because their callees are
+   * separate invocations that get their own verdicts.
+   */
   #checkInput(command: CallCommand | OneWayCallCommand): void {
     const { start, environment, services } = this.#trial;
     const schema = services.get(command.service)?.get(command.handler)?.input;
@@ -287,7 +293,10 @@ class Replay implements EngineEnd {
     return this.#conclusion(false);
   }
 
-  /** A replay that waits for a renamed signal never reaches the commands that followed the original signal. */
+  /**
+   * Returns an objection if the new code appears to have renamed a signal. Such a replay keeps waiting for the new name, and
+   * never reaches the commands that followed the original signal.
+   */
   #renamedSignal(source: string): Objection | undefined {
     const outlook = this.#lookAhead.outlook(false, undefined, source);
     const untaken = outlook.untaken.filter(([wait]) => !outlook.ahead.includes(wait));
@@ -300,8 +309,8 @@ class Replay implements EngineEnd {
     for (const command of this.#engine.recordedOpen.values()) this.#checkCallee(command);
     const session = this.#session;
     const { awaitedBefore, lookAhead } = session.start;
-    // If the journal still matches after an early error, the error was already recorded: earlier code had started the same
-    // undo steps.
+    // Ignore an error that was thrown during the replay if the journal still matched afterward. Earlier code must have
+    // thrown an error there too, because it started the same undo steps.
     const failed = this.#failed?.isEarly === true ? undefined : this.#failed;
     // The old code replayed the same journal and suspended without throwing, so the error is certainly caused by the new
     // code.
