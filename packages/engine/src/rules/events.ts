@@ -15,8 +15,8 @@ export function addEvent(row: Invocation, event: InvocationEvent): void {
 }
 
 /**
- * Failures of different commands are different events, even with the same message, because operators need to know which command
- * failed.
+ * Returns true if one event repeats the other. Failures of different commands are different events, even if they have the
+ * same message, because operators need to know which command failed.
  */
 function isSame(one: InvocationEvent, other: InvocationEvent): boolean {
   return (

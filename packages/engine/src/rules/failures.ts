@@ -69,7 +69,8 @@ function lastingFailure(row: Readonly<Invocation>): InvocationEvent | undefined 
     code === ENGINE_RESTARTED || code === ENGINE_CRASHED || (isRunning && code === "deployment-unavailable");
   const counted = Math.max(row.retryCount, row.failuresSinceCommand);
   let failure = newestFailure(row);
-  // Interruptions are not counted, so a nonzero count means that another failure preceded them.
+  // Interruptions do not increase the failure counters, so a nonzero counter means that another failure preceded the
+  // interruption.
   if (failure !== undefined && isOver(failure))
     failure =
       counted === 0
@@ -128,7 +129,8 @@ function whereItEnded(
   message: string,
   newestFirst: () => Iterable<JournalEntry>,
 ): string {
-  // If the final error matches the last failed attempt, the handler or its retry policy gave up on that attempt's step.
+  // If the final error matches that of the last failed attempt, the invocation failed because that attempt's step was not
+  // retried any further.
   const last = row.events.findLast(({ kind }) => kind === "attempt-failed");
   if (last?.message === message) return stepOf(last);
   let left = ENTRIES_MAX;

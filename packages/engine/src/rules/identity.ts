@@ -1,11 +1,11 @@
 /**
- * The externally visible identity of an invocation: the keys of its steps, its random numbers, and the ids of its
- * awakeables. Normally all of these derive from its id. This file handles the exceptions, which docs/concepts/idempotency.md describes
- * for users.
+ * The externally visible identity of an invocation: the idempotency keys of its steps, its random numbers, and the ids of
+ * its awakeables. Normally, all of these are derived from the invocation id. This file handles the exceptions, which
+ * docs/concepts/idempotency.md describes for users.
  *
- * An id that is derived from an idempotency key recurs when the key is reused after its retention. Such an invocation
- * therefore has the seed "ID.SUFFIX". The suffix identifies the request: the input of a call, or the command that made a
- * send.
+ * An id that is derived from an idempotency key recurs if the key is reused after its retention period. An invocation with
+ * such an id therefore has the seed "ID.SUFFIX". The suffix identifies the request: the input of a call, or the command that
+ * made a send.
  */
 import {
   ALL_STEPS,
@@ -38,9 +38,9 @@ type Asked = {
 };
 
 /**
- * Returns the seed id of a new invocation. Older Holdfast SDKs get no suffix: they would ignore it, and an SDK upgrade would
- * then change the keys in the middle of a step. With Restate's SDKs, an idempotency key identifies a call regardless of its
- * input.
+ * Returns the seed id of a new invocation. Invocations of older Holdfast SDKs get no suffix. Those SDKs would ignore it, so
+ * upgrading the SDK would change the idempotency key of a step that is being retried. With Restate's SDKs, an idempotency
+ * key identifies a call regardless of its input.
  */
 export function seedIdOf(tables: Tables, { id, target, idempotencyKey, inputHash, sentBy }: Asked): string {
   if (idempotencyKey === undefined || target.kind === "run" || !isFifthEdition(tables.settings)) return id;
@@ -90,8 +90,8 @@ export function inheritedCallOf(
 }
 
 /**
- * Returns the in-flight invocation that receives this one's awakeables and signals. That is the invocation itself or, once
- * it has completed, the restart that continues its work.
+ * Returns the in-flight invocation that receives the awakeable results and signals addressed to `row`. That is `row` itself
+ * or, once `row` has completed, the restart that continues its work.
  */
 export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
   let heir: Readonly<Invocation> | undefined = row;

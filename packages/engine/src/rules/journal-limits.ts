@@ -1,9 +1,10 @@
 /**
  * Journal size limits.
  *
- * An SDK starts a step's function before the state machine has seen its command. If the state machine rejected that command
- * or an earlier one, the function would run again after every resume. A full journal therefore still accepts in-flight steps
- * and their results, and the invocation pauses after them. A cleanup has higher limits so that it can finish.
+ * An SDK starts a step's function before the state machine has seen the step's command. If the state machine rejected that
+ * command or an earlier one, the function would run again each time the invocation was resumed. A full journal therefore
+ * still accepts in-flight steps and their results, and the invocation pauses after those steps. An invocation that is
+ * cleaning up has higher limits, so that the cleanup can finish.
  */
 import { isUndoName } from "@holdfast/protocol";
 
@@ -13,7 +14,7 @@ import type { Refusal } from "./fold.ts";
 
 export type JournalLimits = { readonly entries: number; readonly bytes: number };
 
-/** How much in-flight steps may add to a full journal. */
+/** The amount by which in-flight steps may exceed the journal's limits. */
 const MARGIN: JournalLimits = { entries: 1_000, bytes: 64 * 1024 * 1024 };
 
 /**

@@ -1,4 +1,4 @@
-/** Appends entries to journals, and wakes the invocations that wait for them. */
+/** Appends entries to journals, and wakes the invocations that are waiting for those entries. */
 import {
   CANCEL_SIGNAL,
   encodeMessage,
@@ -43,7 +43,10 @@ function record(fold: Fold, row: Invocation, notification: Notification, cause: 
   return entry;
 }
 
-/** Appends a notification. Delivers it to the running attempt, or starts an attempt if the invocation waits for it. */
+/**
+ * Appends a notification. If an attempt is running, delivers the notification to it. Otherwise, starts an attempt if the
+ * invocation is waiting for the notification.
+ */
 export function notify(fold: Fold, row: Invocation, notification: Notification, cause: string): void {
   const entry = record(fold, row, notification, cause);
   if (row.status === "running") {
@@ -83,8 +86,9 @@ export type AwaitedOperation = {
 };
 
 /**
- * Completes an operation of an invocation. Does nothing if the invocation no longer waits for it. That is the case if the
- * invocation has completed or was killed, if the operation is already complete, or if a later invocation has reused the id.
+ * Completes an operation of an invocation. Does nothing if the invocation is no longer waiting for the operation. That is
+ * the case if the invocation has completed or was killed, if the operation is already complete, or if a later invocation has
+ * reused the id.
  */
 export function completeOperation(
   fold: Fold,
@@ -111,7 +115,7 @@ export function recordRunResult(
 ): void {
   const step = row.open.get(completionId);
   const cause = stepCause(step?.failures ?? 0);
-  // The result of a concurrent step clears `lastFailure`, so only the events show that this step was interrupted too.
+  // Also check the events for an interruption, because the result of a concurrent step may have cleared `lastFailure`.
   const wasInterrupted = row.lastFailure !== undefined || (row.events.at(-1)?.at ?? 0) > (step?.since ?? 0);
   if (step?.failures === 0 && !wasInterrupted && result.kind !== "failure")
     fold.watcher?.stepSucceeded(row, step.detail, fold.at - step.since);
@@ -122,14 +126,14 @@ export function recordRunResult(
 }
 
 /**
- * Returns true if the journal already contains a notification that the handler waits for, in which case the invocation must
- * not be suspended.
+ * Returns true if the journal already contains a notification that the handler is waiting for. In that case, the invocation
+ * must not be suspended.
  */
 export function hasArrived(row: Invocation, awaiting: AwaitingSet): boolean {
   if (awaiting.completions.some((completionId) => !row.open.has(completionId))) return true;
   for (const index of awaiting.signals) {
-    // A cancel that arrived during this attempt may have raced with the suspension. An earlier cancel was already in the
-    // journal when the attempt started.
+    // Only a cancellation that arrived during this attempt counts, because it may have raced with the suspension. An earlier
+    // cancellation was already in the journal when the attempt started.
     if (index === CANCEL_SIGNAL ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index))
       return true;
   }
@@ -142,7 +146,7 @@ export function hasNewEntries(tables: Tables, row: Invocation): boolean {
   return last?.attempt === row.attempt;
 }
 
-/** Counts a signal in the journal. Suspensions are checked against these counts. */
+/** Records in the row that a signal is in the journal. `hasArrived` uses this information to check a suspension. */
 export function noteSignal(row: Invocation, signal: SignalNotification): void {
   const { index, signalName } = signal;
   if (index !== undefined) row.settledSignals.add(index);

@@ -65,8 +65,8 @@ export function areOpen(tables: Tables, buckets: readonly string[]): boolean {
 }
 
 /**
- * Returns true if an invocation that kept its slot can start another attempt: no rule is a pause, and every rate limit
- * allows it.
+ * Returns true if an invocation that kept its slot can start another attempt. That requires that none of its buckets is
+ * paused or at its rate limit.
  */
 export function mayGoOn(tables: Tables, buckets: readonly string[]): boolean {
   return buckets.every(
@@ -99,14 +99,14 @@ export function isMetered(tables: Tables, target: Target): boolean {
   );
 }
 
-/** True if any invocation waits for a slot. */
+/** Returns true if any invocation is waiting for a slot. */
 export function isAnyWaitingForSlot(tables: Tables): boolean {
   if (tables.limits.services.size > 0 && (tables.buckets.get(HANDLERS_BUCKET)?.waiting ?? 0) > 0) return true;
   if (tables.limitRules.size === 0) return false;
   return (tables.buckets.get(ROOT_BUCKET)?.waiting ?? 0) > 0;
 }
 
-/** True if a ready invocation waits for a slot that the running one occupies. */
+/** Returns true if the `ready` invocation is waiting for a slot that the `running` invocation occupies. */
 export function waitsForSlotOf(
   tables: Tables,
   ready: Readonly<Invocation>,
@@ -137,7 +137,10 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   }
 }
 
-/** Reserves a start (1) for an invocation that has taken its slots ahead of its attempt, or releases the reservation (-1). */
+/**
+ * Changes the number of reserved starts in each bucket. Pass 1 to reserve a start for an invocation that has taken its slots
+ * before its attempt starts, and -1 to release the reservation.
+ */
 export function promiseStart(fold: Fold, buckets: readonly string[], change: 1 | -1): void {
   for (const bucket of buckets) {
     fold.tables.buckets.edit(bucket).promised += change;

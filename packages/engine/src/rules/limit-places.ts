@@ -15,7 +15,10 @@ export type LimitWait = {
   readonly bucket: string;
   /** The scope, or part of a scope, that the rule limits. Undefined for a handler rule. */
   readonly scope: string | undefined;
-  /** The 1-based position among the invocations that wait for this rule in this bucket, assuming that no others arrive. */
+  /**
+   * The 1-based position among the invocations that are waiting for this rule in this bucket, assuming that no others
+   * arrive.
+   */
   readonly place: number;
   readonly isExact: boolean;
   /** True if all of the rule's slots are in use. Otherwise the invocation is waiting for the rate limit. */
@@ -27,7 +30,10 @@ export type LimitWait = {
   readonly startAt: number | undefined;
 };
 
-/** The maximum number of sibling buckets whose rows are read. The rest are assumed to be similar. */
+/**
+ * The maximum number of sibling buckets whose rows are read. The figures for the remaining siblings are extrapolated from
+ * this sample.
+ */
 const SAMPLE_MAX = 16;
 
 type Position = { readonly place: number; readonly isExact: boolean };
@@ -60,14 +66,17 @@ export function limitWaitOf(tables: Tables, row: Readonly<Invocation>, now: numb
   };
 }
 
-/** Maps one of an invocation's buckets to the corresponding bucket on the path of its queue. */
+/**
+ * Maps one of an invocation's buckets to the corresponding ancestor of `lowest`, the bucket in which the invocation is
+ * queued.
+ */
 function counterpart(bucket: string, lowest: string): string {
   if (isOfHandlers(bucket) || !isOfHandlers(lowest)) return bucket;
   const depth = bucket.split("/").length - 1;
   return depth === 0 ? "" : lowest.split("/", HANDLER_PARTS + depth).join("/");
 }
 
-/** Returns the invocation's position in each bucket on the path of its queue, except the root. */
+/** Returns the invocation's position in the bucket where it is queued and in each ancestor of that bucket, except the root. */
 function positionsOf(tables: Tables, row: Readonly<Invocation>, own: Place): Map<string, Position> {
   const positions = new Map<string, Position>();
   let position: Position | undefined;

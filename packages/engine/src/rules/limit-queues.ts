@@ -1,14 +1,15 @@
 /**
- * The queues of ready invocations. Each invocation waits in a *line* (a FIFO queue) of one bucket. Normally that is the
- * bucket of its scope and limit key. If a rule applies to its handler, it waits under the handler's bucket instead, in a
- * child bucket named after its scope and limit key. The children of a bucket are served round-robin. No operation scans: a
- * change touches only the rows on one path. A bucket is *open* if its limits allow a start, and *closed* otherwise.
+ * The queues of ready invocations. Each invocation waits in a *line* (a FIFO queue) of one bucket. Normally, that is the
+ * bucket of its scope and limit key. If a rule applies to its handler, the invocation waits under the handler's bucket
+ * instead, in a child bucket named after its scope and limit key. The children of a bucket are served round-robin. No
+ * operation scans the queues: a change touches only the rows between one bucket and the root. A bucket is *open* if its
+ * limits allow a start, and *closed* otherwise.
  *
- * If an invocation reaches the front of its handler's queue while its scope is closed, it makes a *claim*. It keeps its
- * position and gets a second one in the scope's queue. Its bucket under the handler is *parked*, which removes that bucket
- * from the round-robin. If the handler is closed when the claim reaches the front of the scope's queue, the invocation takes
- * the scope's slots and the claim moves to the front of the handler's queue. As a result, two busy limits cannot starve an
- * invocation by never being open at the same time. A closed scope also does not delay other scopes.
+ * If an invocation reaches the front of its handler's queue while its scope is closed, the invocation makes a *claim*: it
+ * keeps its position and gets a second one in the scope's queue. Its bucket under the handler is *parked*, which removes
+ * that bucket from the round-robin. If the handler is closed when the claim reaches the front of the scope's queue, the
+ * invocation takes the scope's slots and the claim moves to the front of the handler's queue. As a result, an invocation
+ * eventually starts even if its two limits are never open at the same time. A closed scope also does not delay other scopes.
  *
  * Invariant: a bucket is in its parent's `turns` if and only if it is not parked and its own `turns` is not empty.
  */
@@ -126,7 +127,10 @@ export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): v
   update(tables, place.bucket, -1, hadTurn ? row : undefined);
 }
 
-/** Parks a bucket on the path of the invocation that was just selected, and queues the invocation's claim in its scope. */
+/**
+ * Creates a claim for the invocation at the front of a handler's queue. Parks the bucket `parked`, and adds the claim to the
+ * queue of the invocation's scope.
+ */
 export function makeClaim(tables: Tables, row: Invocation, parked: string): void {
   tables.buckets.edit(parked).isParked = true;
   update(tables, placeOf(row).bucket, 0, row);
@@ -148,8 +152,8 @@ export function moveClaim(tables: Tables, row: Invocation, claim: Claim): void {
 }
 
 /**
- * Ends a claim. `hadTurn` is true if the invocation starts. That uses a round-robin turn in its scope only, because it
- * already had its turn at the handler.
+ * Ends a claim. `hadTurn` is true if the invocation is starting. The start uses a round-robin turn only in the invocation's
+ * scope, because the invocation has already used its turn in the handler's bucket.
  */
 export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn: boolean): void {
   exit(tables, placeOfClaim(claim));
@@ -161,8 +165,8 @@ export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn:
 }
 
 /**
- * Yields the invocations that a scope bucket can admit, in round-robin order. The caller must dequeue each one before it
- * requests the next. Closed descendant buckets are skipped once.
+ * Yields the invocations that a scope bucket can admit, in round-robin order. The caller must dequeue each invocation before
+ * requesting the next. A closed descendant bucket is skipped and not revisited.
  */
 export function* readyIn(tables: Tables, bucket: string): Generator<string, void, undefined> {
   const row = tables.buckets.get(bucket);
@@ -188,8 +192,8 @@ function keepsTurn(tables: Tables, above: Readonly<BucketRow>, bucket: string, t
 }
 
 /**
- * Returns the next invocation in a service's bucket whose handler is open, or undefined if there is none or the service is
- * closed.
+ * Returns the next invocation under a service's bucket, considering only handlers whose buckets are open. Returns undefined
+ * if there is no such invocation or the service's bucket is closed.
  */
 export function nextInService(tables: Tables, service: string): string | undefined {
   if (!isOpen(tables, service)) return undefined;
@@ -211,8 +215,8 @@ export function nextInService(tables: Tables, service: string): string | undefin
 
 /**
  * Returns the next invocation from a bucket's own lines. Retries and resumptions go first, because other invocations may be
- * waiting for them or for their locks. They could fill a queue indefinitely, so the oldest new call goes first after
- * `RESUME_STREAK_MAX` of them.
+ * waiting for their results or their locks. To keep them from starving new calls, the oldest new call goes first after
+ * `RESUME_STREAK_MAX` consecutive retries and resumptions.
  */
 function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): string {
   const heads = linesOf(row).map(([line, { head }]) =>
@@ -222,8 +226,8 @@ function firstOf(tables: Tables, bucket: string, row: Readonly<BucketRow>): stri
   const rows = heads.map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`));
   const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(byAge);
   if (oldestNew !== undefined && row.resumeStreak >= RESUME_STREAK_MAX) return oldestNew.id;
-  // At most two of these are resuming: the head of `begun` and the head of the claims. They alternate, so that neither
-  // starves the other.
+  // At most two of the line heads are retries or resumptions: the head of `begun` and the head of the claims. They
+  // alternate, so that neither starves the other.
   const resuming = rows.filter(({ attempt }) => attempt > 0);
   return must(resuming[row.resumeStreak % 2] ?? resuming[0] ?? oldestNew, `a line in ${bucket}`).id;
 }

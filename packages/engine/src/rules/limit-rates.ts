@@ -2,9 +2,9 @@
  * Rate limits. Each start adds to the debt of its buckets, and the debt decreases over time. A bucket admits a start if the
  * resulting debt is within the burst. Debt is an integer: a start adds `periodMs`, and each millisecond subtracts `limit`.
  *
- * Invariant: the passage of time alone never opens a bucket. Whether a bucket is open depends only on its row and its rule,
- * and a timer fires when enough debt has been paid off. A new call therefore never overtakes calls that are waiting for a
- * late timer.
+ * Invariant: the passage of time alone never opens a bucket. Whether a bucket is open depends only on its row and its rule.
+ * A timer updates the row when enough debt has been paid off. Even if that timer fires late, a new call cannot overtake the
+ * calls that are waiting.
  */
 import type { Rate } from "@holdfast/protocol";
 
@@ -27,7 +27,7 @@ export function isWithinRate(tables: Tables, bucket: string): boolean {
   return rate === undefined || row === undefined || amountOf(row.debt, rate) <= allowedIn(row, rate);
 }
 
-/** Returns the largest debt at which a bucket is still open. */
+/** Returns the largest debt at which the bucket still allows a start. */
 function allowedIn({ promised }: Readonly<BucketRow>, { burst, periodMs }: Rate): number {
   return (burst - 1 - promised) * periodMs;
 }
@@ -64,15 +64,16 @@ export function payOff(fold: Fold, bucket: string): void {
   const row = fold.tables.buckets.edit(bucket);
   row.timer = "";
   if (row.debt === undefined) return;
-  // Keep the debt even if its rule is gone, so that a short pause does not grant a second burst.
+  // Keep the debt even if the rate rule no longer applies. Otherwise, briefly pausing and resuming would allow a second
+  // burst.
   const rate = rateIn(fold.tables.limitRules, bucket) ?? row.debt.rate;
   const credit = Math.min(rate.periodMs - 1, LATE_MS_MAX * rate.limit);
   row.debt = { amount: paidOff(row.debt, rate, fold.at, 0 - credit), at: fold.at, rate };
 }
 
 /**
- * Ensures that a timer fires when the bucket opens or, if it is already open, when its debt is paid off and its row can be
- * deleted.
+ * Sets the bucket's timer. If the bucket is at its rate limit, the timer fires when the next start is allowed. Otherwise,
+ * the timer fires when the debt is paid off, so that the bucket's row can be deleted.
  */
 export function watchDebt(fold: Fold, bucket: string): void {
   const known = fold.tables.buckets.get(bucket);

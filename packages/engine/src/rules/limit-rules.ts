@@ -110,7 +110,7 @@ function handlerRulesOf({ limitRules }: Tables, { service, handler, key }: Targe
   return [key === "" ? undefined : named(`${key}/${ANY_PART}`), named(handler), named(ANY_PART)] as const;
 }
 
-/** Returns false for a rule that only provides defaults for calls. */
+/** Returns true if the rule is enabled and needs its own bucket. A rule that only provides defaults for calls needs none. */
 export function hasBucket(rule: (RuleLimits & { readonly disabled: boolean }) | undefined): boolean {
   return rule?.disabled === false && (rule.concurrency ?? rule.rate ?? rule.weight) !== undefined;
 }

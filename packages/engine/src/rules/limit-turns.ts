@@ -1,8 +1,8 @@
 /**
- * Admits invocations through their limits, either immediately or when they reach the front of their queue.
+ * Starts invocations when their limits allow it, either immediately or when they reach the front of their queue.
  *
- * Invariant: between records, the head of every queue is blocked by at least one closed bucket. After a change, it is
- * therefore enough to check the buckets that have just opened.
+ * Invariant: between records, the head of every queue is blocked by at least one closed bucket, which is a bucket whose
+ * limits allow no start. After a change, it is therefore enough to check the buckets that have just opened.
  */
 import { assert } from "../assert.ts";
 import { isSixthEdition } from "../limits.ts";
@@ -81,7 +81,7 @@ export function releaseSlot(fold: Fold, row: Invocation): void {
   if (!row.hasSlot && !isQueued) return;
   const opened: Opened = [];
   // Before the sixth edition, leaving a scope's queue used up the scope's round-robin turn, so repeated cancellations
-  // starved its other calls.
+  // starved the scope's other calls.
   const costsTurn =
     !isSixthEdition(fold.tables.settings) &&
     row.extras?.handlerBucket === undefined &&
@@ -99,7 +99,7 @@ function giveBack(tables: Tables, row: Invocation, opened: Opened): void {
 }
 
 /**
- * Records the buckets to check after a change that may open them: the invocation's handler bucket, and the highest closed
+ * Adds to `opened` the buckets that the upcoming change might open: the invocation's handler bucket, and the highest closed
  * bucket of its scope.
  */
 function noteClosed(tables: Tables, { target, extras }: Invocation, opened: Opened): void {
@@ -127,8 +127,8 @@ export function dropClaim(fold: Fold, row: Invocation, opened: Opened = []): voi
 }
 
 /**
- * Starts every invocation that can start now. Scope queues go first, because their claims have already reached the front of
- * a handler's queue.
+ * Starts every invocation that can start now. Scope queues are processed first, because an invocation with a claim in one of
+ * them has already reached the front of its handler's queue.
  */
 export function startWaiting(fold: Fold, opened: Opened): void {
   const services = new Set<string>();

@@ -7,8 +7,8 @@ import { isOverdue, passLimits } from "./limit-turns.ts";
 import { clearTimer } from "./timers.ts";
 
 /**
- * Starts the next attempt, or queues the invocation if a limit is reached. The invocation already holds its lock, if it needs one. An
- * invocation that still has a slot keeps it, unless it has to wait for a rate or a pause.
+ * Starts the next attempt, or queues the invocation if a limit has been reached. The invocation already holds its lock, if
+ * it needs one. An invocation that still has a slot keeps the slot, unless a rate limit or a pause forces it to wait.
  */
 export function startAttempt(fold: Fold, row: Invocation): void {
   assert(row.status !== "completed", `attempt of the completed invocation ${row.id}`);

@@ -9,8 +9,8 @@ import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
 export const NEXT_RUN_PROMISE = "holdfast.next-run";
 
 /**
- * Returns a string that is unique among the runs of this key. Returns undefined if there is no reservation, or if a run has
- * taken it.
+ * Returns a string that identifies the reservation and is unique among the runs of this key. Returns undefined if there is
+ * no reservation, or if a run has already used it.
  */
 export function reservationOf(tables: Tables, workflow: ObjectName): string | undefined {
   const object = tables.objects.get(objectKeyOf(workflow));

@@ -1,6 +1,6 @@
 /**
- * Reports how far earlier attempts progressed after the last command, which `ctx.since` needs. Waiting for a signal or an
- * awakeable is not a command, so the journal alone does not show that a handler reached that point.
+ * Reports how far earlier attempts progressed after the last command. `ctx.since` needs this information. Waiting for a
+ * signal or an awakeable is not a command, so the journal alone does not show that a handler reached such a wait.
  */
 import { isCommandType, MessageType, type StartMessage } from "@holdfast/protocol";
 

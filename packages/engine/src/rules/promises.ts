@@ -47,8 +47,8 @@ function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
 }
 
 /**
- * Settles a promise. The first result wins, and later calls receive it. If `isLateAllowed` is set, the promise is settled
- * even if the workflow has completed, so only later readers see the result.
+ * Settles a promise. The first result wins, and later calls return that result. If `isLateAllowed` is set, the promise is
+ * settled even if the workflow has completed. In that case, only later readers see the result.
  */
 export function settlePromise(
   fold: Fold,
