@@ -1,9 +1,9 @@
 /**
  * Tracks object keys whose next call is briefly delayed.
  *
- * Restate's SDKs signal a step's function to stop only after its attempt has ended, and never report that it has stopped. If
- * a call ends while a step is running, the function is therefore given some time before the key's next call starts.
- * Holdfast's SDK does not need this, because it waits for the function itself.
+ * Restate's SDKs signal a step's function to stop only after its attempt has ended, and never report that the function has
+ * stopped. If a call ends while a step is running, the engine therefore gives the function time to stop before it starts the
+ * key's next call. Holdfast's SDK does not need this delay, because it waits for the function to finish.
  */
 
 import { objectKeyOf, type Target } from "@holdfast/engine";

@@ -8,8 +8,8 @@ import { InProcessWire } from "./in-process-wire.ts";
 import type { Wire } from "./wire.ts";
 
 /**
- * The timeout for receiving any verdict from the deployment. An individual check can take longer, because the SDK queues
- * checks. The SDK times out a handler much earlier, unless the handler blocks the thread.
+ * The maximum time that may pass without any verdict from the deployment. An individual check can take longer, because the
+ * SDK queues checks. The SDK's own timeout for a handler is much shorter, but cannot fire if the handler blocks the thread.
  */
 const ANSWER_MS_MAX = 15_000;
 const SILENT = `no response within ${ANSWER_MS_MAX / 1_000} s. A handler may be stuck in a synchronous loop: restart its process`;
@@ -19,8 +19,9 @@ const REFUSALS_MAX = 100;
 const REFUSAL_PAUSE_MS = 100;
 
 /**
- * The maximum number of concurrent checks in a remote process. It is limited because real calls queue behind the checks. A
- * check stops counting toward the limit after `BUSY_MS`, because the SDK waits briefly before it returns some verdicts.
+ * The maximum number of concurrent checks in a remote process. The number is limited because real calls queue behind the
+ * checks. A check stops counting toward the limit after `BUSY_MS`, because the SDK waits briefly before it returns some
+ * verdicts.
  */
 const BUSY_MAX = 16;
 const BUSY_MS = 10;
@@ -31,8 +32,8 @@ export class Trials {
   readonly #wire: Wire | undefined;
   readonly #clock: Pick<Clock, "after" | "soon">;
   /**
-   * The failure that stopped further checks, if any. Every further check would wait for the timeout and fail in the same
-   * way.
+   * The failure that stopped further checks, if any. Without this, every further check would wait for the timeout and fail
+   * in the same way.
    */
   #givenUp: string | undefined;
   #verdicts = 0;

@@ -1,6 +1,6 @@
 /**
- * Handles invocations that are incompatible with code that replaced the old code in place. Such an invocation has no other
- * deployment to run on. It therefore waits for compatible code, and its retry policy neither pauses nor kills it.
+ * Handles invocations that became incompatible because their deployment's code was replaced in place. Such an invocation has
+ * no other deployment to run on. It therefore waits for compatible code, and its retry policy neither pauses nor kills it.
  */
 
 import type { Tables } from "@holdfast/engine";
@@ -23,7 +23,10 @@ export type HadOtherCode = (url: string, createdAt: number) => boolean;
  */
 export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
   / was accepted earlier, and |The schema of the present code adds to |this endpoint serves no handler /;
-/** The retry delay. Compatible code ends the wait immediately, so this matters only if a replay check is inconclusive. */
+/**
+ * The retry delay for an incompatible invocation. The invocation resumes as soon as compatible code is found, so this delay
+ * matters only if a replay check is inconclusive.
+ */
 const WAIT_MS = 3_600_000;
 
 /**

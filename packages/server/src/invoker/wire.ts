@@ -103,11 +103,14 @@ export interface Wire {
   readonly isReachable: boolean;
   /** The reason and a suggested fix, if the deployment's handlers are running but reject this engine. */
   readonly refusal?: string | undefined;
-  /** Tries to reconnect even though no attempt needs the deployment. Only for transports with persistent connections. */
+  /**
+   * Tries to reconnect even though no attempt needs the deployment. Only transports with persistent connections implement
+   * this.
+   */
   lookAgain?(): void;
   /** The number of open connections to the deployment's processes. Only for transports with persistent connections. */
   readonly connectionCount?: number;
-  /** True if step functions can keep running without this server and deliver their results to the next one. */
+  /** True if step functions can keep running after this server stops, and can deliver their results to the next server. */
   readonly handsOver?: true;
   close(): void;
 }

@@ -12,7 +12,10 @@ export type LogStream = {
 /** Lines are dropped while more than this is buffered. The engine neither blocks on the reader nor buffers without limit. */
 const WAITING_MAX = 1024 * 1024;
 
-/** Writes to stderr through `console`, which ignores stream errors. The host program may have no listener for them. */
+/**
+ * Writes to stderr through `console`, which ignores stream errors. A direct write is not safe, because the host program
+ * might have no listener for those errors.
+ */
 export const standardError: LogStream = {
   write: (text) => console.error(text.trimEnd()),
   get isTTY() {

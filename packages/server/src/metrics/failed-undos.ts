@@ -1,6 +1,6 @@
 /**
- * Collects invocations that ended with a step that was not undone. Retention could remove such an invocation before a search
- * finds it.
+ * Collects invocations that completed with a step that was not undone. They are collected as they complete, because
+ * retention could remove them before a search finds them.
  */
 
 import { newestFailure, type Invocation } from "@holdfast/engine";

@@ -196,7 +196,10 @@ function handlerOf(service: Json, handler: unknown): Json {
   };
 }
 
-/** One SDK sends an empty string when there is no documentation. */
+/**
+ * Extracts the documentation. An empty string counts as none, because one of Restate's SDKs sends it for missing
+ * documentation.
+ */
 function documentationOf({ documentation }: Json): Json {
   return typeof documentation === "string" && documentation !== "" ? { documentation } : {};
 }

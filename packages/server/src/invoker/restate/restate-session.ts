@@ -105,7 +105,10 @@ export class RestateSession implements Session, ExchangeListener {
     this.#schedulePump();
   }
 
-  /** Acknowledges a step by sending its completion. An SDK that already has the result can request a short message instead. */
+  /**
+   * Acknowledges a step by sending its completion. If the SDK requested a short acknowledgement because it already has the
+   * result, sends that instead.
+   */
   ackRun(completionId: number, entry: JournalEntry): void {
     if (!this.#wantAck.delete(completionId)) {
       this.deliver(entry);

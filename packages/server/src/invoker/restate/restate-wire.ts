@@ -107,7 +107,7 @@ export class RestateWire implements Wire {
     );
   }
 
-  /** Sends a request that is not an attempt to a path under the deployment's URL. Rejects with a `NoAnswer`. */
+  /** Sends a request outside of an attempt. `path` is relative to the deployment's URL. Rejects with a `NoAnswer`. */
   ask(path: string, body: Uint8Array, timeoutMs: number): Promise<WholeAnswer> {
     const { clock, headers, signer, messageBytesMax } = this.#options;
     const request: ExchangeRequest = {

@@ -1,7 +1,7 @@
 /**
  * Records which notifications were sent to an SDK on one request. A suspension lists what the handler is waiting for, but
- * not which of those notifications it has already seen. An SDK suspends only after it has read the whole request. It has
- * therefore seen every notification recorded here, and any newer notification must wake it.
+ * not which of those notifications the SDK has already seen. An SDK suspends only after it has read the whole request, so it
+ * has seen every notification recorded here. Any newer notification must wake the handler.
  *
  * As a result, each attempt after a suspension is caused by a notification that the previous attempt did not have. A handler
  * cannot be woken more often than there are notifications.
@@ -23,7 +23,10 @@ export class ToldNotifications {
   readonly #hasFutures: boolean;
   /** The number of signals per name, including those in the initial journal. */
   readonly #named = new Map<string, number>();
-  /** Filled only for versions with futures. Their SDKs keep listing completed entries until the whole tree is complete. */
+  /**
+   * The IDs of the completions that were sent. This set is filled only for protocol versions with futures, whose SDKs keep
+   * listing completed entries until the whole tree of futures is complete.
+   */
   readonly #completions = new Set<number>();
   readonly #signals = new Set<number>();
 
@@ -49,9 +52,9 @@ export class ToldNotifications {
   }
 
   /**
-   * Returns the suspension without the notifications that the SDK has seen. If nothing would remain, returns it unchanged so
-   * that the state machine rejects it. If `hasEnded` is false, the request is still open and the SDK may have missed some
-   * notifications, so none are removed.
+   * Returns the suspension without the notifications that the SDK has seen. If nothing would remain, returns the suspension
+   * unchanged, so that the state machine rejects it. If `hasEnded` is false, the request is still open and the SDK may have
+   * missed some notifications, so none are removed.
    */
   withoutTold(suspension: SuspensionMessage, hasEnded: boolean): SuspensionMessage {
     const namedSignals = suspension.namedSignals.map(([name]) => [name, this.#named.get(name) ?? 0] as const);

@@ -119,7 +119,10 @@ export class ReplicaWorld {
   dials = 0;
   /** The number of connection attempts that have been neither answered nor cancelled. */
   hanging = 0;
-  /** The sessions that the transport reported as lost, by invocation id. The value is true if the process had received it. */
+  /**
+   * The sessions that the transport reported as lost, by invocation id. The value is true if the session had reached a
+   * process.
+   */
   readonly lost = new Map<string, boolean>();
 
   constructor(choose: (dial: number) => Way, options: { readonly sessionNumberMax?: number } = {}) {

@@ -66,7 +66,7 @@ export class ScriptedAttempt {
     return this.headers[":path"]?.split("/").at(-1) ?? "";
   }
 
-  /** Sends the response headers. The defaults start a session. */
+  /** Sends the response headers. The default status and headers start a session. */
   answer(status = 200, headers: Readonly<Record<string, string>> = {}): void {
     this.stream.respond({
       ":status": status,
