@@ -54,7 +54,10 @@ export class HandlerMeter {
   readonly ended = { succeeded: 0, failed: 0, cancelled: 0, killed: 0 };
   /** The number of calls that expired in a queue. They are also counted as failed. */
   expired = 0;
-  /** The run times of the most recent calls that succeeded in one attempt, in milliseconds. The history consumes them. */
+  /**
+   * The run times of the most recent calls that succeeded in one attempt, in milliseconds. `EngineHistory` empties this list
+   * when it takes a sample.
+   */
   readonly latest: number[] = [];
   readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
   readonly attempts: Record<AttemptOutcome, number> = {
@@ -237,7 +240,10 @@ export function hasExpired({ result, attempt, extras }: Readonly<Invocation>): b
 /** The error names and codes that count as cancellations. They include calls that were ended by a debounce or a singleton. */
 const CANCEL_NAMES = new Set(["CancelledError", "superseded", "dropped"]);
 
-/** Classifies a result. A cancel is recognized by its message (engine and Restate SDKs) or by the name of the SDK's error. */
+/**
+ * Classifies a result. A cancellation is recognized by its message if the engine or a Restate SDK reported it, and otherwise
+ * by the error name or code in its metadata.
+ */
 function outcomeOf(result: Result): keyof HandlerMeter["ended"] {
   if (result.kind !== "failure") return "succeeded";
   const { code, message, metadata = [] } = result.failure;

@@ -11,7 +11,10 @@ export type Rejections = Handler & {
   readonly samples: readonly RejectedBody[];
 };
 
-/** A sample used to check whether an earlier release would have accepted the request. Kept in memory and never displayed. */
+/**
+ * The body of a rejected request, used to check whether an earlier release would have accepted it. It is kept only in memory
+ * and is never displayed.
+ */
 export type RejectedBody = { readonly body: Uint8Array; readonly contentType: string | undefined };
 
 export const ALL_HANDLERS = "*";

@@ -11,7 +11,10 @@ import { randomUUID } from "node:crypto";
 import { documentText } from "../engine/documents.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 
-/** Matches the claims of an engine and its copies, except claims whose number is higher than their run's entry in `copies`. */
+/**
+ * Describes which claims belong to this engine: those that start with `engine`, except for a claim whose number is higher
+ * than its run's entry in `copies`. Such a claim was made by an engine that runs on a copy of the log.
+ */
 export type Claimant = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
 
 const ENGINE_ID = "outbox/engine";
@@ -24,7 +27,10 @@ export class Claims {
   readonly #engine: EngineAccess;
   readonly #run = randomUUID();
   #count = 0;
-  /** Maps each ENGINE:RUN in which a copy's claims were found to the last number that this log contains. */
+  /**
+   * The runs in which claims from a copy of the log were found. Maps each ENGINE:RUN to the last NUMBER that this engine's
+   * own log contains for it.
+   */
   readonly #copies = new Map<string, string>();
 
   constructor(engine: EngineAccess) {

@@ -8,8 +8,8 @@ import type { Connection, ConnectionOptions } from "mysql2/promise";
 import { isLoopbackAddress } from "../http/access.ts";
 
 /**
- * Wraps a statement in its own transaction, which is sent in one packet. It changes no session variables, because a proxy
- * may hand the session to another program next. READ COMMITTED avoids gap locks, which would block the application's
+ * Wraps a statement in its own transaction, which is sent in one packet. The SQL changes no session variables, because a
+ * proxy may hand the session to another program next. READ COMMITTED avoids gap locks, which would block the application's
  * inserts.
  */
 function inTransaction(sql: string): string {
@@ -105,7 +105,8 @@ function readAddress(text: string): ConnectionOptions & { readonly host: string;
     user,
     password,
     database,
-    // Without TLS, MySQL 8 sends a key for encrypting the password. A man-in-the-middle could substitute another key.
+    // Allow this only on loopback. Without TLS, MySQL 8 sends a key for encrypting the password, and a man-in-the-middle
+    // could substitute another key.
     allowPublicKeyRetrieval: isLoopbackAddress(host),
     ...(tls === "off" ? {} : { ssl }),
   };

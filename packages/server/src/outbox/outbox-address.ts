@@ -28,7 +28,7 @@ export function readOutboxAddress(given: string, name: string): OutboxAddress {
   const dialect = SCHEMES.find(([scheme]) => scheme.test(url))?.[1];
   if (dialect === undefined)
     throw invalidOutbox("outbox.url must start with postgres://, mysql:// or sqlite:");
-  // Other tools specify the schema in the URL.
+  // Also accept a `schema` parameter in the URL, because other tools specify the schema that way.
   const inUrl = dialect === "postgres" ? /[?&]schema=([^&]*)/.exec(url)?.[1] : undefined;
   const [table = "", schema = inUrl, ...more] = name.split(".").toReversed();
   if (!NAME.test(table) || !NAME.test(schema ?? "main") || more.length > 0)

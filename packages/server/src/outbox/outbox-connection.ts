@@ -48,7 +48,8 @@ function sqliteConnection(path: string): OutboxConnection {
   return {
     async query(text) {
       if (isClosed) throw new Error("The connection is closed");
-      // A mistyped path would create an empty database, and the real rows would never be processed.
+      // Require the file to exist. Otherwise a mistyped path would create an empty database, and the real rows would never
+      // be processed.
       if (db === undefined && !existsSync(path)) throw new Error(`the file ${path} does not exist`);
       db ??= new DatabaseSync(path, { returnArrays: true });
       return db.prepare(text).all() as unknown as unknown[][];

@@ -14,7 +14,10 @@ export type OutboxState = {
   readonly heldMs: number;
 };
 
-/** Shorter failures are not reported. They occur when a connection is closed or the SQLite file is locked. */
+/**
+ * A failure is reported only once it has lasted this long. Brief failures occur when a connection is closed or the SQLite
+ * file is locked.
+ */
 const FAILING_MS_MIN = 2_000;
 const HELD_MS_MIN = 5 * 60_000;
 const HELD = "Idempotency keys and workflow runs do not expire";

@@ -202,8 +202,8 @@ export class OutboxTable {
   }
 
   /**
-   * Lists the rows of a page that have a non-final error and that polls miss. Polls use `listIndexed`, and `listWaiting`
-   * above `floor`.
+   * Lists the rows of a page that have a non-final error and that regular polls do not find. Polls find only the rows that
+   * `listIndexed` returns, and the rows above `floor` that `listWaiting` returns.
    */
   listRetryable(
     claimant: Claimant,
@@ -340,7 +340,7 @@ function listedRow([
     claim: unlessBlank(claim),
     error: unlessBlank(error),
     handler: textOf(handler) ?? "",
-    // A string of spaces is a valid object key.
+    // Do not use `unlessBlank` here, because a string of spaces is a valid object key.
     key: textOf(key),
     scope: unlessBlank(scope),
     idempotencyKey: unlessBlank(idempotencyKey),
@@ -353,7 +353,7 @@ function textOf(value: unknown): string | undefined {
   return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
 }
 
-/** Must agree with `isBlank`. */
+/** Like `textOf`, but also returns undefined for whitespace. This must agree with the SQL condition in `isBlank`. */
 function unlessBlank(value: unknown): string | undefined {
   const text = textOf(value);
   return text !== undefined && /[^ \t\r\n]/.test(text) ? text : undefined;

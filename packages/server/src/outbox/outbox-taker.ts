@@ -42,8 +42,8 @@ const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
 /** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
 /**
- * Effectively no limit. A round leaves at most `ROWS_PER_ROUND` receipts, and they outlive the next round only if the outbox
- * address changes.
+ * The maximum number of receipts to read, which is effectively no limit. A round leaves at most `ROWS_PER_ROUND` receipts,
+ * and they outlive the next round only if the outbox address changes.
  */
 const RECEIPTS_MAX = 2 ** 30;
 /** How long another engine has to take a row before this engine reports that it lacks the handler. */
@@ -98,8 +98,9 @@ export class OutboxTaker {
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = documentsUnder(tables, prefix, RECEIPTS_MAX);
       for (let at = 0; at < receipts.length; at += ROWS_PER_ROUND) {
-        // Keep receipts from another address or table, because their rows may still exist there. Apply them here too,
-        // because the table may have moved. Receipts from earlier versions have no address.
+        // Keep receipts that were written for another address or table, because their rows may still exist there. Still
+        // apply them to this table, because the table may have been moved here. Receipts from earlier versions have no
+        // address.
         const { here = [], elsewhere = [] } = Object.groupBy(
           receipts.slice(at, at + ROWS_PER_ROUND),
           ({ text }) => (text === "" || text === this.#table.fingerprint ? "here" : "elsewhere"),
@@ -135,7 +136,8 @@ export class OutboxTaker {
     const isAll = rows.length === listed.length && listed.length < ROWS_PER_ROUND;
     const { own, foreign } = this.#split(rows);
     this.#foreignSince = new Map(foreign.map(({ row: { id } }) => [id, this.#foreignSince.get(id) ?? now]));
-    // Rows for other engines must not hide later rows, so errors are written immediately if the page is full.
+    // If the page is full, write the errors immediately. Otherwise rows that are meant for other engines would fill every
+    // page and hide later rows.
     const overdue = foreign.filter(
       ({ row }) => !isAll || now - (this.#foreignSince.get(row.id) ?? now) >= FOREIGN_MS,
     );
@@ -151,8 +153,9 @@ export class OutboxTaker {
   }
 
   /**
-   * Retries the next page of rows that were rejected for a temporary cause. Resolves with "started" if it started any, and otherwise
-   * with "pause" at the end of a pass and after every `ROWS_PER_ROUND` rows.
+   * Retries the next page of rows that were rejected for a temporary cause. Resolves with "started" if any row was started.
+   * Otherwise resolves with "pause" at the end of a pass and after every `ROWS_PER_ROUND` rows, and with "continue" in all
+   * other cases.
    */
   async retryRejected(): Promise<"started" | "continue" | "pause"> {
     const before = this.started;
@@ -179,8 +182,8 @@ export class OutboxTaker {
   }
 
   /**
-   * Resets the floor. Polls then take over the rows below it from the retry pass, so the poll timestamp moves back to
-   * `checkedUntil`.
+   * Resets the floor. Polls then become responsible for the rows below the old floor, which only the retry pass had been
+   * checking, so the poll timestamp moves back to `checkedUntil`.
    */
   #resetFloor(): void {
     this.#waitingCheckedAt = this.checkedUntil;

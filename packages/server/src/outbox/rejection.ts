@@ -79,7 +79,7 @@ export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocat
   return owner?.status === "completed" && !hasBegun(tables, owner) ? undefined : owner;
 }
 
-/** Returns the value for the `error` column. The instructions come first, because it is truncated to 500 characters. */
+/** Returns the value for the `error` column. The instructions come first, because the value is truncated to 500 characters. */
 export function errorOf(engine: EngineAccess, row: RowTarget, { code, message }: Rejection): string {
   const cause = code === undefined ? message : `${code}: ${message}`;
   const owner = keyOwner(engine, row);

@@ -76,15 +76,18 @@ export async function startRow(
   }
 }
 
-/** Returns the remaining delay, which counts from the insert. An unparsable delay is passed on and rejected later. */
+/**
+ * Returns the remaining delay. A row's delay is measured from the time of its insert. An unparsable delay is passed on and
+ * rejected later.
+ */
 function restOfDelay({ delay, ageMs }: OutboxRow): string | undefined {
   const ms = delay === undefined ? undefined : parseDuration(delay);
   return ms === undefined ? delay : `${Math.max(0, Math.ceil(ms - ageMs))}ms`;
 }
 
 /**
- * Returns true if the error affects the whole engine. "overloaded" is also returned when a single object's queue is full,
- * and that must not block other rows.
+ * Returns true if the error affects the whole engine. The code "overloaded" alone is not enough, because it is also used
+ * when a single object's queue is full, and that must not block other rows.
  */
 function isEnginesFault(engine: EngineAccess, { code }: HoldfastError): boolean {
   return (

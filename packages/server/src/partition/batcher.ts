@@ -20,8 +20,8 @@ import { DELAY_BOUNDS_MS, Histogram } from "../metrics/histogram.ts";
 /** The maximum number of concurrent appends: one that is being synced, and one queued so that the disk is never idle. */
 const APPENDS_IN_FLIGHT_MAX = 2;
 /**
- * The maximum number of concurrent appends to a shared log. These appends are slow, so a queued append would miss most of
- * the records that arrive while it waits. Those records would then have to wait for both appends.
+ * The maximum number of concurrent appends to a shared log. These appends are slow. If a second append were queued, its
+ * batch would be closed early, and the records that arrive afterward would have to wait for both appends.
  */
 const SHARED_APPENDS_IN_FLIGHT_MAX = 1;
 /** The delay before an append is retried when the disk is full. */
@@ -54,9 +54,10 @@ export type Batch = {
 };
 
 /**
- * A record is `deferrable` if no caller is waiting for it to be durable. It joins the batch of the next record that has a
- * waiting caller. On a busy object, this halves the number of syncs between two handlers. Otherwise each queued call would
- * trigger its own sync, and the completion of the running handler would have to wait for it.
+ * A record is `deferrable` if no caller is waiting for it to be durable. Such a record joins the batch of the next record
+ * that has a waiting caller. On a busy object, this halves the number of syncs between one handler and the next. Without
+ * deferral, each queued call would trigger its own sync, and the completion of the running handler would have to wait for
+ * that sync.
  */
 export type Urgency = "urgent" | "deferrable";
 
