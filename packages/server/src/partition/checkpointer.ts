@@ -26,8 +26,8 @@ const ENCODE_BYTES = 512 * 1024;
 /** The number of rows per table that are evicted from memory in one tick. */
 const THAW_ROWS = 2_000;
 /**
- * Changes made during a checkpoint accumulate in memory for the next one. When they reach this multiple of the checkpoint
- * threshold, the store is considered to be falling behind, and external proposals must wait.
+ * Changes made during a checkpoint accumulate in memory for the next checkpoint. When they reach this multiple of the
+ * checkpoint threshold, the store is considered to be falling behind, and external proposals must wait.
  */
 const BEHIND = 2;
 /** Lower bounds for that backlog limit, so that very low checkpoint thresholds do not make the store count as behind. */
@@ -38,7 +38,10 @@ const EMPTY_BATCHES_MAX = 20_000;
 /** The delay before a failed commit is retried. The log keeps all records in the meantime. */
 const RETRY_MS = 1_000;
 
-/** The key in the `meta` table under which a shared log's mark is stored with each checkpoint. */
+/**
+ * The key in the `meta` table under which each checkpoint stores the shared log's mark, which identifies the log entry at
+ * the checkpoint's position.
+ */
 export const LOG_MARK_KEY = "log-mark";
 
 export type CheckpointThresholds = {

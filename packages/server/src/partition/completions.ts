@@ -1,6 +1,6 @@
 /**
- * Tracks the callers that are waiting for invocations to complete. It outlives a partition, so this server's callers keep
- * waiting when another server takes over.
+ * Tracks the callers that are waiting for invocations to complete. A `Completions` object outlives a partition, so this
+ * server's callers keep waiting when another server takes over.
  */
 
 import { BusyMap, type Result } from "@holdfast/protocol";

@@ -9,7 +9,10 @@ type Waiter = {
 };
 
 export class DurabilityWaits {
-  /** The waiters, in order of arrival. A waiter queued after one for a later position is called together with that one. */
+  /**
+   * The waiters, in order of arrival. They are notified in this order, so a waiter can be delayed by an earlier waiter that
+   * needs a later position.
+   */
   #waiters: Waiter[] = [];
 
   add(position: number, tell: () => void, refuse: (error: HoldfastError) => void): void {

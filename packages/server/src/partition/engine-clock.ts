@@ -9,7 +9,10 @@ import type { Clock } from "../base/clock.ts";
 
 export class EngineClock implements Clock {
   readonly #base: Clock;
-  /** The time that corresponds to `elapsed() === 0`. This is the highest value that the wall clock has implied so far. */
+  /**
+   * The time that corresponds to `elapsed() === 0`. It is the highest value of wall-clock time minus elapsed time seen so
+   * far.
+   */
   #origin = Number.NEGATIVE_INFINITY;
   #last = 0;
 

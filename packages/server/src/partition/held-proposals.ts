@@ -70,7 +70,7 @@ export class HeldProposals {
     this.#bytes += bytes;
   }
 
-  /** Submits the held proposals if the store has caught up. Call this whenever it may have. */
+  /** Submits the held proposals if the store has caught up. Call this whenever the store might have caught up. */
   release(): void {
     if (this.#isReleasing || this.count === 0) return;
     for (let left = RELEASED_PER_TURN; left > 0 && this.count > 0 && !this.#deps.mustWait(); left--)

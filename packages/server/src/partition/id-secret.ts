@@ -1,6 +1,6 @@
 /**
- * Records in the data which secret is used to derive ids from keys. With a different secret, a call that reuses an
- * idempotency key would get a different id and run again.
+ * Stores a fingerprint of the secret that is used to derive ids from keys, so that a changed secret is detected. With a
+ * different secret, a call that reuses an idempotency key would get a different id and run again.
  */
 
 import { createHmac } from "node:crypto";
@@ -11,7 +11,7 @@ import { HoldfastError } from "@holdfast/protocol";
 const DOCUMENT = "ids-secret";
 const ROW = documentKey(DOCUMENT);
 const MARK_LENGTH = 12;
-/** The value of `ids.formerSecret` that means that there was no secret before. */
+/** The value of `ids.formerSecret` which specifies that the data previously had no secret. */
 const NONE = "none";
 /**
  * The `ids.formerSecret` prefix that declares the former secret lost. The secret's fingerprint must follow the prefix, so

@@ -105,7 +105,8 @@ export class InvocationIds {
 
   /**
    * Returns a time-based partition key, so that plain calls that start together are adjacent in the store's id index. With
-   * random keys, each would touch its own page, which costs more than the rest of the row in a store with millions of rows.
+   * random keys, each call would touch a different index page. In a store with millions of rows, that costs more than
+   * writing the rest of the row.
    */
   #partitionKeyOfNow(): Uint8Array {
     const key = this.#random(PARTITION_KEY_BYTES).slice();
@@ -136,7 +137,10 @@ function digestWith(secret: string): Digest {
   return secret === "" ? sha256 : (bytes) => createHmac("sha256", secret).update(bytes).digest();
 }
 
-/** Hashes to a 32-character binary string first, because Node takes three times as long to return a buffer. */
+/**
+ * Computes a SHA-256 digest. It asks Node for a binary string and converts it, because Node takes three times as long to
+ * return a buffer.
+ */
 function sha256(bytes: Uint8Array): Uint8Array {
   const text = hash("sha256", bytes, "binary");
   const digest = new Uint8Array(text.length);

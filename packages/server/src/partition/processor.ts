@@ -189,7 +189,7 @@ export class PartitionProcessor {
     this.#checkpointer.noteBatch(batch.payload.length);
   }
 
-  /** Call this before the first proposal. This server may have been following the log for days. */
+  /** Prepares to append at the end of the log. Call this before the first proposal, because the log may have advanced. */
   takeOver(): void {
     this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);
@@ -389,7 +389,7 @@ export class PartitionProcessor {
     });
   }
 
-  /** Records an event that the engine itself detected. The partition cannot continue without it and fails on any error. */
+  /** Records an event that the engine itself detected. If the event cannot be recorded, the partition fails. */
   #record(body: RecordBody): void {
     try {
       this.submit(body, ignore);
@@ -488,7 +488,7 @@ export class PartitionProcessor {
    */
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {
     const { appliedPosition, durablePosition, isFull } = this.#batcher;
-    // Another process may have taken over a shared log. A successful append proves that none had when the tables were read.
+    // With a shared log, only a successful append proves that no other process had taken over when the tables were read.
     const isShared = this.#options.log.isShared === true;
     if (durablePosition >= appliedPosition && !isShared) tell();
     else if (this.#failure !== undefined) refuse(new HoldfastError("shutting-down"));

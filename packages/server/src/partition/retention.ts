@@ -39,7 +39,10 @@ export class Retention {
   #closed = false;
   /** Keys whose retention ended by this time may be removed. */
   #releasedUntil: number;
-  /** The position at which the sweep beyond `#releasedUntil` resumes, so that it reads each held invocation only once. */
+  /**
+   * The position at which the sweep of invocations that expire after `#releasedUntil` resumes. This ensures that the sweep
+   * reads each invocation with an unreleased key only once.
+   */
   #heldAfter: InvocationPlace | undefined;
 
   constructor(deps: RetentionDeps) {
@@ -128,7 +131,8 @@ export class Retention {
         await this.#expire(chosen, true);
         for (const { columns } of chosen) excess -= columns.size;
       }
-      // Only a checkpoint shows how much was freed, because invocations that are still needed are kept.
+      // Take a checkpoint to find out how much was freed. The estimate can be too high, because invocations that are still
+      // needed are not removed.
       await checkpoint();
     }
   }

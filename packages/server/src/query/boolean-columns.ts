@@ -1,6 +1,7 @@
 /**
  * Finds the result columns that are conditions, such as `d.id IS NOT NULL AS is_there`. Clients that read typed rows expect
- * true instead of 1 in these columns. SQLite has no boolean type, so they can be identified only from the statement.
+ * true instead of 1 in these columns. SQLite has no boolean type, so these columns can be identified only from the
+ * statement.
  *
  * Comparisons have lower precedence than arithmetic. An expression is therefore a condition if it contains a comparison
  * outside of parentheses and CASE.
