@@ -27,7 +27,10 @@ export type CoveredPeriod = {
   readonly isLegacy?: true;
 };
 
-/** The data that a backfill uses to decide whether another schedule may do the same work. It outlives the schedule. */
+/**
+ * The data that a backfill uses to decide whether another schedule might perform the same work. The profile is kept after
+ * the schedule is deleted.
+ */
 export type ScheduleProfile = {
   readonly name: string;
   readonly isDeclared: boolean;
@@ -53,13 +56,22 @@ export type ScheduleRow = {
   modifiedAt: number;
   /** When the timing last changed. The current timing applies only to later occurrences. */
   since: number;
-  /** Replaced timings that may still have occurrences without an outcome, oldest first. While there are any, the timer is due. */
+  /**
+   * The replaced timings that may still have occurrences without an outcome, oldest first. As long as this list has entries,
+   * the schedule's timer is due.
+   */
   earlier?: readonly EarlierTiming[];
-  /** Sorted by `from`. Absent until a run starts in the sixth edition. */
+  /**
+   * The periods whose occurrences started runs, sorted by `from`. Absent until a run starts under the sixth edition or
+   * later.
+   */
   covered?: readonly CoveredPeriod[];
   /** The periods in which the code did not declare the schedule, oldest first. Recorded since the sixth edition. */
   absences?: readonly CoveredPeriod[];
-  /** The zone that was set at run time before `every` replaced `cron`. It applies again when `cron` returns. */
+  /**
+   * The time zone that was set at run time before `every` replaced `cron`. It applies again if the schedule switches back to
+   * `cron`.
+   */
   formerZone?: string;
   /** When the last pause ended. */
   resumedAt?: number;
@@ -73,11 +85,12 @@ export type ScheduleRow = {
   /** Present while the schedule is paused. The value is the reason, which may be "". */
   paused?: string;
   /**
-   * `over`: there are no further occurrences. `unreadable`: the server cannot compute the occurrences, and `detail` gives
-   * the reason.
+   * Set if the schedule has ended. `over` means that there are no further occurrences. `undeclared` means that the code no
+   * longer declares the schedule. `unreadable` means that the server cannot compute the occurrences, and `detail` gives the
+   * reason.
    */
   ended?: { readonly why: "over" | "undeclared" | "unreadable"; readonly detail?: string };
-  /** The in-flight runs, and the occurrences that are waiting for them, oldest first. */
+  /** The in-flight runs, and the occurrences that are waiting for those runs to complete. Both lists are sorted oldest first. */
   running: ScheduleRun[];
   waiting: ScheduleRun[];
   /** The total number of entries ever added to the history. */
@@ -153,11 +166,14 @@ export type ScheduleChange =
       readonly op: "run" | "backfill";
       readonly times: readonly DueTime[];
       readonly overlap?: Overlap;
-      /** Omits occurrences that ran or are waiting, because another backfill may have been applied since the server checked. */
+      /**
+       * If set, occurrences that have already run or are waiting are omitted. Another backfill may have been applied since
+       * the server checked for them.
+       */
       readonly once?: true;
     };
 
-/** The server's computed result for a schedule whose timer is due. */
+/** The occurrences that the server computed for a schedule whose timer is due. */
 export type ScheduleTick = {
   readonly timer: string;
   /** Occurrences that are too late to run, or all remaining ones of an undeclared schedule. They come before `times`. */

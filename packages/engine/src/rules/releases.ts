@@ -34,8 +34,8 @@ export function releaseOn(
 }
 
 /**
- * Compares what the handlers declare. `certain` is ignored, because a newer runtime may describe the same schema in more
- * detail.
+ * Returns true if both manifests declare the same services and handlers. `certain` is ignored, because a newer runtime may
+ * describe the same schema in more detail.
  */
 export function hasSameServices(a: EndpointManifest, b: EndpointManifest): boolean {
   const text = ({ services }: EndpointManifest): string =>
@@ -146,7 +146,10 @@ function addRelease(
   return release;
 }
 
-/** Drops the oldest entries, except the current release. The newest release also stays, so a number is never used twice. */
+/**
+ * Drops the oldest entries once the history exceeds its limits. The current release is never dropped. The newest release is
+ * kept too, so a release number is never reused.
+ */
 function trim(history: ReleaseHistoryRow): void {
   const current = history.changes.at(-1)?.release;
   while (history.releases.length > RELEASES_MAX) {

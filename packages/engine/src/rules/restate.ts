@@ -24,8 +24,8 @@ export function usesRestateSdk({ restateVersion }: Pick<Invocation, "restateVers
  */
 export function restateVersionOf({ tables }: Fold, row: Invocation): number {
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
-  // The deployment was removed. The attempt will fail for that reason, and the invocation can then continue on another
-  // deployment.
+  // The deployment was removed, so this attempt will fail. Keep the version, because the invocation can later continue on
+  // another deployment.
   if (deployment === undefined) return row.restateVersion;
   const { restate } = deployment.manifest;
   if (restate === undefined) return 0;
@@ -71,7 +71,8 @@ export function refuseUnseeded(id: string, restateVersion: number): Outcome | un
 
 /**
  * Returns true if an idempotency key may be used with only one input. In Restate, the key identifies the call regardless of
- * the input. Code written for its SDKs relies on that, because even a timestamp makes inputs differ.
+ * the input. Code written for Restate's SDKs relies on that behavior, because a retried call may have a different input,
+ * such as a new timestamp.
  */
 export function isStrict({ tables }: Fold, { service }: Target): boolean {
   return tables.service(service)?.usesRestateSdk !== true || !isSecondEdition(tables.settings);
@@ -85,7 +86,10 @@ export function maySettleLate({ tables }: Fold, row: Readonly<Invocation>): bool
   return usesRestateSdk(row) && isSecondEdition(tables.settings);
 }
 
-/** Returns true if the handler's SDK cancels the callees. Restate's SDKs do, unless the application does it itself. */
+/**
+ * Returns true if the handler's SDK, instead of the engine, is responsible for cancelling the callees. Restate's SDKs cancel
+ * them, unless the application handles that itself.
+ */
 export function cancelsCallees({ tables }: Fold, row: Readonly<Invocation>): boolean {
   if (isThirdEdition(tables.settings)) return usesRestateSdk(row);
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
@@ -93,8 +97,8 @@ export function cancelsCallees({ tables }: Fold, row: Readonly<Invocation>): boo
 }
 
 /**
- * Returns the invocations that this handler created, excluding those that it only joined through an idempotency key. A kill
- * terminates them too.
+ * Returns the invocations that a Restate SDK handler created, excluding those that it only attached to through an
+ * idempotency key. Killing the handler's invocation also terminates them.
  */
 export function createdBy({ tables }: Fold, row: Readonly<Invocation>): string[] {
   if (!usesRestateSdk(row)) return [];

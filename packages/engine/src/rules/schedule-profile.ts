@@ -12,7 +12,7 @@ const OPEN_END = Number.MAX_SAFE_INTEGER;
 export function profileOf(row: Readonly<ScheduleRow>, now: number): ScheduleProfile {
   const settings = settingsOfSchedule(row);
   const { service, handler, key, scope, limitKey, input } = settings;
-  // Earlier editions did not record run periods, so their runs are assumed to cover everything up to this time.
+  // Earlier editions did not record run periods, so assume that their runs cover all occurrences up to `lastActive`.
   const lastActive = row.ended?.why === "undeclared" ? row.modifiedAt : now;
   return {
     name: row.name,
@@ -48,8 +48,8 @@ export function endAbsence(row: ScheduleRow, now: number): void {
 }
 
 /**
- * Earlier editions recorded no absences. For their undeclared schedules, the absence is assumed to start at the last
- * modification.
+ * Returns the periods in which the schedule was not declared. Earlier editions did not record these periods. If such an
+ * edition undeclared the schedule, the absence is assumed to have started at the last modification.
  */
 function absencesOf({ absences, ended, modifiedAt }: Readonly<ScheduleRow>): readonly CoveredPeriod[] {
   return absences ?? (ended?.why === "undeclared" ? [{ from: modifiedAt, until: OPEN_END }] : []);

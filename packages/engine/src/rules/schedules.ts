@@ -16,7 +16,10 @@ import type { Fold } from "./fold.ts";
 import { clearTimer, setTimer } from "./timers.ts";
 
 const MESSAGE_LENGTH_MAX = 200;
-/** The unintended reasons for not running, which need an operator's attention. */
+/**
+ * The reasons for which an occurrence counts as missed instead of skipped. They are unintended and need an operator's
+ * attention.
+ */
 const MISSED: ReadonlySet<NotRun> = new Set(["late", "backlog", "refused", "unreadable"]);
 const TIMING_FIELDS: ReadonlySet<string> = new Set(["cron", "every", "zone", "start", "end", "jitter"]);
 
@@ -84,7 +87,7 @@ export function changeSettings(
 export function retireTiming(fold: Fold, row: ScheduleRow, timing: ScheduleTiming): void {
   if (!isSixthEdition(fold.tables.settings) || row.ended !== undefined) return;
   if (row.next !== undefined && row.next.due > fold.at) return;
-  // The remaining jitter is cut short, because it would hold up the occurrences of the new timing.
+  // Drop the remaining jitter, because waiting for it would delay the occurrences of the new timing.
   if (row.next !== undefined) row.next = { due: row.next.due, at: Math.min(row.next.at, fold.at) };
   if (row.next === undefined && row.since === fold.at) return;
   row.earlier = [...(row.earlier ?? []), { timing: timingOf(timing), after: row.since, until: fold.at }];

@@ -1,6 +1,7 @@
 /**
- * Detects whether a handler's code was replaced while an invocation waited. The journal's input entry stores a stamp of the
- * code that was newest when the call was accepted: the fingerprints of its schemas, and its revision.
+ * Detects whether a handler's code was replaced while an invocation was waiting. The journal's input entry stores a stamp of
+ * the code that was newest when the call was accepted. The stamp consists of the fingerprints of the handler's schemas and
+ * the service's revision.
  */
 import type { SchemaFingerprints, StartMessage } from "@holdfast/protocol";
 

@@ -8,8 +8,8 @@ import { noteSignal, notify } from "./journal.ts";
 
 /**
  * Records a schema note as a signal. The signal also confirms to the running attempt that the note is durable. A handler
- * that suspends to wait for that confirmation resumes immediately. A note gets the higher journal limits of an undo, because
- * an undo may follow it.
+ * that suspends to wait for that confirmation resumes immediately. A note is checked against the higher journal limits that
+ * apply to undo steps, because an undo step may follow it.
  */
 export function recordSchemaNote(
   fold: Fold,

@@ -1,4 +1,7 @@
-/** The `cause` of a step result also encodes how many executions of the step failed earlier, during its own retries. */
+/**
+ * Encodes and decodes the `cause` of a step result. The cause includes the number of executions of the step that failed
+ * before it produced the result.
+ */
 
 const HANDLER = "handler";
 

@@ -119,16 +119,17 @@ function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission)
 }
 
 /**
- * Returns true if the invocation was cancelled or killed before its first attempt, or if its input was rejected. No work was
- * done, so its key is free. For example, a caller that cancelled "delete this in three days" can send it again.
+ * Returns true if the invocation was cancelled or killed before its first attempt, or if its input was rejected. Such an
+ * invocation did no work, so its key can be reused. For example, a caller that cancelled a delayed deletion can send it
+ * again with the same key.
  */
 function isKeyFree(tables: Tables, row: Readonly<Invocation>): boolean {
   return row.status === "completed" && !hasBegun(tables, row) && isSecondEdition(tables.settings);
 }
 
 /**
- * Returns the existing invocation for this submission. A workflow has one run per key regardless of the id, because the
- * proposer may have seen the service as a different kind.
+ * Returns the existing invocation for this submission, if there is one. A workflow's run is looked up by its key instead of
+ * by id, because the proposer may have chosen the id while the service was still of a different kind.
  */
 function findExisting(tables: Tables, submission: Submission): Readonly<Invocation> | undefined {
   const { id, target } = submission;
@@ -138,9 +139,10 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
 }
 
 /**
- * Rejects new calls if the inbox is full. The lock holder and the invocations that it waits for are exempt, because the
- * queue cannot move until they finish. A send from an exempt invocation is queued. A call from one fails as a deadlock, or
- * is queued if the caller is a Restate handler. The journal limits bound how many entries they can add.
+ * Rejects a new call if the object's inbox is full. Calls from the lock holder, and from the invocations that the holder is
+ * waiting for, are exempt, because the queue cannot advance until those invocations complete. A send from an exempt
+ * invocation is queued. A call from an exempt invocation fails as a deadlock, or is queued if the caller is a Restate
+ * handler. The journal limits bound how many inbox entries exempt invocations can add.
  */
 function refuseFullInbox({ tables }: Fold, { target, source }: Submission): Refusal | undefined {
   if (target.kind !== "exclusive") return undefined;

@@ -23,8 +23,8 @@ import { pickJson } from "./json-pick.ts";
 type Tag = readonly [name: string, value: string];
 
 /**
- * Extracts tags from `input`, the encoded Input command. `kept` holds the tags of an invocation with the same input, which
- * are used where no path matches.
+ * Extracts tags from `input`, the encoded Input command. `kept` holds the tags of an earlier invocation with the same input.
+ * A tag from `kept` is used unless a path extracts a tag with the same name.
  */
 export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kept?: Tags): void {
   const sources = tables.tagSources(row.target);
@@ -59,7 +59,7 @@ function tagsSetBy(tables: Tables, row: Readonly<Invocation>, who: "handler" | "
   return tags.filter(([name]) => (ofOperators?.has(name) === true) === (who === "operator"));
 }
 
-/** If two tags have the same name, the later one wins. */
+/** Replaces the invocation's tags. If two tags have the same name, the later one wins. */
 function setTags(row: Invocation, tags: readonly Tag[]): void {
   setExtras(row, { tags: tags.length === 0 ? undefined : Object.fromEntries(tags) });
 }

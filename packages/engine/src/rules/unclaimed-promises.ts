@@ -1,7 +1,9 @@
 /**
- * Promises that were settled before their workflow started. Each is kept for the workflow's retention period after it was
- * settled. If the workflow starts within that time, the promises are kept as long as the workflow itself. Invariant: a
- * workflow that has such promises but no run has a timer for the first one to expire.
+ * Handles promises that were settled before their workflow started. Each promise is kept for the workflow's retention
+ * period, counted from the time it was settled. If the workflow starts within that period, the promises are kept as long as
+ * the workflow itself.
+ *
+ * Invariant: if a workflow has such promises but no run, a timer is set for the earliest expiry.
  */
 import { isFifthEdition, isSixthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
@@ -17,13 +19,14 @@ const PAGE = 1_000;
 
 /**
  * Returns false for a run that completed before its first attempt, or whose input was rejected. Such a run has done no work,
- * so its key is free, and promises that are settled later belong to the next run. A restart always continues a run that has
- * started.
+ * so its key can be reused, and promises that are settled later belong to the next run. Always true for a restart, because
+ * it continues a run that has started.
  */
 export function hasBegun({ settings }: Tables, row: Readonly<Invocation>): boolean {
   if (row.source.kind === "restart") return true;
-  // Distinguish a rejected input from a handler that rethrows a callee's rejection: the former has only the Input and Output
-  // commands. Once the journal is removed, the two cases are indistinguishable, so the key stays taken.
+  // Distinguish a rejected input from a handler that rethrows a callee's rejection. An invocation with a rejected input has
+  // only the Input and Output commands. Once the journal is removed, the two cases are indistinguishable, so the key remains
+  // in use.
   const isRefused = row.commandCount === 2 && isInputRefusal(row.result, row.restateVersion !== 0);
   return row.attempt > 0 && !(isRefused && isFifthEdition(settings));
 }

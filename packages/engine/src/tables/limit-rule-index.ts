@@ -1,4 +1,4 @@
-/** An index derived from the limit rules, so that a call without rules costs only one comparison. */
+/** An index derived from the limit rules, so that a call to which no rule applies costs only one comparison. */
 import { HANDLER_RULE, serviceOfRule } from "@holdfast/protocol";
 
 import type { LimitRule } from "../rows.ts";

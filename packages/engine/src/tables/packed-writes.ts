@@ -1,7 +1,7 @@
 /**
- * The writes of a checkpoint, packed as bytes into a few large blocks. Rows at rest stay in these blocks until the next
- * checkpoint, which passes the blocks on unchanged. As objects, the rows would survive the young generation, and every
- * garbage collection would copy them.
+ * The writes of a checkpoint, packed as bytes into a few large blocks. Rows that are not expected to change soon stay in
+ * these blocks until the next checkpoint, which passes the blocks to the store unchanged. If the rows were kept as objects,
+ * they would survive in V8's young generation, and every garbage collection would copy them.
  *
  * Invariant: the blocks are append-only. After a write is added, only its flags can change, and only before its checkpoint
  * starts. Views of values therefore stay valid, and a checkpoint writes exactly what existed when it started.
@@ -154,7 +154,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return block;
   }
 
-  /** Marks the writes of a row as dropped, because the row has changed since. */
+  /** Marks the writes of a row as dropped. Call this when the row has changed since the writes were added. */
   drop(place: Place): void {
     const { block, offset } = this.#at(place);
     for (let at = offset, continues = true; continues; at = endOf(block.view, at)) {

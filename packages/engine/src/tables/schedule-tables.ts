@@ -15,7 +15,10 @@ import { Table, type RowSource } from "./table.ts";
 const DECLARED = "schedules/code/";
 const CREATED = "schedules/made/";
 const DELETED = "schedule-deleted/";
-/** Profiles of deleted schedules. There can be many runtime schedules, so their profiles are grouped by arguments. */
+/**
+ * The key prefixes for the profiles of deleted schedules. Many schedules can be created at run time, so their profiles are
+ * grouped by the hash of their arguments.
+ */
 const DECLARED_PROFILES = "schedule-profiles/code/";
 const CREATED_PROFILES = "schedule-profiles/made/";
 const TOTALS_KEY = "schedule-totals";
@@ -75,7 +78,7 @@ export class ScheduleTables {
     this.editTotals().schedules -= 1;
   }
 
-  /** Remembers when a deleted schedule ran, for a later schedule with the same name. */
+  /** Stores the period in which a deleted schedule ran, for use by a later schedule with the same name. */
   rememberDeleted(name: string, period: CoveredPeriod): void {
     this.#deleted.insert(DELETED + name, period);
   }
