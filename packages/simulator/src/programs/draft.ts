@@ -113,8 +113,8 @@ export class Draft {
 }
 
 /**
- * Returns the context of a handler that is called with this target. An exclusive handler holds its own lock while it waits
- * for others.
+ * Returns the context of a handler that is called with this target. An exclusive handler already holds its own lock, so it
+ * may wait only for later locks.
  */
 export function surroundingsIn(target: Target, firstLock: number, depth: number): Surroundings {
   const common = { isParallel: false, depth };
@@ -132,8 +132,8 @@ export function surroundingsIn(target: Target, firstLock: number, depth: number)
 }
 
 /**
- * `NARROW` is the fraction of programs that use only one or two families. `USED` is the probability that any other program
- * uses a given family.
+ * `NARROW` is the fraction of programs that use only one or two families. In all other programs, each family is enabled with
+ * probability `USED`.
  */
 const NARROW = 0.1;
 const USED = 0.9;

@@ -9,8 +9,8 @@ export class DrawnDefaults {
   }
 
   /**
-   * Returns the first value that was reported at this place. `invocation` is the invocation's account if ids can be reused,
-   * and otherwise its id.
+   * Returns the first value that was reported at this place in the program. `invocation` identifies the invocation: pass its
+   * `Account` if ids can be reused, and otherwise its id.
    */
   firstTold(invocation: object | string, place: string, told: string): string {
     const byPlace = this.#told.get(invocation) ?? new Map<string, string>();

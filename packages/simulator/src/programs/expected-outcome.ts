@@ -21,7 +21,7 @@ export const ANY: unique symbol = Symbol("any");
 
 /**
  * The possible outcomes of a node or program: a value that matches `value`, a failure with the message `failure`, or either.
- * An absent field means that this outcome is impossible. If both are absent, it never completes.
+ * An absent field means that this outcome is impossible. If both are absent, the node or program never completes.
  */
 export type Ending = { readonly value?: unknown; readonly failure?: string | typeof ANY };
 
@@ -52,8 +52,8 @@ function matches(pattern: unknown, value: unknown): boolean {
 }
 
 /**
- * Predicts a program's outcome. After a handler has cancelled itself, a failure outside a step completes it as cancelled,
- * even if the program has a `catch`.
+ * Predicts a program's outcome. Once a handler has cancelled itself, any error outside a step completes the invocation as
+ * cancelled, even if the program has a `catch`.
  */
 function endingOfProgram({ body }: Program): Ending {
   const ending = endingOf(body, "");
@@ -103,7 +103,8 @@ function endingOfNode(node: Node, place: string): Ending {
     case "sleep":
       return { value: SLEPT };
     case "call":
-      // The callee may be shared with other callers, or another caller may have started the workflow.
+      // The outcome is unpredictable if the callee is cancelled or shared with other callers, or if another caller might
+      // have started the workflow.
       if (node.cancel || node.idempotencyKey !== undefined || isPool(node.program)) return EITHER;
       return endingOfProgram(node.program);
     case "send":

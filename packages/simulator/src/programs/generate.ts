@@ -1,6 +1,6 @@
 /**
  * Generates random programs. Every program completes once the faults stop: no invocation deadlocks or waits indefinitely for
- * an event that may never arrive.
+ * an event that might never arrive.
  */
 
 import type { Random } from "../random.ts";

@@ -30,8 +30,8 @@ export interface ExecutionObserver {
 }
 
 /**
- * The world outside the handlers. Like a third-party service, it survives their crashes. Any call may come from an attempt
- * that the engine has abandoned.
+ * The world outside the handlers. Like a third-party service, it survives handler crashes. Any method can be called by an
+ * attempt that the engine has already abandoned.
  */
 export interface ProgramHost {
   /** Called whenever a verb is issued, including during a replay. */
@@ -52,8 +52,8 @@ export interface ProgramHost {
    */
   violated(id: "KEY-3" | "SIG-3" | "SDK-1", invocation: string, problem: string): void;
   /**
-   * Asks an external client to settle an awakeable or promise. This is called from a step, so it may be repeated, and
-   * settling twice is harmless. The client may never respond, so the handler waits with a timeout.
+   * Asks an external client to settle an awakeable or promise. This is called from a step, so it can be repeated. Settling
+   * twice is harmless. The client might never respond, so the handler waits with a timeout.
    */
   handOver(what: HandedOver): void;
 }

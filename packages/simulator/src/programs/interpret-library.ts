@@ -34,7 +34,8 @@ export async function interpretLateWait(
   place: string,
 ): Promise<string> {
   const awakeable = node.leaves === "awakeable" ? [ctx.awakeable().promise] : [];
-  // Keep the losing sleep short. The attempt may suspend on it during the non-durable timer, so it must complete eventually.
+  // Keep the losing sleep short. The attempt can suspend on this sleep while the non-durable timer is running, so the sleep
+  // must eventually complete.
   const loser = node.leaves === "race-loser" ? [ctx.sleep("1m")] : [];
   await Promise.race([...loser, ctx.sleep("1ms")]);
   const deadline = node.leaves === "awakeable" ? ctx.sleep("6s") : undefined;

@@ -7,8 +7,8 @@ import type { RunNode } from "./program.ts";
 import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 
 /**
- * The factor by which a step exceeds its timeout. It is smaller for steps that ignore their signal, because they delay later
- * work.
+ * The factor by which a step exceeds its timeout. The factor is smaller for steps that ignore their abort signal, because
+ * those steps delay later work.
  */
 const TOO_LONG = { heeding: 10, deaf: 2 };
 
@@ -80,8 +80,8 @@ async function execute(scope: Scope, node: RunNode, place: string, signal: Abort
 }
 
 /**
- * Waits for `ms`. Throws if the step is stopped, unless it ignores the signal. A stopped step's result is discarded, so the
- * ledger must not show it as done.
+ * Waits for `ms`. Throws if the step is stopped, unless the step ignores its abort signal. Throwing keeps the ledger from
+ * showing the step as done when its result is discarded.
  */
 async function takeTime({ host }: Scope, { deaf }: RunNode, ms: number, signal: AbortSignal): Promise<void> {
   if (deaf === true) {

@@ -60,8 +60,8 @@ function complete({ ctx }: Scope, id: string, reject: boolean): void {
 }
 
 /**
- * Asks an external client to settle an awakeable or promise. The client may never do so, so the result of the wait must not
- * depend on this step.
+ * Asks an external client to settle an awakeable or promise. The client might never do so, so the wait must be able to end
+ * without it.
  */
 async function handOver(scope: Scope, place: string, ask: () => void): Promise<void> {
   const name = `hand over ${place}`;
@@ -69,8 +69,8 @@ async function handOver(scope: Scope, place: string, ask: () => void): Promise<v
 }
 
 /**
- * Delegates the settling to another program. That program does nothing else and takes no lock, because the invocations that
- * wait for it may hold locks.
+ * Calls or sends another program that does the settling. That program does nothing else and takes no lock, because the
+ * invocations that are waiting for it might hold locks.
  */
 async function pass(
   scope: Scope,

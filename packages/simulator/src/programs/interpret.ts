@@ -37,7 +37,7 @@ import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 import { verbsOf } from "./verbs.ts";
 
 export const SLEPT = "slept";
-/** The duration of a sleep that a cancellation must interrupt. It is long enough not to end before the cancellation arrives. */
+/** The duration of a sleep that a cancellation must interrupt. It is long enough that the cancellation always arrives first. */
 const CANCELLED_WAIT = "1d";
 const RETRY_AFTER_MS = 3_000;
 
@@ -127,8 +127,8 @@ async function sleep({ ctx }: Scope, { ms, named, until, isCut }: SleepNode, pla
 }
 
 /**
- * Cancels the current invocation. Only the first cancellation interrupts a wait, so the program throws explicitly after
- * later ones to get the same result.
+ * Cancels the current invocation. Only the first cancellation interrupts a wait. After a later cancellation, this function
+ * throws `CancelledError` itself, so that the result is the same.
  */
 async function cancelSelf(scope: Scope): Promise<string> {
   const { ctx, hasCancelledItself = false } = scope;
@@ -208,8 +208,8 @@ async function loop(
 async function attempt(scope: Scope, node: TryNode, place: string): Promise<unknown> {
   const outcome = await Promise.allSettled([rescued(scope, node, place)]);
   const [ended] = outcome;
-  // Rethrow a retryable error before running `always`. Its commands would be journaled, but the next attempt would not issue
-  // them.
+  // Rethrow a retryable error before running `always`. Otherwise the commands of `always` would be journaled, and the next
+  // attempt would not issue them.
   if (ended.status === "rejected") terminalMessage(ended.reason);
   const after =
     node.always === undefined ? [] : [await interpretBody(scope, node.always, within(place, "always"))];

@@ -1,6 +1,6 @@
 /**
- * Records an invocation's state writes. Each attempt runs its program from the start, and no other invocation can write
- * while it holds the lock. It must therefore always read its own earlier writes, regardless of crashes.
+ * Records an invocation's state writes. Each attempt runs the program from the start, and no other invocation can write
+ * while this invocation holds the lock. An attempt must therefore always read its own earlier writes, regardless of crashes.
  */
 export class OwnWrites {
   /** The JSON value of each key that was written, or `undefined` if it was cleared. Untouched keys are absent. */

@@ -137,7 +137,10 @@ export type SleepNode = {
 export type CallNode = FlowControl & {
   readonly kind: "call";
   readonly program: Program;
-  /** Several programs may use the same key. `program` must be the shared program for that key. */
+  /**
+   * The idempotency key. Several callers may use the same key, so `program` must be the program that `SHARED_BY_ID` defines
+   * for it.
+   */
   readonly idempotencyKey?: string;
   readonly headers: boolean;
   readonly askId: boolean;
@@ -161,15 +164,15 @@ export type SendNode = FlowControl & {
 /** Attaches to or reads the output of an invocation that does not exist. Both operations fail. */
 export type ForeignNode = { readonly kind: "foreign"; readonly ask: "attach" | "output" };
 
-/** Waits for its own invocation. The engine fails the call or attach immediately. */
+/** Makes an invocation wait for itself. The engine fails the call or attach immediately. */
 export type DeadlockNode = { readonly kind: "deadlock"; readonly by: "call" | "attach" };
 
 /** Cancels its own invocation and then starts a wait, which throws. */
 export type CancelSelfNode = { readonly kind: "cancel-self" };
 
 /**
- * The party that settles the awakeable or promise that a handler waits for. `nobody` requires a timeout. So does `outside`,
- * because external clients can crash.
+ * The party that settles the awakeable or promise that a handler waits for. With `nobody`, the wait needs a timeout. It also
+ * needs one with `outside`, because external clients can crash.
  */
 export type Settler = "self" | "sent" | "called" | "outside" | "nobody";
 
@@ -178,8 +181,8 @@ export type AwakeableNode = {
   readonly by: Settler;
   readonly reject: boolean;
   /**
-   * The awakeable is raced against a sleep of this length. 0 means no timeout, and a negative value means that it has
-   * already expired.
+   * The duration of a sleep that is raced against the awakeable. 0 means no timeout, and a negative value means that the
+   * timeout has already expired.
    */
   readonly timeoutMs: number;
 };
@@ -266,7 +269,10 @@ export type OverlapNode = {
 
 export type LoopNode = { readonly kind: "loop"; readonly times: number; readonly body: readonly Node[] };
 
-/** `rescue` runs if `body` fails terminally, and replaces its result. `always` runs afterward, whether or not they succeeded. */
+/**
+ * A try block. `rescue` runs if `body` fails terminally, and its result replaces that of `body`. `always` runs afterward,
+ * whether or not `body` and `rescue` succeeded.
+ */
 export type TryNode = {
   readonly kind: "try";
   readonly body: readonly Node[];
@@ -276,11 +282,11 @@ export type TryNode = {
 
 /**
  * Throws in the handler. A `terminal` error is thrown every time. Other errors are thrown `times` times, after which the
- * node passes.
+ * node succeeds.
  *
  * A non-terminal error is thrown after a dedicated step, at a point where no other part of the handler can issue a command.
- * One attempt throws there and the next continues, so a concurrent command would have a different journal position in each.
- * With `first`, the node is at the start of a handler and needs no such step.
+ * One attempt throws at that point and the next attempt continues, so a concurrent command would get a different journal
+ * position in each attempt. With `first`, the node is at the start of a handler and needs no such step.
  */
 export type ThrowNode = {
   readonly kind: "throw";
@@ -300,9 +306,9 @@ export type BrokenNode = {
 };
 
 /**
- * Steps with undo functions, run by a simulated library that waits on non-durable timers between them. The library either
- * wraps their errors, or swallows them and checks `ctx.cancelSignal`. Its timers change the outcome of races on replay, so
- * it must be the last node of a program.
+ * Steps with undo functions, run by a simulated library that waits on non-durable timers between the steps. The library
+ * either wraps step errors, or swallows them and checks `ctx.cancelSignal`. The timers change the outcome of races on
+ * replay, so this must be the last node of a program.
  */
 export type LibraryNode = {
   readonly kind: "library";
@@ -312,8 +318,8 @@ export type LibraryNode = {
 };
 
 /**
- * Leaves an operation pending, waits on a non-durable timer, and then waits in `ctx` with a cleanup block. If it misses a
- * cancellation or receives one twice, it throws an error that the invariants do not allow.
+ * Leaves an operation pending, waits on a non-durable timer, and then starts a durable wait that has a cleanup block. If the
+ * node misses a cancellation or receives one twice, it throws an error that the invariants do not allow.
  */
 export type LateWaitNode = {
   readonly kind: "late-wait";

@@ -25,7 +25,10 @@ function call(asked: Asked): Recipe {
   };
 }
 
-/** The callee may be cancelled or may complete first, so the caller must handle a failure. */
+/**
+ * Calls a handler and then cancels the callee. The callee might or might not complete first, so the caller must handle a
+ * failure.
+ */
 const cancelledCall: Recipe = {
   family: "calls",
   nests: true,

@@ -93,7 +93,7 @@ function sleep(drawMs: (random: Draft["random"]) => number, until?: true): Recip
   };
 }
 
-/** `isTimed` adds a timeout, which is required if the awakeable may never be settled. */
+/** Returns a recipe for an awakeable. `isTimed` adds a timeout, which is required if the awakeable might never be settled. */
 function awakeable(by: Settler, isTimed: boolean): Recipe {
   return {
     family: "awakeables",
@@ -132,7 +132,10 @@ function signalRace(by: "self" | "sent" | "called"): Recipe {
   };
 }
 
-/** Only the main handler may wait without a timeout. A shared handler may find that the workflow has already completed. */
+/**
+ * Returns a recipe for a promise wait. Only the main handler may wait without a timeout, because a shared handler might find
+ * that the workflow has already completed.
+ */
 function promiseWait(by: Settler, how: "await" | "get", isTimed: boolean): Recipe {
   return {
     family: "promises",
@@ -214,7 +217,7 @@ const cancelSelf: Recipe = {
   make: () => caught({ kind: "cancel-self" }),
 };
 
-/** Usually wraps a node that may fail in a catch block, because programs that end early cover few verb pairs. */
+/** If the node can fail, wraps it in a catch block with probability `CAUGHT`. Programs that end early cover few verb pairs. */
 export function caughtIf(mayFail: boolean, { random }: Draft, node: Node): Node {
   return mayFail && random.chance(CAUGHT) ? caught(node) : node;
 }

@@ -30,7 +30,8 @@ export async function useDefaults(scope: Scope, place: string): Promise<string> 
   const { ctx, host, drawn = "none" } = scope;
   await tell(scope, `input default ${place}`, drawn);
   const name = `default ${place}`;
-  // This schema is asynchronous and has no JSON Schema, so any other process runs it again.
+  // This schema is asynchronous and has no JSON Schema, so it is run again whenever a different process replays the
+  // invocation.
   const schema: StandardSchema<unknown, string> = {
     "~standard": { validate: () => Promise.resolve({ value: host.draw() }) },
   };

@@ -36,10 +36,16 @@ const promises: Readonly<Record<string, StandardSchema<string>>> = Object.fromEn
   PROMISE_NAMES.map((name) => [name, text]),
 );
 
-/** Allows enough attempts to outlast any temporary fault, with intervals long enough for a lock that is held for days. */
+/**
+ * The default retry policy. It allows enough attempts to outlast any temporary fault, and its intervals are long enough to
+ * outlast a lock that is held for days.
+ */
 const RETRY = { attempts: 500, initial: "100ms", factor: 3, max: "20m" } as const;
 
-/** Allows so few attempts that an always-failing step exhausts them while its handler waits for something else. */
+/**
+ * A retry policy with few attempts, so that an always-failing step exhausts them while its handler is waiting for something
+ * else.
+ */
 const BRIEF_RETRY = { ...RETRY, attempts: 12 } as const;
 
 const OPTIONS: Readonly<Record<ServicesVersion, ExecutionOptions>> = {
