@@ -26,10 +26,10 @@ const TAG_BYTES = 16;
 const KEY_ID = /^[A-Za-z0-9._-]{1,64}$/;
 
 /**
- * Creates a codec that encrypts every value with AES-256-GCM and binds it to its location (`ValuePlace`). Bytes that were
- * moved to another step, handler or key cannot be decrypted, nor can an output that is read with the id of another
- * invocation. The location of an input does not include the invocation, so inputs for the same handler and key could be
- * swapped.
+ * Creates a codec that encrypts every value with AES-256-GCM and binds the value to its location (`ValuePlace`). A value
+ * that was moved to another step, handler or key cannot be decrypted. Neither can an output that is read with the id of
+ * another invocation. The location of an input does not include the invocation, so swapping two inputs for the same handler
+ * and key is not detected.
  *
  * @throws TypeError if a key is not 32 bytes long, an id is invalid, or `current` is not one of the ids.
  * @example
@@ -69,9 +69,9 @@ class AesGcmCodec implements ValueCodec {
   }
 
   /**
-   * Derives the nonce from the encryption key, the location and the value, so that equal inputs for the same handler and key
-   * have equal bytes. The engine compares those bytes when two calls have the same idempotency key. A nonce repeats only if
-   * all three are equal, so it reveals nothing beyond that equality.
+   * Derives the nonce from the encryption key, the location and the value, so that equal inputs for the same handler and
+   * object key have equal ciphertext. The engine compares the ciphertext when two calls have the same idempotency key. A
+   * nonce repeats only if the encryption key, location and value are all equal, so it reveals nothing beyond that equality.
    */
   #inputNonce(where: string, plain: Uint8Array): Uint8Array {
     const nonceKey = createHmac("sha256", this.#current).update("nonce of inputs").digest();

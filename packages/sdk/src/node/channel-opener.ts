@@ -16,7 +16,10 @@ export class ChannelOpener {
   #headerFilled = 0;
   /** The length of the payload that is being received. */
   #payloadBytes = 0;
-  /** The buffer for a payload that arrives in pieces. It is allocated with the announced length, which is bounded. */
+  /**
+   * The buffer for a payload that arrives in pieces. It is allocated at the announced length, which has been checked against
+   * the maximum.
+   */
   #payload: Uint8Array | undefined;
   #payloadFilled = 0;
 

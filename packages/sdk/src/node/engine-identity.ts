@@ -48,8 +48,8 @@ export class EngineIdentity {
 }
 
 /**
- * Completes the key exchange of a verified upgrade. Returns undefined if the engine sent no key share, because its records
- * could not be authenticated.
+ * Completes the key exchange of a verified upgrade. Returns undefined if the engine sent no key share, because the engine's
+ * records cannot be authenticated without one.
  */
 export function openChannel({ claims, text }: Extract<Verdict, { ok: true }>): OpenedChannel | undefined {
   if (claims.channel === "") return undefined;

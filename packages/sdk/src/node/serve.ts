@@ -174,7 +174,7 @@ class NodeEndpoint implements ServedEndpoint {
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Uint8Array): void {
-    socket.on("error", () => {}); // A "close" event follows.
+    socket.on("error", () => {}); // No handling is needed, because a "close" event follows.
     const path = pathOf(request, this.#options.basePath ?? "");
     const protocol = String(request.headers.upgrade ?? "").toLowerCase();
     if (path !== NATIVE_WIRE_PATH)
@@ -260,7 +260,7 @@ class NodeEndpoint implements ServedEndpoint {
   }
 }
 
-/** Adds the next action to the error for a port that is in use. Keeps the properties of Node's error, such as `code`. */
+/** Adds a suggested fix to the error for a port that is in use. Keeps the properties of Node's error, such as `code`. */
 function listenError(error: Error, host: string, port: number): Error {
   if (!("code" in error) || error.code !== "EADDRINUSE") return error;
   const message =
@@ -333,8 +333,8 @@ function hasTimeout(socket: object): socket is NetworkSocket {
 }
 
 /**
- * Throws a TypeError for a count below 1 or NaN. A missing environment variable becomes NaN, which would disable the limit
- * because no count exceeds it.
+ * Throws a TypeError if a limit is below 1 or NaN. A limit that is read from a missing environment variable becomes NaN,
+ * which would silently disable the limit because no count exceeds NaN.
  */
 function requireCounts(options: ServeOptions): void {
   for (const name of ["sessionsMax", "frameBytesMax", "messageBytesMax"] as const) {

@@ -1,7 +1,7 @@
 /**
  * Catches errors thrown by listeners on the SDK's abort signals. Runtimes report such an error as an uncaught exception,
- * which terminates the process and all of its invocations. A listener on `ctx.cancelSignal` would do so again on every
- * replay.
+ * which terminates the process and all of its invocations. Without this module, a throwing listener on `ctx.cancelSignal`
+ * would terminate the process again on every replay.
  */
 import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
 import { isCalledBy } from "./call-stack.ts";
@@ -18,7 +18,10 @@ const GUARDS = Symbol("guards");
 
 type GuardedSignal = AbortSignal & {
   [HOST]: ListenerHost;
-  /** One guard per listener, so that adding a listener twice has no effect and removing it works. */
+  /**
+   * The wrapper for each listener. Reusing it ensures that adding a listener twice has no effect, and that the listener can
+   * be removed.
+   */
   [GUARDS]?: WeakMap<Listener, Guard>;
 };
 
@@ -77,8 +80,8 @@ class Guard {
     try {
       if (this.#context !== undefined) return this.#context.runInAsyncScope(call);
     } catch {
-      // Cloudflare Workers reject a context from another request, and a cancellation arrives in another request. The
-      // listener has not run yet.
+      // Cloudflare Workers refuse to enter a context that belongs to another request, and a cancellation arrives in a
+      // separate request. The listener has not run yet, so call it below without the context.
     }
     call();
   }

@@ -52,7 +52,10 @@ interface AsyncHooks {
   readonly AsyncResource?: new (type: string) => CapturedContext;
 }
 
-/** Loads the module through `process`, because an import would tie the package to one runtime. */
+/**
+ * Creates the contexts. `node:async_hooks` is loaded through `process`, because an import would tie the package to one
+ * runtime.
+ */
 function createAsyncContexts(): AsyncContexts | undefined {
   const { process } = globalThis as {
     readonly process?: { readonly getBuiltinModule?: (name: string) => AsyncHooks | undefined };

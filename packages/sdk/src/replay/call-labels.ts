@@ -5,7 +5,7 @@
  */
 import { hash32 } from "./hash.ts";
 
-/** The names and the hash, separated by spaces, or `NO_SOURCE` if the statements cannot be read. */
+/** The variable and field names and the source hash, separated by spaces. `NO_SOURCE` if the statements cannot be read. */
 export type Label = string;
 
 export const NO_SOURCE: Label = "?";
@@ -37,8 +37,8 @@ const FRAME = /^\s+at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/;
 /** The first frame that is not the handler's code. `callHandler` is in `program-table.ts`. */
 const END = /^\s+at callHandler\b/;
 /**
- * Matches Node's own frames, which precede the asynchronous ones. Their number depends on the event loop phase, so they must
- * be ignored.
+ * Matches Node's internal frames, which appear before the async frames in a stack trace. They must be ignored, because their
+ * number depends on the event loop phase.
  */
 const RUNTIME_FRAME = /[ (]node:|\(<anonymous>\)$/;
 const RUNTIME_FRAMES_MAX = 5;

@@ -6,7 +6,7 @@ const LABELLED_MAX = 1_000;
 /** Bounds the cost of a replay, which compares each distinct pair of labels with all others. */
 const PAIRS_MAX = 100;
 const SEPARATOR = "|";
-/** Represents a repeat of the previous label. */
+/** The marker that stands in for a label that is the same as the previous one. */
 const REPEATED = "=";
 
 /** The variable and field names in one call's label, as recorded in the journal and as found in the current code. */
@@ -79,8 +79,9 @@ export class CallOrder {
 }
 
 /**
- * A name is stable if exactly the same calls have it in the journal and in the current code. Two calls with different stable
- * names have kept their positions. If only one call has no stable name, it has also kept its position.
+ * Determines whether any calls were reordered. A name is stable if exactly the same calls have it in the journal and in the
+ * current code. Two calls with different stable names have kept their positions. If only one call has no stable name, that
+ * call has also kept its position.
  */
 function reorderingOf(pairs: readonly Pair[]): Reordering | undefined {
   const isStable = (name: string): boolean =>

@@ -29,7 +29,10 @@ function countFrames(_error: unknown, frames: readonly unknown[]): number {
   return frames.length;
 }
 
-/** A trace omits all frames up to the given function, so it is empty unless that function is running. */
+/**
+ * Returns true if a stack trace has any frame below `caller`. V8 omits all frames up to and including `caller`, so the trace
+ * is empty unless `caller` is running.
+ */
 function hasFrameBelow(caller: object): boolean {
   const holder: { stack?: unknown } = {};
   (Error as Traces).captureStackTrace?.(holder, caller);

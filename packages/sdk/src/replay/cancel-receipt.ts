@@ -17,12 +17,12 @@ import { queueMicrotask, type Turns } from "./turns.ts";
  * Whether the handler has received the cancellation.
  *
  * - pending: The handler has not awaited a rejected operation. New operations are rejected.
- * - uncertain: The error was delivered to a sleep that may be the timeout of an already settled race, or code has
- *   read the aborted signal. Steps and calls still run, because they may be cleanup. The next wait is rejected,
- *   because the invocation might otherwise never complete.
- * - presumed: The error was delivered to another operation that may have lost a race. The next operation is rejected
- *   only if it is `ctx.signal`. A signal wait has no command, so the first replay cannot hold back the cancellation
- *   until the handler reaches that wait.
+ * - uncertain: Either the error was delivered to a sleep that may be the timeout of an already settled race, or
+ *   code has read the aborted signal. Steps and calls still run, because they may be cleanup. The next wait is
+ *   rejected, because the invocation might otherwise never complete.
+ * - presumed: The error was delivered to an operation other than a sleep, which may have lost a race. The next
+ *   operation is rejected only if it is `ctx.signal`. A signal wait has no command, so the first replay cannot
+ *   delay the cancellation until the handler reaches that wait.
  */
 type State = "pending" | "uncertain" | "presumed" | "received";
 
@@ -31,8 +31,9 @@ const WAITS: ReadonlySet<OperationKind> = new Set(["sleep", "signal", "awakeable
 const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "reschedule"]);
 
 /**
- * Returns the state after the awaited operations are rejected. An operation that was awaited before the handler's last
- * outcome is ambiguous: it may have lost a race, or it may be part of a `Promise.all` that is still pending.
+ * Returns the state that results from rejecting the awaited operations. An operation is ambiguous if the handler started
+ * awaiting it before the handler received its most recent outcome. Such an operation may have lost a race, or it may be part
+ * of a `Promise.all` that is still pending.
  */
 function stateAfterRejecting(awaited: readonly Operation[], receipts: number): State {
   if (awaited.length === 0) return "pending";
@@ -48,8 +49,8 @@ interface Circumstances {
 
 export class CancelReceipt {
   /**
-   * Older SDKs rejected exactly one new operation if none was being awaited at delivery. This is true until that operation
-   * starts.
+   * True until the first new operation starts, if no operation was being awaited when the cancellation was delivered. Older
+   * SDKs rejected exactly that one operation.
    */
   isPendingForOlderSdk: boolean;
   readonly #error: CancelledError;
@@ -109,7 +110,7 @@ export class CancelReceipt {
     if (this.#state === "presumed" && kind !== "signal") this.#state = "received";
     if (this.#state === "received" || (this.#state === "uncertain" && !WAITS.has(kind))) return false;
     const isMessage = MESSAGES.has(kind);
-    // The first run issued this command, so it had received the cancellation.
+    // If the command is recorded, the original run issued it, so the handler had already received the cancellation.
     this.#state = isRecorded && !isMessage ? "received" : "pending";
     if (this.#state === "received") return false;
     this.#reject(operation);
@@ -124,7 +125,8 @@ export class CancelReceipt {
     this.#state = "received";
     if (!isRejected) return false;
     this.#reject(operation);
-    // A recorded command was in flight when the cancellation arrived. For a call, only its id was rejected.
+    // If the command is recorded, it was in flight when the cancellation arrived. For such a call, only the operation for
+    // the callee's id was rejected.
     return !isRecorded || operation.kind === "call id";
   }
 

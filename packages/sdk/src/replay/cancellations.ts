@@ -61,7 +61,10 @@ export class Cancellations {
   isHeld = false;
   /** True if the handler has failed. The session then ends the invocation and ignores the handler. */
   isEnding = false;
-  /** The outcome of an invocation whose handler has failed, while its cancellation is still queued. */
+  /**
+   * The outcome to report once the cancellation is delivered. Set if the handler failed while the cancellation was still
+   * queued.
+   */
   waitingOutcome: CancelledError | undefined = undefined;
   readonly #commands: Commands;
   readonly #operations: OperationTable;
@@ -135,7 +138,8 @@ export class Cancellations {
   hold(): boolean {
     const { commandsBefore = 0, waitsBefore = 0 } = this.#queued[0] ?? {};
     const { replayed } = this.#commands;
-    // Check the wait count only until the replay issues a later command. After that, it will never start the missing waits.
+    // Check the wait count only until the replay issues a later command. After that, the handler will never start the
+    // missing waits.
     const lacksWaits = replayed === commandsBefore && this.#operations.waitsWithoutCommand < waitsBefore;
     this.isHeld = !this.isEnding && (replayed < commandsBefore || lacksWaits);
     return this.isHeld;
@@ -198,7 +202,10 @@ export class Cancellations {
     asListener(this.#steps, () => this.#controller?.abort(this.#reason));
   }
 
-  /** Operations started by an abort listener are cleanup. They are not rejected, and they leave the cancellation pending. */
+  /**
+   * True if the calling code is an abort listener. Operations that a listener starts count as cleanup. They are not
+   * rejected, and they leave the cancellation pending.
+   */
   get #isInListener(): boolean {
     return this.#isAborting || this.#steps.environment.contexts?.abortListener() === this.#steps;
   }
@@ -209,12 +216,12 @@ export class Cancellations {
   }
 
   /**
-   * Returns the id of a callee that the session must cancel, because the id arrived after the cancellation. The engine
-   * cancels the calls that it knows about, but this call was still in flight.
+   * If a callee's id arrives after its call was cancelled, returns the id so that the session can cancel the callee. The
+   * engine cancels only the calls that it has recorded, and this call was still in flight at the time.
    */
   lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
-    // Skip the cancel if an undo step is next in the journal. An earlier attempt then failed before it reached the call, and
-    // recorded its undo steps without a cancel command.
+    // Do not cancel the callee if an undo step is next in the journal. In that case, an earlier attempt failed before it
+    // reached the call, and recorded its undo steps without a cancel command.
     return result.kind === "invocation-id" && call?.isCancelled === true && !this.isUndoNext
       ? result.id
       : undefined;
@@ -232,13 +239,14 @@ export class Cancellations {
     const { code } = error;
     if (!isThrownError(error) && code !== JOURNAL_MISMATCH) return undefined;
     const unreached = this.#unreached();
-    // Replay checks and the test engine's `replay: "always"` exist to report code that cannot replay its journal.
+    // Do not end the invocation in a replay check or under the test engine's `replay: "always"`. Their purpose is to report
+    // code that cannot replay its journal.
     if (start.isTrial === true && unreached.length > 0) return undefined;
     if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
       return undefined;
-    // If the handler had started its own cleanup, fail only the attempt. Restoring the old code then lets the cleanup
-    // finish, whereas ending the invocation would skip the rest of it. This does not apply if an undo step or an output is
-    // recorded, because an earlier attempt has then already ended the handler.
+    // If the handler had started its own cleanup, fail only the attempt. An operator can then restore the old code to let
+    // the cleanup finish, whereas ending the invocation would skip the remaining cleanup. This does not apply if an undo
+    // step or an output is recorded, because that shows that the handler already finished in an earlier attempt.
     const { replayed, recorded } = this.#commands;
     const isCleaningUp =
       replayed + unreached.length === recorded && recorded > (this.#newest?.commandsBefore ?? 0);
@@ -279,8 +287,8 @@ export class Cancellations {
   }
 
   /**
-   * Skips the commands that a failed handler has not reached. If an earlier attempt recorded an output before it was
-   * interrupted, and that output takes precedence over this attempt's outcome, returns it.
+   * Skips the commands that a failed handler has not reached. Returns the output that an earlier, interrupted attempt
+   * recorded, if that output takes precedence over this attempt's outcome.
    */
   skipToRecordedOutput(): OutputCommand | undefined {
     this.#skipUnreached();
@@ -337,7 +345,10 @@ export class Cancellations {
     );
   }
 
-  /** A handler may give one of its own steps a name that starts with the undo prefix, so the whole name is compared. */
+  /**
+   * Returns true if the command is an undo step. The whole name is compared, because a handler may give one of its own steps
+   * a name that starts with the undo prefix.
+   */
   #isUndo({ type, name = "" }: Command): boolean {
     return (
       type === MessageType.Run &&
