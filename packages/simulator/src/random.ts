@@ -13,8 +13,8 @@ export interface Random {
   /** Returns an integer from `min` to `max`, inclusive. */
   between(min: number, max: number): number;
   /**
-   * Returns an independent generator for a tag. It depends only on the seed and the tags, not on earlier draws, so adding a
-   * draw in one place does not shift the draws elsewhere.
+   * Returns an independent generator for a tag. The new generator depends only on the seed and the tags, not on earlier
+   * draws, so adding a draw in one place does not shift the draws elsewhere.
    */
   fork(tag: string): Random;
   bytes(n: number): Uint8Array;

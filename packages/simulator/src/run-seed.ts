@@ -41,7 +41,7 @@ export function planOf(seed: string): Plan {
         nodesMax: draw.pick([4, 12, 30]),
         unstable,
         stepMsMax: STEP_MS_MAX,
-        // Occasionally use results so large that a few of them in one journal exceed a session's credit.
+        // Occasionally use results so large that a few of them in one journal exceed the session's flow-control credit.
         resultSizeMax: draw.chance(0.1) ? 500_000 : 20_000,
       }),
     isCluster ? CLUSTER_SPANS : undefined,

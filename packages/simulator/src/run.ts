@@ -19,8 +19,8 @@ const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 /**
- * The intervals between checks after the faults have been removed. The remaining work consists of waits of hours or days,
- * and dozens of copies of a program may queue for one lock and each hold it for days.
+ * The intervals between checks after the faults have been removed. They add up to months, because programs can wait for
+ * hours or days, and dozens of copies of a program can queue for one lock and each hold it for days.
  */
 const LOOKS_MS: readonly number[] = [
   SECOND,
@@ -34,8 +34,8 @@ const LOOKS_MS: readonly number[] = [
 /** All expired data is removed within this time. */
 const RETENTION_LOOK_MS = 2 * HOUR;
 /**
- * Connections are reset before any check interval longer than this. Stuck attempts are detected first, so that a reset
- * cannot hide them.
+ * The longest check interval during which connections stay open. Before a longer interval, the connections are reset. The
+ * check for stuck attempts runs first, so that a reset cannot hide them.
  */
 const UNBROKEN_LOOK_MS = 2 * HOUR;
 /**
@@ -50,8 +50,8 @@ const EVENTS_MAX = 3_000_000;
 /** The event budget of a whole run, which bounds the time per seed. A run that exceeds it is judged on the events so far. */
 const EVENTS_TOTAL_MAX = 5_000_000;
 /**
- * How many times the operator resumes a paused invocation before killing it, in plans whose programs may never make
- * progress.
+ * How many times the operator resumes a paused invocation before killing it. This applies only to plans whose programs might
+ * never make progress.
  */
 const RESUMES_MAX = 4;
 
@@ -144,7 +144,8 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
     }
     const end = await world.scheduler.run(world.scheduler.now + lookMs, EVENTS_MAX);
     if (world.failure !== undefined) return;
-    // Retries behind a lock that is held for weeks can exhaust the budget. Liveness is then left unchecked.
+    // Invocations that retry while a lock is held for weeks can exhaust the event budget. In that case, skip the liveness
+    // check.
     if (world.scheduler.events > EVENTS_TOTAL_MAX) return;
     if (end === "events")
       throw new Error(`INV-1: the limit of ${EVENTS_MAX} events was reached within ${lookMs} ms`);
@@ -160,7 +161,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
       world.clients.act(id, count > resumesMax ? "kill" : "resume");
     }
     if (unfinished.count === 0 && world.clients.pending === 0 && world.engine?.isQuiet === true) {
-      // Retention runs periodically, on a clock that does not jump with the engine's.
+      // Wait for retention to run. It runs periodically, on a clock that does not jump with the engine's clock.
       await world.scheduler.run(world.scheduler.now + RETENTION_LOOK_MS, EVENTS_MAX);
       if (world.failure !== undefined) return;
       requireNoLostSession(world);

@@ -1,6 +1,6 @@
 /**
- * A theme adds verbs only to its own seeds. All other seeds and histories produce the same runs as before, so they still
- * detect the same seeded bugs. A theme's seeds start with its name and "-": `npm run sim -- --base NAME-TEXT`.
+ * A theme adds verbs only to its own seeds. Adding a theme does not change the runs of other seeds and histories, so they
+ * still detect the same seeded bugs. A theme's seeds start with its name and "-": `npm run sim -- --base NAME-TEXT`.
  */
 
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";

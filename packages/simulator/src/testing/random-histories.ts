@@ -24,7 +24,7 @@ export function testRandomHistories(count: number): void {
 
   for (const [name, { history }] of Object.entries(THEMES)) {
     if (history === undefined) continue;
-    test(`the same holds for histories with the ${name} theme`, () => {
+    test(`in random histories with the ${name} theme, the model and the product agree`, () => {
       fc.assert(
         fc.property(histories, (numbers) => playHistory(numbers, { watcher: modelWatcher() }, history)),
         { numRuns: Math.ceil(runs / 3) },

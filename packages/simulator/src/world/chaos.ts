@@ -126,8 +126,8 @@ export class Chaos {
       world.crashEngine(fault.how, fault.downMs);
       return true;
     }
-    // To crash in the middle of a write or sync, the disk has to stop the machine there. If the engine is currently down,
-    // the crash happens during its next startup.
+    // To crash in the middle of a write or sync, let the simulated disk trigger the crash after a number of operations. If
+    // the engine is currently down, the crash happens during its next startup.
     world.disk.stopAfter(fault.afterOperations);
     return false;
   }

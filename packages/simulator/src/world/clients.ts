@@ -218,7 +218,7 @@ export class Clients {
       const call = { method: "POST", path: `/limits/rules/${verb}`, body: JSON.stringify(body) };
       this.#ask({ verb: "rule", to: ADMIN, call, insists: true }, told);
     };
-    // Accept any response, because an earlier request that got no response may already have started the pause.
+    // Accept any response, because an earlier request whose response was lost might already have started the pause.
     ask("pause", { pattern, because: "a test" }, () => {
       this.#pending += 1;
       this.#options.lifetime.after(ms, () => {

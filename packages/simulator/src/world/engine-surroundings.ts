@@ -44,8 +44,8 @@ export class EngineSurroundings {
   }
 
   /**
-   * `name` makes the ids that this engine generates distinct from those of other engines. `life` returns the engine's
-   * incarnation number for events, once it is active.
+   * Returns the options for a simulated engine. `name` makes the ids that this engine generates distinct from those of other
+   * engines. Once the engine is active, `life` returns the incarnation number to use in events.
    */
   engineOptions(
     name: string | number,
@@ -119,8 +119,8 @@ export class EngineSurroundings {
   }
 
   /**
-   * Serves a connection like the product's listener, with one difference. The product passes a fragmented request head to
-   * Node's parser, whereas this waits for the rest.
+   * Serves a connection like the product's listener, with one difference. If a request head arrives in fragments, the
+   * product passes it to Node's parser, whereas this method waits for the remaining fragments.
    */
   serve(socket: SimSocket, handle: HttpHandler): void {
     void new PlainConnection({

@@ -15,7 +15,7 @@ const NOTICED_MS = 45_000;
 const LOOK_MS = 97;
 /** The time within which an unhealthy leader must hand over. */
 const HAND_OVER_MS = 3_000;
-/** A server does not have to hand over again within this time of its last handover. */
+/** For this long after a handover, the server is not required to hand over again. */
 const AGAIN_MS = 61_000;
 
 export type AilmentsOptions = {
@@ -32,10 +32,10 @@ export class Ailments {
   #disk: "full" | "failing" = "full";
   #fullUntil = 0;
   #slowUntil = 0;
-  /** The process that has been stalled severely enough to count as slow, and since when. */
+  /** The process whose stalls are long enough to count as slow, and the time at which the stalls started. */
   #slowed: { readonly process: Lifetime; readonly since: number } | undefined;
   #gaveWayAt = Number.NEGATIVE_INFINITY;
-  /** The last time at which the server had no reason to hand over or was unable to. */
+  /** The most recent time at which the server either had no reason to hand over leadership or could not do so. */
   #excusedAt = 0;
   #isStalling = false;
   #isLooking = false;
@@ -44,7 +44,7 @@ export class Ailments {
     this.#options = options;
   }
 
-  /** "failing" means that writes fail although the operating system reports free space. */
+  /** The state of the disk. "failing" means that writes fail although the operating system reports free space. */
   get disk(): "roomy" | "full" | "failing" {
     return this.#options.scheduler.now < this.#fullUntil ? this.#disk : "roomy";
   }

@@ -31,7 +31,7 @@ export type ClusterFault =
       readonly isShown: boolean;
       readonly ms: number;
     }
-  /** The server restarts with the wrong id secret, and then with the right one after it has failed to start. */
+  /** The server restarts with the wrong `ids.secret` and fails to start. It then restarts with the correct secret. */
   | { readonly kind: "server-secret"; readonly server: ServerChoice }
   /** The leader is asked to hand over leadership. */
   | { readonly kind: "hand-over" }
@@ -43,8 +43,8 @@ export type ClusterFault =
   | ({ readonly kind: "log-late"; readonly entry: "begin" | "records" } & LateAnswer)
   | { readonly kind: "log-down"; readonly ms: number }
   /**
-   * The log's standby is down, and an administrator terminates the sessions that wait for it. If the standby is promoted,
-   * their writes are lost.
+   * The standby of the log's database is down, and an administrator terminates the sessions that are waiting for it. If the
+   * standby is then promoted, the writes of those sessions are lost.
    */
   | {
       readonly kind: "log-sessions-ended";
@@ -53,9 +53,11 @@ export type ClusterFault =
     }
   | { readonly kind: "log-full"; readonly leftBytes: number; readonly ms: number }
   /**
-   * The log system loses its newest acknowledged entries. `entries` selects them: a count, all entries from the last one
-   * applied on a server's disk (`DiskOf`), or the entries that a given number of servers have not read (`UnreadBy`). In the
-   * last case, the other servers freeze.
+   * The log system loses its newest acknowledged entries. `entries` selects the entries to lose:
+   *
+   * - A number: that many entries.
+   * - `DiskOf`: the last entry that was applied on a server's disk, and all later entries.
+   * - `UnreadBy`: the entries that the given number of servers have not read. The other servers freeze.
    */
   | { readonly kind: "log-forgets"; readonly entries: number | DiskOf | UnreadBy };
 

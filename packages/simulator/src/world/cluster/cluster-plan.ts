@@ -1,4 +1,7 @@
-/** Converts a plan into one for several servers that share a log. The faults of handlers, clients and their network are kept. */
+/**
+ * Converts a single-engine plan into a plan for several servers that share a log. The plan keeps faults that affect
+ * handlers, clients and their network.
+ */
 
 import type { Random } from "../../random.ts";
 import type { Fault, Operation, Plan } from "../plan.ts";
@@ -75,8 +78,8 @@ function anyFaults(random: Random, operations: readonly Operation[], span: numbe
 }
 
 /**
- * Stores a client's request but delays the log's response until another server may be leader. The same may then happen to
- * that server.
+ * Returns faults in which the log stores a client's request but delays its response until another server might have become
+ * leader. Sometimes the response to the new leader is delayed too.
  */
 function lateAnswers(random: Random, operations: readonly Operation[]): readonly Struck[] {
   return operations.flatMap(({ at, kind }): readonly Struck[] => {
@@ -88,8 +91,8 @@ function lateAnswers(random: Random, operations: readonly Operation[]): readonly
 }
 
 /**
- * Freezes leaders. With only one attempt running at a time, other attempts are queued during the freeze and start when the
- * server resumes, long after it was replaced.
+ * Returns faults that freeze the leader. In these runs only one attempt runs at a time, so other attempts are queued when
+ * the server freezes. They start when the server resumes, long after it was replaced as leader.
  */
 function freezesOfLeaders(random: Random, operations: readonly Operation[]): readonly Struck[] {
   const fault = { kind: "server-freeze", server: "leader", ms: FREEZE_MS } as const;

@@ -18,7 +18,7 @@ import { ServerProcess } from "./server-process.ts";
  * run.
  */
 const SLOW = 10_000;
-/** How long to wait for an entry that not all servers have read yet. */
+/** The maximum time to wait for the log to contain an entry that some servers have not read yet. */
 const UNREAD_MS_MAX = 1_000;
 /** How long a server stays down before and after it runs with the wrong secret. */
 const RESTART_MS = 500;
@@ -27,7 +27,7 @@ const RESTART_MS = 500;
 type Server = {
   readonly number: number;
   memory: StoreMemory;
-  /** The number of data directories that it has had. */
+  /** The number of data directories that the server has used so far. */
   directories: number;
   process: ServerProcess | undefined;
   readonly ailments: Ailments;
@@ -311,8 +311,8 @@ export class Cluster {
   }
 
   /**
-   * Waits until `servers` servers lag behind, then drops the entries that they have not read. One of them becomes leader
-   * without those entries while the others are frozen.
+   * Waits until exactly `servers` servers lag behind the log, and then drops the entries that they have not read. The
+   * servers that are ahead are frozen, so that a lagging server becomes leader without those entries.
    */
   #forgetUnread(servers: number, triesLeft = UNREAD_MS_MAX): void {
     const { last } = this.system.memory;

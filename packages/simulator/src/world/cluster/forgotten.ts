@@ -1,6 +1,6 @@
 /**
  * Simulates a log system that has lost acknowledged entries, as after a failover to a stale replica. The only remaining
- * guarantee is that no server that had read those entries continues as if nothing had happened.
+ * guarantee is that every server that had read the lost entries detects the loss and stops.
  */
 
 import type { EntryMemory } from "@holdfast/server/internals";
@@ -29,8 +29,8 @@ export class Forgotten {
   }
 
   /**
-   * Updates the unchanged prefix. Call this after each change, because a leader may store identical entries again, in which
-   * case nothing is lost.
+   * Updates the position up to which the log is unchanged. Call this after each change to the log, because a leader might
+   * store identical entries again, in which case nothing is lost.
    */
   look(): void {
     while (!this.#hasBranched && this.#same < Math.min(this.#memory.last, this.#lastBefore)) {
@@ -41,7 +41,10 @@ export class Forgotten {
     }
   }
 
-  /** Returns the newest position that a process or its directory had read, if that position was lost. */
+  /**
+   * Returns the highest log position that the process read or its data directory recorded, if the log has since lost that
+   * entry.
+   */
   missedBy(process: object, directory: object): number | undefined {
     const own = this.#known.get(process);
     const position = Math.max(own ?? 0, this.#known.get(directory) ?? 0);

@@ -2,8 +2,9 @@
  * Converts the contents of the shared log to events for the invariants. The log is authoritative, regardless of what the
  * servers believe. Here, a `life` is the epoch in which a server is leader.
  *
- * A replaced leader does not know immediately that it was replaced. Its messages to handlers derive from records of its own
- * epoch, and newer attempts supersede them. It may send such messages only briefly (LOG-9).
+ * A leader does not find out immediately that it has been replaced, so it can still send messages to handlers. Those
+ * messages derive from records of the old epoch, and newer attempts supersede them. A replaced leader may send such messages
+ * only briefly (LOG-9).
  */
 
 import { hash } from "node:crypto";
@@ -15,8 +16,8 @@ import type { Effect, LoggedBatch, WorldEvent } from "../../invariants/world-eve
 import type { WorldMarker } from "../world-markers.ts";
 
 /**
- * How long a replaced leader may still act. A leader trusts the verification of an append that took less than this, even
- * though another server may have become leader in the meantime.
+ * How long a replaced leader may still act. If an append is confirmed within this time, the leader treats that as proof that
+ * it still leads, even though another server might have taken over in the meantime.
  */
 const REPLACED_MS_MAX = 3_000;
 /** The number of checkpoints that are kept. The log is trimmed only up to the oldest of them. */
@@ -96,7 +97,7 @@ export class SharedHistory {
 
   /** Called when a server has become leader and has not acted yet. `tables` is the state that it has read. */
   led(epoch: number, tables: Tables): void {
-    // Another server has already taken over, so all appends of this one will be rejected.
+    // Another server has already taken over, so the log will reject all appends from this server.
     if (epoch !== this.#epoch) {
       this.#options.seen("cluster: a server started to lead after it had been replaced");
       return;
@@ -119,7 +120,10 @@ export class SharedHistory {
     else if (effect.kind !== "received") seen("cluster: a replaced leader sent a message to a handler");
   }
 
-  /** Called when the leader of an epoch does something that is visible to handlers. Fails if it was replaced too long ago. */
+  /**
+   * Called when the leader of an epoch does something that is visible to handlers. Reports a violation if that leader was
+   * replaced too long ago.
+   */
   acts(life: number, what: string): void {
     const { fail, now } = this.#options;
     const replacedMs = now() - (this.#replacedAt.get(life) ?? Number.POSITIVE_INFINITY);

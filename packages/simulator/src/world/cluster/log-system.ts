@@ -11,7 +11,7 @@ import type { Scheduler } from "../scheduler.ts";
 
 /** The request timeout, which is similar to that of the real adapters. */
 const TIMEOUT_MS = 3_000;
-/** The delay after which an undelivered packet is retransmitted, and the probability that it is. */
+/** The delay before an undelivered packet is retransmitted, and the probability of a retransmission. */
 const AGAIN_MS = 400;
 const AGAIN_CHANCE = 0.8;
 /** The maximum delay of a late request. */
@@ -96,7 +96,7 @@ export class LogSystem {
           answer(result);
         };
         const isHit = this.#isHit();
-        // If the connection breaks, the request in flight may or may not arrive.
+        // If the connection breaks, the request in flight might or might not arrive.
         if (isHit && random.chance(0.5)) breakOff();
         if (isHit && random.chance(0.3)) return;
         scheduler.after(isHit && random.chance(0.5) ? random.below(LATE_MS) : this.#delay(), arrive);
