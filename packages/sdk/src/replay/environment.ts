@@ -33,7 +33,10 @@ export interface Environment {
   readonly log: LogSink;
   /** The maximum size of a value in one message, in bytes. */
   readonly messageBytesMax: number;
-  /** A handler that is waiting only for sleeps of at least this length suspends without a request from the engine. */
+  /**
+   * If a handler is waiting only for sleeps of at least this many milliseconds, it suspends without being asked to by the
+   * engine.
+   */
   readonly suspendSleepMs: number;
   /**
    * How long the code may take to issue the remaining recorded commands after all notifications have been replayed. The
@@ -44,8 +47,8 @@ export interface Environment {
   readonly callSites: boolean;
   readonly labels: CallLabels;
   /**
-   * True if the engine acknowledges step results within the attempt. False if an attempt is a single request, in which case
-   * the engine sends nothing after the journal, and the process may stop once it has responded.
+   * True if the engine acknowledges step results within the attempt. False if each attempt is a single HTTP request. In that
+   * case the engine sends nothing after the journal, and the handler's process may stop once it has responded.
    */
   readonly acknowledges: boolean;
   /**
@@ -53,7 +56,10 @@ export interface Environment {
    * synchronous part.
    */
   readonly contexts: AsyncContexts | undefined;
-  /** Shared by all handlers in a process, regardless of which engine drives them. */
+  /**
+   * The step executions that have outlived their attempt. Shared by all handlers in a process, regardless of which engine
+   * drives them.
+   */
   readonly left: LeftExecutions;
   /** See `EndpointHost.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
@@ -76,8 +82,8 @@ export interface Timers {
 }
 
 /**
- * The location of a value, for codecs that bind the encoded bytes to it. It is the same on write and on read, except that a
- * reader omits the fields that it does not know. `scope` is present only if the invocation has one.
+ * The location of a value, for codecs that bind the encoded bytes to their location. The location is the same on write and
+ * on read, except that a reader omits the fields that it does not know. `scope` is present only if the invocation has one.
  */
 export type ValuePlace =
   /** The input of a call to a handler. */

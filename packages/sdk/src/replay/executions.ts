@@ -32,8 +32,8 @@ export class Execution implements StepContext {
   /** How long the function may keep running after it is aborted. */
   readonly stopTimeoutMs: number;
   /**
-   * After an abort, the time until which the next execution waits for this one to finish. It uses the same clock as
-   * `startedAt`, as does `stopBy`.
+   * After an abort, the time until which the next execution waits for this one to finish. This field and `stopBy` use the
+   * same clock as `startedAt`.
    */
   blocksUntil = 0;
   /** After an abort, the time until which the step's undo waits for this execution to finish. */
@@ -110,7 +110,8 @@ export class Execution implements StepContext {
 
   /** `blockMs` is how long the next execution waits for this one to finish. */
   abort(reason: unknown, now: number, blockMs = this.stopTimeoutMs): void {
-    // The function may be watching `ctx.cancelSignal` of an attempt that has ended and no longer receives cancellations.
+    // Forward a cancellation to the attempt that started this execution. The function may be watching that attempt's
+    // `ctx.cancelSignal`, and an attempt that has ended no longer receives cancellations from the engine.
     if (isInstance(reason, CancelledError)) this.#attempt.cancelledLater?.(reason);
     if (this.isAborted) return;
     this.blocksUntil = now + blockMs;
@@ -230,7 +231,7 @@ export class LeftExecutions {
     return this.#left.get(group)?.map(({ execution }) => execution) ?? NONE;
   }
 
-  /** Keeps an execution until `take` is called. An aborted execution is kept until it finishes. */
+  /** Keeps an execution until `take` is called. An aborted execution is kept only until its function finishes. */
   add(execution: Execution, now: number): void {
     execution.owner = undefined;
     if (execution.isAborted && execution.end !== undefined) return;
@@ -253,7 +254,7 @@ export class LeftExecutions {
     if (left.length === 0) this.#left.delete(execution.group);
   }
 
-  /** Call when an invocation that has its own group completes. No later step can conflict with its functions. */
+  /** Removes the executions of a completed invocation that has its own group. No later step can conflict with them. */
   forget(group: string): void {
     this.#left.delete(group);
   }
@@ -265,7 +266,7 @@ export class LeftExecutions {
   #dropOverdue(now: number): void {
     for (const left of this.#left.values()) {
       const overdue = left.filter(({ overdueAt }) => overdueAt <= now);
-      if (overdue.length === 0) return; // Later groups are newer.
+      if (overdue.length === 0) return; // The remaining groups are newer, so they have not expired either.
       for (const { execution } of overdue) {
         execution.abort(new Error("no attempt requested the result of this execution"), now);
         this.take(execution);
@@ -311,13 +312,13 @@ export function whenAllAtRest(
 const TOKENS_PER_POSITION = 4096;
 
 /**
- * Generates fencing tokens for the executions of one attempt. They are greater than those of all earlier attempts, and
+ * Generates fencing tokens for the executions of one attempt. The tokens are greater than those of all earlier attempts, and
  * smaller than those of all later attempts.
  *
- * An attempt starts at a log position, its `fence`, and the next attempt starts at a later one. Within an attempt, the
- * position can be incremented when the engine acknowledges a result that was proposed after the last increment, because the
- * log has then grown by at least one position. A position is therefore never used before the log has reached it, however
- * many steps run concurrently.
+ * Each token is based on a log position. An attempt starts at the position `fence`, and the next attempt starts at a later
+ * position. Within an attempt, the position is incremented when the engine acknowledges a result that was proposed after the
+ * previous increment. Such an acknowledgement proves that the log has grown by at least one position. A position is
+ * therefore never used before the log has reached it, no matter how many steps run concurrently.
  */
 export class FencingTokens {
   #position: number;

@@ -77,7 +77,10 @@ export function failureOf(error: TerminalError): Failure {
   return { code: status, message: plainMessageOf(error), metadata };
 }
 
-/** Omits fields that cannot be stored, because some libraries attach sockets and requests to errors. */
+/**
+ * Adds a field to the metadata. A field that cannot be stored is omitted, because some libraries attach sockets and requests
+ * to errors.
+ */
 function pushField(metadata: Array<readonly [string, string]>, key: string, value: unknown): void {
   try {
     if (value !== undefined) metadata.push([FIELD + key.toWellFormed(), decoder.decode(encodeValue(value))]);
@@ -93,7 +96,7 @@ export function messageOf(error: unknown): string {
   return (text === "[object Object]" ? (jsonOf(error) ?? text) : text).toWellFormed();
 }
 
-/** Some client libraries throw plain objects, whose string form is uninformative. */
+/** Returns a thrown value as JSON. Some client libraries throw plain objects, whose string form is uninformative. */
 function jsonOf(thrown: unknown): string | undefined {
   try {
     return JSON.stringify(thrown).slice(0, JSON_LENGTH_MAX);
@@ -126,8 +129,8 @@ function pushStack(metadata: Array<readonly [string, string]>, error: Error): vo
 }
 
 /**
- * Returns a well-formed string, to match the stored one. A lone surrogate has no UTF-8 encoding, and a replay compares the
- * two strings.
+ * Returns the error's message with lone surrogates replaced, because they have no UTF-8 encoding. The result then equals the
+ * stored message, with which a replay compares it.
  */
 function plainMessageOf(error: Error): string {
   return textOf(error.message).toWellFormed();
@@ -260,8 +263,8 @@ export function protocolViolation(what: string): ErrorMessage {
 }
 
 /**
- * Returns the message for a value that is within the size limit but exceeds it together with the other message fields. A
- * retry would not help, so the invocation pauses.
+ * Returns the error for a message that exceeds the size limit, although its value alone does not. A retry would not help, so
+ * the invocation pauses.
  */
 export function messageTooLarge(cause: unknown): ErrorMessage {
   return {
@@ -292,7 +295,10 @@ export function logFailedStep(logged: Logged, name: string, failures: number, er
   );
 }
 
-/** Logs a rejection that has not been handled. If the handler never handles it, this is the only record of it. */
+/**
+ * Logs a promise rejection that has not been handled yet. If the handler never handles the rejection, this log entry is its
+ * only trace.
+ */
 export function logUnhandled(logged: Logged, reason: unknown): void {
   log(logged, `unhandled promise rejection: ${shown(messageOf(reason), stackOf(reason))}`);
 }

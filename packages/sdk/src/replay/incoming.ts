@@ -8,8 +8,8 @@ import {
 } from "@holdfast/protocol";
 
 /**
- * Messages that are delivered in order. The acknowledgement of a step's result is delivered at the position that the step's
- * completion has in a replay.
+ * The messages that are delivered to the handler in order. The acknowledgement of a step's result is delivered at the same
+ * point at which a replay delivers the step's completion.
  */
 export type Incoming = Notification | RunAckMessage;
 

@@ -61,7 +61,10 @@ function describeCommand(command: Command, callSite: string | undefined = comman
   return `${verb(command)}${subject(command)}${place}`;
 }
 
-/** The test engine relies on the layout: a summary line, then the difference as indented lines, then the advice. */
+/**
+ * Formats the mismatch message. The test engine relies on its layout: a summary line, then the difference as indented lines,
+ * then the advice.
+ */
 function describeMismatch(mismatch: Mismatch): string {
   const { start, commandIndex, recorded, now } = mismatch;
   const doesNow =

@@ -51,7 +51,7 @@ function excuseRejection(promise: Promise<unknown>): void {
 }
 
 function ignore(): void {
-  // A later `await` of the promise still throws the rejection.
+  // Ignoring the rejection here does not hide it: a later `await` of the promise still throws.
 }
 
 /**
@@ -103,11 +103,11 @@ export class Operation<Value = unknown> {
   round = 0;
   /** For a sleep, its end time on the `Environment.elapsed` clock. */
   endsAt = 0;
-  /** For a run, its step. The step keeps the recorded result even if the operation is never awaited. */
+  /** For a `ctx.run` operation, the step. The step keeps the recorded result even if the operation is never awaited. */
   step: { outcome: NotificationResult | undefined } | undefined = undefined;
   /** True if the operation was rejected because the invocation was cancelled. */
   isCancelled = false;
-  /** For a callee's invocation id, the operation of the call itself. */
+  /** For the operation that waits for a callee's invocation id, the operation that waits for the call's result. */
   call: Operation | undefined = undefined;
   readonly #read: Reader<Value>;
   #resolve!: (value: Value) => void;
@@ -125,7 +125,10 @@ export class Operation<Value = unknown> {
     this.exposed = this.promise;
   }
 
-  /** Like `promise.then`, except that the handler counts as having received a cancellation only if it awaits the result. */
+  /**
+   * Like `promise.then`, but the SDK's own `then` call does not count as receiving a cancellation. The handler receives the
+   * cancellation only if it awaits the returned promise.
+   */
   wrap<Wrapped>(convert: (value: Value) => Wrapped | Promise<Wrapped>): Promise<Wrapped> {
     const { onAwaited, receipts } = this.promise;
     this.promise.onAwaited = undefined;
@@ -164,7 +167,7 @@ export class Operation<Value = unknown> {
   }
 
   #readFailed(error: unknown): void {
-    // The attempt has ended, or a cancellation will settle the promise.
+    // `AttemptOver` leaves the promise pending. Either the attempt has ended, or a cancellation will settle the promise.
     if (!(error instanceof AttemptOver)) this.reject(error);
   }
 
@@ -301,8 +304,8 @@ export class OperationTable {
     if (this.#earlyCompletions.size === 0) return;
     const early = this.#earlyCompletions.get(id);
     if (early === undefined) return;
-    // Keep the result if it is a callee id. A call starts waiting for that id before its command is compared with the
-    // journal, and after a mismatch an undo step may need this result.
+    // If the result is a callee id, keep it in the map. A call starts waiting for that id before its command is compared
+    // with the journal. After a mismatch, an undo step may need the result for the same completion id.
     if (operation.kind !== "call id") this.#earlyCompletions.delete(id);
     this.complete(id, early);
   }
@@ -367,12 +370,12 @@ export class NamedSignals {
     else waits.early.push(result);
   }
 
-  /** True if a wait has been created for a signal that arrived earlier. */
+  /** True if a signal that arrived earlier now has a wait that can consume it. */
   get hasWanted(): boolean {
     return this.#arrived.length > 0 && this.#firstWanted() >= 0;
   }
 
-  /** Delivers the first signal that now has a wait. */
+  /** Delivers the oldest buffered signal that the handler is now waiting for. */
   deliverWanted(): void {
     const index = this.#firstWanted();
     const signal = this.#arrived[index];

@@ -27,7 +27,10 @@ type Method = "uuid" | "random" | "awakeable";
 
 /** A difference that does not fail an attempt, but prevents a replay check from reporting the code as compatible. */
 export type Doubt =
-  /** Values were generated before a command from an SDK that did not record positions, and no later command covers them. */
+  /**
+   * Values were generated before a command that an older SDK recorded without positions, and no later command has positions
+   * to compare them with.
+   */
   | { readonly kind: "older-sdk" }
   | { readonly kind: "renamed" | "no-source"; readonly method: Method }
   | { readonly kind: "undo-removed"; readonly step: string };
@@ -137,8 +140,8 @@ export class Positions {
 
   /**
    * Reports a signal that the code no longer consumes. A signal with a pending wait is not reported, because that wait will
-   * consume it. The replay can lag behind the original run in this way if another branch of the handler awaits a non-`ctx`
-   * promise.
+   * consume it. A replay can consume a signal later than the original run did if another branch of the handler awaits a
+   * non-`ctx` promise.
    */
   #signalLeft(name: string, before: number): Shift | undefined {
     const now = this.#signals.consumed(name);

@@ -104,8 +104,8 @@ export class SchemaNotes {
   }
 
   /**
-   * An id that distinguishes this endpoint process from earlier and later ones. To avoid random numbers, it is the fence of
-   * the endpoint's first attempt that used a schema.
+   * An id that distinguishes this endpoint process from earlier and later ones. It is the fence of the endpoint's first
+   * attempt that used a schema, which avoids generating a random number.
    */
   get process(): number {
     return (this.#environment.process.firstFence ??= this.#start.fence ?? 0);
@@ -190,7 +190,7 @@ export class SchemaNotes {
   acknowledged(resume: () => void): void {
     this.#unrecorded -= 1;
     if (this.#unrecorded > 0 || !this.#holdsSteps) return;
-    // Defer this, because a step that the handler starts now would overtake the held steps.
+    // Defer releasing the steps. Otherwise a step that the handler starts now would run before the held steps.
     this.#environment.turns.whenQuiet(() => {
       if (this.#unrecorded > 0) return;
       this.#holdsSteps = false;
