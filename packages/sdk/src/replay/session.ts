@@ -234,7 +234,7 @@ export class Session implements SdkEnd {
 
   // -- 2. notifications -------------------------------------------------------------------------------------------------
 
-  /** Delivered entries are cleared immediately, because a journal can contain a million of them. */
+  /** The notification queue. Delivered entries are cleared immediately, because a journal can contain a million of them. */
   readonly #queue: Array<Incoming | undefined> = [];
   #next = 0;
   /** The number of notifications from the stored journal that have not been delivered. */
@@ -246,11 +246,11 @@ export class Session implements SdkEnd {
   #isDeliveryScheduled = false;
   /** The round of `Turns` in which the handler last received something. */
   #turn = 0;
-  /** The number of `inTurn` calls that are waiting for their round. `#lastHold` resolves when the latest may continue. */
+  /** The number of pending `inTurn` calls. `#lastHold` resolves when the most recent of them may continue. */
   #holds = 0;
   #lastHold: Promise<unknown> | undefined = undefined;
 
-  /** Call after the handler has been invoked. From then on it receives notifications. */
+  /** Call after the handler has been invoked. Notifications are delivered only after this call. */
   handlerStarted(): void {
     this.#hasHandlerStarted = true;
     this.#turn = this.environment.turns.touch();
@@ -293,7 +293,7 @@ export class Session implements SdkEnd {
     if (isCancel(message)) this.#cancels.enqueue();
   }
 
-  /** Call when a hold ends, or when a new wait may match a signal that was delivered early. */
+  /** Call when deliveries are no longer blocked, or when a new wait may match a signal that arrived early. */
   #continueDeliveries(): void {
     if (this.#hasHandlerStarted && !this.#isOver && !this.#isDeliveryScheduled && this.#hasUndelivered)
       this.#deliverWhenQuiet();
@@ -458,7 +458,7 @@ export class Session implements SdkEnd {
     return mismatch === undefined ? recorded : undefined;
   }
 
-  /** Starts an operation with its own command. A pending cancellation rejects it. It never settles if the attempt is over. */
+  /** Starts an operation and issues its command. A pending cancellation rejects it. After the attempt ends, it never settles. */
   request<Value>(
     kind: OperationKind,
     name: string,
@@ -481,7 +481,7 @@ export class Session implements SdkEnd {
     return operation;
   }
 
-  /** Starts an operation that has no command. Another party settles it. */
+  /** Starts an operation that has no command of its own, such as a wait for a signal or an awakeable. */
   expect<Value>(kind: OperationKind, name: string, awaits: Awaited, read: Reader<Value>): Operation<Value> {
     const operation = new Operation(kind, name, awaits, read);
     if (!this.#isOver && this.#cancellations?.rejects(operation as Operation) !== true) {
@@ -656,7 +656,7 @@ export class Session implements SdkEnd {
 
   // -- 5. the end of the handler ----------------------------------------------------------------------------------------
 
-  /** Waits for cleanup that must finish before the output is recorded, because no later replay could complete it. */
+  /** A hook that awaits cleanup before the output is recorded, because no later replay could complete that cleanup. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   /** Steps with an undo function, in the order in which they started. */
   readonly #undoables: Array<Undoable<RunStep>> = [];
@@ -672,7 +672,7 @@ export class Session implements SdkEnd {
     const terminal = outcome.kind === "threw" ? terminalErrorOf(outcome.error) : undefined;
     this.#reportsLateCall = outcome.kind === "returned" || terminal !== undefined;
     if (terminal !== undefined) this.#steps.drop(terminal);
-    // `#conclude` reports its own errors.
+    // The promise can be ignored, because `#conclude` reports its own errors.
     void this.#conclude(terminal === undefined ? outcome : { kind: "failed", error: terminal });
   }
 
@@ -696,7 +696,7 @@ export class Session implements SdkEnd {
   /** Records the result. If that fails and a cancellation has arrived, ends the invocation as cancelled. */
   async #succeedOrCancel(value: unknown): Promise<void> {
     try {
-      // An undo that has started continues, even if the result is now valid.
+      // If an earlier attempt started the undo steps, continue them, even if the result is now valid.
       if (!this.#isCancelled || !this.#cancels.isUndoNext) return await this.#succeed(value);
     } catch (error) {
       if (!this.#isCancelled) throw error;
@@ -706,7 +706,7 @@ export class Session implements SdkEnd {
   }
 
   async #succeed(value: unknown): Promise<void> {
-    // A branch of the handler may still be running and about to await the operation.
+    // Before reporting an unawaited operation, let runnable code finish. Another branch may be about to await it.
     if (forgottenOf(this.#operations.unsettled()) !== undefined) await this.#whenQuiet();
     refuseForgotten(forgottenOf(this.#operations.unsettled()));
     this.#forgetWaits();
@@ -764,7 +764,7 @@ export class Session implements SdkEnd {
 
   /** True if the engine has requested a suspension. */
   #isSuspendRequested = false;
-  /** True if a long wait or a failed step is a reason to end the attempt without a request from the engine. */
+  /** True if the attempt should end without a request from the engine, because of a long wait or a failed step. */
   #hasReasonToEnd = false;
   #isDecisionScheduled = false;
   #stopPatience: (() => void) | undefined = undefined;
@@ -780,7 +780,7 @@ export class Session implements SdkEnd {
     this.#decideWhenQuiet();
   }
 
-  /** Call when an input to the decision to end the attempt has changed. */
+  /** Reevaluates whether the attempt should end. Call when any state that affects this decision has changed. */
   #reconsiderEnd(): void {
     if (this.#isSuspendRequested || this.#hasReasonToEnd) this.#decideWhenQuiet();
   }

@@ -60,11 +60,11 @@ export class Steps {
   /** True if no more step functions may start in this attempt. */
   isDraining = false;
   hasBegunUndo = false;
-  /** The reason of `ctx.cancelSignal`, once the handler has read that signal and it has aborted. */
+  /** The abort reason of `ctx.cancelSignal`. Set once the handler has accessed that signal and the signal has aborted. */
   cancelReason: TerminalError | undefined = undefined;
-  /** Called when a later attempt cancels a function that this one started. */
+  /** Called when a later attempt cancels a step function that this attempt started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
-  /** While `holdsSteps` is true on the notes, steps wait even after the replay is over. `release` starts them. */
+  /** While `#notes.holdsSteps` is true, steps are held even after the replay is over. `release` starts them. */
   readonly #notes: SchemaNotes;
   /** Steps that have started and are neither settled nor dropped. */
   readonly #active = new Set<RunStep>();
@@ -129,14 +129,17 @@ export class Steps {
     }
   }
 
-  /** Adds the steps that are waiting for a note. They count as awaited, because they would otherwise be running by now. */
+  /**
+   * Returns `awaited` plus the steps that are waiting for a schema note to become durable. Those steps count as awaited,
+   * because they would be running by now if they were not held.
+   */
   withHeld(awaited: readonly Operation[]): readonly Operation[] {
     if (!this.#notes.holdsSteps) return awaited;
     const held = this.#held.map(({ operation }) => operation).filter(({ isSettled }) => !isSettled);
     return [...new Set([...awaited, ...held])];
   }
 
-  /** Call when the result of a step is recorded. If its function is still running, its result is not needed. */
+  /** Call when the result of a step is recorded. If the step's function is still running, the step is dropped. */
   settled(step: RunStep): void {
     this.#active.delete(step);
     if (step.state !== "proposed") step.drop(RECORDED);
@@ -296,7 +299,7 @@ export class RunStep {
       options?.timeout === undefined
         ? undefined
         : waitMs(options.timeout, "timeout", steps.environment.now());
-    // It is not known here how the executions of earlier attempts ended, so any of them may have timed out.
+    // The outcomes of executions in earlier attempts are unknown here, so assume that one of them may have timed out.
     this.#hasTimedOut = this.#timeoutMs !== undefined && step.isReplayed;
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ??
@@ -363,9 +366,9 @@ export class RunStep {
   }
 
   /**
-   * Executes the step once the `blocking` executions and the executions of the step being undone have finished. A function
-   * that ignores its signal delays the next execution until its `blocksUntil`. It delays an undo until an operator resumes
-   * the invocation.
+   * Executes the step once the `blocking` executions and the executions of the step being undone have finished. If a
+   * blocking function ignores its signal, the step starts anyway at that function's `blocksUntil`. If the function being
+   * undone ignores its signal, the invocation pauses until an operator resumes it.
    */
   #startAfter(blocking: readonly Execution[], undone: readonly Execution[]): void {
     this.state = "waiting";
@@ -462,7 +465,8 @@ export class RunStep {
 
   #fail(error: unknown): void {
     this.#endExecution(error);
-    // `ctx.cancelSignal` stays aborted, so a retry would fail in the same way.
+    // Treat an error that `ctx.cancelSignal` caused as terminal. The signal stays aborted, so a retry would fail in the same
+    // way.
     const outcome = terminalErrorOf(error) ?? amongCauses(error, this.#steps.cancelReason);
     if (outcome !== undefined) this.#proposeFailure(outcome);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
@@ -525,7 +529,10 @@ export class RunStep {
     this.#steps.changed(this);
   }
 
-  /** Fails the step. The attempt ends later, because other steps may soon finish and the handler may not need this one. */
+  /**
+   * Marks the step as failed. The attempt does not end yet, because other steps may soon finish and the handler might not
+   * need this step's result.
+   */
   #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
     this.state = "failed";
     const since = this.#steps.environment.elapsed();

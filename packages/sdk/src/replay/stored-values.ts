@@ -27,7 +27,10 @@ export class StoredValues {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #endAttempt: (error: PauseError) => void;
-  /** The seed as a string. It is the same for an invocation and for restarts that keep part of its journal. */
+  /**
+   * The random seed as a string, used as `ValuePlace.journal`. It is the same for an invocation and for restarts that keep
+   * part of its journal.
+   */
   #journal: string | undefined = undefined;
 
   constructor(start: StartMessage, environment: Environment, endAttempt: (error: PauseError) => void) {
@@ -48,8 +51,9 @@ export class StoredValues {
   }
 
   /**
-   * Decodes a value. If the codec reports that the value is temporarily unreadable (e.g. a key is missing), this ends the
-   * attempt and throws AttemptOver, so that a handler that catches errors does not mistake it for a step failure.
+   * Decodes a value. If the codec reports that the value is temporarily unreadable (e.g. a key is missing), this method ends
+   * the attempt and throws AttemptOver. Otherwise a handler that catches errors could mistake the codec's error for a step
+   * failure.
    */
   decode(bytes: Uint8Array, place: ValuePlace): unknown {
     try {

@@ -14,7 +14,7 @@ interface Waiting {
   readonly awaited: readonly Operation[];
   /** Steps that have started and are not settled. */
   readonly active: readonly RunStep[];
-  /** The current round. Its operations started after the last delivery. */
+  /** The current round. Operations in this round started after the last delivery. */
   readonly round: number;
   /** True if the engine has requested a suspension. */
   readonly isRequested: boolean;
@@ -35,7 +35,7 @@ export type EndDecision =
       /** A step must be retried in a later attempt. */
       readonly kind: "end";
       readonly error: ErrorMessage;
-      /** Other operations that the handler awaits. They also wake it. */
+      /** The other operations that the handler is awaiting. Their notifications also start the next attempt. */
       readonly others: readonly Operation[];
       /** True if the failure has not been logged yet. */
       readonly isNews: boolean;
@@ -54,8 +54,8 @@ export function decideEnd(waiting: Waiting): EndDecision {
   if (active.some(({ state }) => state === "put off")) return { kind: "hand over" };
   if (awaited.length === 0 || isBusy) return STAY;
   if (waiting.isRequested) return whenRequested(waiting);
-  // If the last delivery started no new wait, the handler may be doing non-`ctx` work, and all awaited operations may have
-  // lost a race. In that case the attempt continues.
+  // Keep the attempt running if the last delivery started no new wait. The handler may then be doing non-`ctx` work, and all
+  // awaited operations may have lost a race.
   return awaited.some(({ round }) => round === waiting.round) ? whenWorthwhile(waiting) : STAY;
 }
 
@@ -91,7 +91,7 @@ function whenFailed(
   const others = awaited.filter(({ step }) => step === undefined);
   // The process may stop once it has responded, so running steps cannot be left to the next attempt.
   if (isBusy && !environment.acknowledges) return STAY;
-  // The handler has moved on since the step started, so the step may have lost a race.
+  // If the handler is awaiting an operation that started in a later round than the step, the step may have lost a race.
   const mayBeNeedless = !isRequested && others.some(({ round }) => round > operation.round);
   const waitedMs = environment.elapsed() - since;
   const delayMs = !isBusy

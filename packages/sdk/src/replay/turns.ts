@@ -1,6 +1,9 @@
 /** Detects when the microtask queue has drained. */
 
-/** The runtime's original function, even in a test that replaces the global with a fake, as Jest does. */
+/**
+ * The runtime's original `queueMicrotask`. It is captured at load time, because tests may replace the global with a fake, as
+ * Jest does.
+ */
 export const { queueMicrotask } = globalThis;
 
 /**

@@ -14,7 +14,10 @@ export type RunUndoStep = (
   options: RunOptions<unknown> & { readonly asksAfterTimeout?: boolean },
 ) => Promise<unknown>;
 
-/** The key for an undo that runs its own steps, such as the undo of a transaction. All installed copies of the SDK share it. */
+/**
+ * The property key that marks an undo that runs its own steps, such as the undo of a transaction. All installed copies of
+ * the SDK share this symbol.
+ */
 export const OWN_STEPS: unique symbol = Symbol.for("holdfast.undo-steps");
 
 /** The name prefix of the step that issues a ticket for the undo of a transaction. */

@@ -11,8 +11,8 @@ import { systemTimers, type Environment } from "../replay/environment.ts";
 import { LeftExecutions } from "../replay/executions.ts";
 
 /**
- * Adds the function that an embedded server uses to create an endpoint. It is not enumerable, so a printed definition shows
- * only its handlers.
+ * Adds the function that an embedded server uses to create an endpoint. The property is not enumerable, so a printed
+ * definition shows only its handlers.
  */
 export function servable<Parts extends object>(parts: Parts): Parts & Servable {
   return Object.defineProperty(parts, endpointOf, { value: endpointIn }) as Parts & Servable;
