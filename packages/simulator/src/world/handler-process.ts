@@ -41,8 +41,8 @@ export type HandlerMachine = {
 };
 
 /**
- * A `LeftExecutions` variant for a process without replicas. No successor starts before such a process has exited, so its
- * shutdown need not wait. This also keeps the runs of existing seeds unchanged.
+ * A `LeftExecutions` variant for a process without replicas. Its shutdown does not need to wait for leftover executions,
+ * because its successor starts only after it has exited. Not waiting also keeps the runs of existing seeds unchanged.
  */
 class LeftAlone extends LeftExecutions {
   override blocking(): [] {

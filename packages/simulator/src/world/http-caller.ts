@@ -1,4 +1,4 @@
-/** A simulated HTTP client. It sends one request at a time, and reports either the response or that there will be none. */
+/** A simulated HTTP client. It sends one request at a time, and reports either the response or that no response arrived. */
 
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";

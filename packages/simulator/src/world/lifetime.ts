@@ -62,7 +62,7 @@ export class Lifetime {
   }
 }
 
-/** Runs functions after individual delays, but always in the order in which they were submitted. */
+/** Runs each function after its own delay, but always in the order in which the functions were submitted. */
 export class Lane {
   readonly #lifetime: Lifetime;
   readonly #delay: () => number;

@@ -28,7 +28,10 @@ export type ConnectListener = {
   readonly failed: (reason: string) => void;
 };
 
-/** `from` is the lifetime of the connecting process. `term` is the term that it sends in its request headers. */
+/**
+ * Accepts a connection. `from` is the lifetime of the connecting process. `term` is the leadership term that the connecting
+ * process sends in its request headers.
+ */
 export type Accept = (socket: SimSocket, from: Lifetime, term: string) => void;
 
 type Listening = {
@@ -59,7 +62,7 @@ export class Network {
     this.#options = options;
   }
 
-  /** `isOpen` returns whether this listener currently accepts new connections. */
+  /** Registers a listener at an address. `isOpen` returns whether the listener currently accepts new connections. */
   listen(
     address: string,
     lifetime: Lifetime,

@@ -22,7 +22,10 @@ export class ObservedWire implements Wire {
       readonly deployment: string;
       readonly life: number;
       readonly emit: (event: Effect) => void;
-      /** Called when the transport writes an attempt to a connection, possibly after waiting for one. */
+      /**
+       * Called when the transport writes an attempt to a connection. The transport might have had to wait for the connection
+       * first.
+       */
       readonly sending: ((life: number, invocation: string) => void) | undefined;
       /** Returns the number of the attempt that is being started. */
       readonly attemptOf: (invocation: string) => number;
@@ -59,7 +62,8 @@ export class ObservedWire implements Wire {
       },
       onLost: (code, reason, reached, next) => listener.onLost(code, reason, reached, next),
     };
-    // The transport iterates over the journal only when it sends it, so iteration signals the send.
+    // The transport iterates over the journal only at the moment when it sends the journal, so hook the iterator to detect
+    // the send.
     const watched = Object.assign([...journal], {
       [Symbol.iterator]: () => {
         this.#sending?.(this.#life, invocation);

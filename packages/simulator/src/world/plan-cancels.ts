@@ -61,7 +61,8 @@ function drawBody(random: Random): Node[] {
   if (random.chance(0.3)) body.splice(random.below(body.length + 1), 0, { kind: "flicker" });
   if (random.chance(0.3)) {
     const leaves = random.pick(["race-loser", "awakeable"] as const);
-    // A replay that awaits the loser for longer than the SDK's grace period counts as a journal mismatch.
+    // Keep the pause short for a race loser. If a replay awaits the losing sleep for longer than the SDK's grace period, the
+    // SDK reports a journal mismatch.
     const pauseMs = random.pick(leaves === "race-loser" ? [5, 50, 150] : [5, 50, 400]);
     return [...body, { kind: "late-wait", leaves, pauseMs }];
   }

@@ -1,6 +1,6 @@
 /**
- * Adds scopes and limits to an existing plan, so that plans without them stay unchanged. The resulting plan has low limits,
- * many concurrent calls, and an operator who changes the limits.
+ * Adds scopes and limits to a plan that has already been generated, so that plans without them stay unchanged. The resulting
+ * plan has low limits, many concurrent calls, and an operator who changes the limits.
  */
 
 import type { FlowControl } from "@holdfast/protocol";
@@ -63,7 +63,7 @@ function drawFlow(random: Random): FlowControl {
   return { scope: random.chance(0.9) ? "s" : "t", ...(limitKey === undefined ? {} : { limitKey }) };
 }
 
-/** Puts half of a program's calls and sends in a scope too, often the one in which the caller holds a slot. */
+/** Puts half of a program's calls and sends in a scope too. This is often the scope in which the caller already holds a slot. */
 function withScopedCalls(random: Random, program: Program): Program {
   const put = (_name: string, value: unknown): unknown =>
     isScopable(value) && random.chance(0.5) ? { ...value, ...drawFlow(random) } : value;
@@ -78,8 +78,8 @@ function isScopable(value: unknown): value is CallNode | SendNode {
 }
 
 /**
- * Repeats a submission several times at about the same time. Shortly afterward, it may cancel or kill one of them, or change
- * the limit.
+ * Adds several nearly simultaneous repeats of a submission. Shortly afterward, an operator might cancel or kill one of the
+ * invocations, or change the limit.
  */
 function drawCrowd(
   random: Random,

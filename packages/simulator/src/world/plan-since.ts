@@ -1,6 +1,6 @@
 /**
- * Makes programs call `ctx.since` before their nodes. Their code never changes, so the result must be true, whatever a crash
- * removes from the journal. `changes/` has the programs that do change.
+ * Makes programs call `ctx.since` before their nodes. The code of these programs never changes, so the result must be true,
+ * regardless of which journal entries a crash loses. Programs that do change are in `changes/`.
  */
 
 import type { Node, Program } from "../programs/program.ts";

@@ -51,7 +51,7 @@ export type OperationBody =
   | { readonly kind: "list" }
   /** A POST request to the admin API's schedule endpoints. */
   | { readonly kind: "schedule"; readonly path: string; readonly body: string }
-  /** Settles a promise of a workflow that may not have started yet. */
+  /** Settles a promise of a workflow that might not have started yet. */
   | { readonly kind: "settle"; readonly key: string; readonly name: string }
   /** Restarts all failed invocations, as operators do after an outage. */
   | { readonly kind: "restart-failed"; readonly fromFailed?: boolean }
@@ -65,7 +65,10 @@ export type OperationBody =
   /** Settles an awakeable of an invocation that never existed. `bytes` is the raw invocation id. */
   | { readonly kind: "stray"; readonly bytes: readonly number[] };
 
-/** Selects which part of an invocation a restart repeats (by default all of it), or the deployment on which it resumes. */
+/**
+ * A variant of an action. It selects the part of an invocation that a restart repeats, or the deployment on which an
+ * invocation resumes. By default, a restart repeats the whole invocation.
+ */
 export type ActionHow = "from the failed step" | "with another result" | "on the latest deployment";
 
 export type Fault = { readonly id: number; readonly at: number } & FaultBody;
@@ -164,7 +167,10 @@ const POLLS = 25;
 const POLL_MS_MAX = 20;
 /** The approximate time within which a cancelled handler undoes its steps. */
 const CLEANING_UP_MS = 5_000;
-/** A fault that follows an operation occurs within this time, while the request is still in flight. */
+/**
+ * The maximum delay between an operation and a fault that is timed to follow it. The delay is short, so that the request is
+ * still in flight.
+ */
 const AT_ONCE_MS = 25;
 
 const BOUNCED_STEPS = 60;
@@ -314,7 +320,7 @@ function drawEnds(random: Random, span: number, add: (at: number, body: Operatio
   });
   const step = { kind: "run", plan: "slow", times: 1, ms: 4_000 } as const;
   const thing = { service: "thing", key: random.pick(THING_KEYS), handler: "go" } as const;
-  // Kill the lock holder along with the callee that it waits for, and then the invocations queued after it.
+  // Kill each lock holder in turn. Every second holder is waiting for a callee, which is killed with it.
   for (let turn = 1; turn <= 4; turn++)
     add(at + 500 * turn, { kind: "kill", of: send(turn, thing, [turn % 2 === 0 ? step : call([step])]) });
   if (random.chance(0.5)) {
@@ -350,8 +356,8 @@ function drawBounces(random: Random, span: number, add: (at: number, body: Opera
 }
 
 /**
- * In a quarter of the runs, adds a handler with enough steps to undo that they can fill a small journal. The handler fails
- * or waits, and is cancelled more than once.
+ * In a quarter of the runs, adds a handler with undoable steps, sometimes enough to fill a small journal. The handler then
+ * fails or waits, and is cancelled more than once.
  */
 function drawSagas(random: Random, span: number, add: (at: number, body: OperationBody) => number): void {
   if (random.chance(0.75)) return;

@@ -213,7 +213,7 @@ export class World {
    * restart it.
    */
   #engineEnded(process: EngineProcess, reason: Error): void {
-    // A read error is reported as damage, but the data is intact once it can be read again.
+    // The log reports a read error as corruption, but the data is intact and can be read after a restart.
     if (reason instanceof LogCorruptError && reason.message.includes("the disk cannot read it")) {
       this.crashEngine("kill", START_AGAIN_MS);
     } else if (reason instanceof LogCorruptError) {
@@ -264,8 +264,8 @@ export class World {
     if (process.isCommitting) this.seen.add("store: a checkpoint was lost in a crash");
     process.lifetime.end();
     this.network.processEnded(process.lifetime, how === "power");
-    // Frames start at multiples of 512. A larger sector also holds acknowledged frames, so the log assumes that such a
-    // sector is written atomically.
+    // Produce garbage only with 512-byte sectors. Frames start at multiples of 512, so a larger sector can also hold
+    // acknowledged frames, and the log assumes that such a sector is written atomically.
     const garbage = this.#options.tuning.sectorBytes === FRAME_ALIGNMENT ? GARBAGE : 0;
     if (how === "power") this.disk.cutPower({ garbage });
     else this.disk.killProcess();
@@ -288,8 +288,8 @@ export class World {
   }
 
   /**
-   * Corrupts part of a log segment that is provably durable, because it has a later segment or a seal. Returns false if
-   * there is no such segment.
+   * Corrupts part of a log segment that is provably durable, because it is followed by another segment or is sealed. Returns
+   * false if there is no such segment.
    */
   rot(where: number, what: (Fault & { readonly kind: "rot" })["what"]): boolean {
     if (this.#process === undefined || this.#rot.length > 0) return false;
@@ -301,7 +301,8 @@ export class World {
     const name = vouched[where % Math.max(1, vouched.length)];
     if (name === undefined) return false;
     const path = `${LOG_DIRECTORY}/${name}`;
-    // Segments are zero-filled, and most of a file has not been written yet.
+    // Corrupt only the written part. Segments are filled with zeros in advance, and most of the file has not been written
+    // yet.
     const contents = this.disk.contents(path);
     const written = contents.subarray(0, contents.findLastIndex((byte) => byte !== 0) + 1);
     if (written.length === 0) return false;
@@ -324,8 +325,8 @@ export class World {
   }
 
   /**
-   * Repairs corruption that recovery did not notice because it is in a part that is not read. This lets later damage be
-   * recognized.
+   * Repairs injected corruption that recovery did not notice, because it is in a part of the log that recovery does not
+   * read. The repair ensures that this corruption is not mistaken for the cause of a later error.
    */
   #repairQuietRot(): void {
     for (const rot of this.#rot.splice(0)) {
