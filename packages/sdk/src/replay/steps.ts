@@ -129,10 +129,7 @@ export class Steps {
     }
   }
 
-  /**
-   * Returns `awaited` plus the steps that are waiting for a schema note to become durable. Those steps count as awaited,
-   * because they would be running by now if they were not held.
-   */
+  /** Returns `awaited` plus the steps that a schema note is blocking. Without the note, those steps would be running. */
   withHeld(awaited: readonly Operation[]): readonly Operation[] {
     if (!this.#notes.holdsSteps) return awaited;
     const held = this.#held.map(({ operation }) => operation).filter(({ isSettled }) => !isSettled);
@@ -465,8 +462,7 @@ export class RunStep {
 
   #fail(error: unknown): void {
     this.#endExecution(error);
-    // Treat an error that `ctx.cancelSignal` caused as terminal. The signal stays aborted, so a retry would fail in the same
-    // way.
+    // An error caused by `ctx.cancelSignal` is terminal. The signal stays aborted, so a retry would fail the same way.
     const outcome = terminalErrorOf(error) ?? amongCauses(error, this.#steps.cancelReason);
     if (outcome !== undefined) this.#proposeFailure(outcome);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
@@ -529,10 +525,7 @@ export class RunStep {
     this.#steps.changed(this);
   }
 
-  /**
-   * Marks the step as failed. The attempt does not end yet, because other steps may soon finish and the handler might not
-   * need this step's result.
-   */
+  /** Fails the step. The attempt ends later, since other steps may soon finish and the handler might not need this one. */
   #endAttempt(error: unknown, behavior: ErrorBehavior, nextRetryDelayMs?: number): void {
     this.state = "failed";
     const since = this.#steps.environment.elapsed();
