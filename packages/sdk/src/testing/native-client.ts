@@ -39,7 +39,7 @@ export class NativeClient {
     socket.on("close", () => {
       this.isClosed = true;
     });
-    socket.on("error", () => {}); // A "close" event follows.
+    socket.on("error", () => {}); // No handling is needed, because a "close" event follows.
   }
 
   /**

@@ -88,7 +88,10 @@ function shown(end: AttemptEnd): unknown {
   return result.kind === "failure" ? { code: result.failure.code, message: result.failure.message } : result;
 }
 
-/** `choices` determines the order and timing of deliveries. Fails the test if a replay differs. */
+/**
+ * Runs the handler once, and then replays it from every prefix of its journal. Fails the test if a replay differs. `choices`
+ * determines the order and timing of deliveries in the first run.
+ */
 export async function replayAllPrefixes(
   options: FakeEngineOptions,
   choices: Iterator<number>,

@@ -11,8 +11,8 @@ const TEMPORARY_SQLSTATE = /^(?:08|25|28|40|42|5[3578]|XX)/;
 const SQLITE_CONSTRAINT = 19;
 
 /**
- * Converts a COMMIT error into the step's outcome if a deferred constraint or trigger rejected the data. The function cannot
- * catch that error, and a retry would write the same data.
+ * Converts a COMMIT error into a TerminalError if a deferred constraint or trigger rejected the data. The transaction
+ * function cannot catch such an error, and a retry would write the same data.
  */
 export function commitFailure(name: string, error: unknown): unknown {
   const rejection = findRejection(error, 0);
@@ -21,7 +21,10 @@ export function commitFailure(name: string, error: unknown): unknown {
   return new TerminalError(message, { code: "commit-rejected", status: 409, cause: error });
 }
 
-/** Libraries wrap the driver's error in `cause`, or in `meta.driverAdapterError` (Prisma). */
+/**
+ * Searches an error and its wrapped errors for a permanent rejection. Libraries wrap the driver's error in `cause`, or in
+ * `meta.driverAdapterError` (Prisma).
+ */
 function findRejection(error: unknown, depth: number): unknown {
   if (typeof error !== "object" || error === null || depth > 4) return undefined;
   const { code, originalCode, severity, errcode, cause, meta } = error as Readonly<Record<string, unknown>>;

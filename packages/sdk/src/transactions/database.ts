@@ -24,8 +24,8 @@ export interface TransactionMode {
 export interface DatabaseAdapter<Tx> {
   readonly dialect: "postgres" | "mysql" | "sqlite";
   /**
-   * Begins a transaction and calls `work`. Commits if `work` resolves. If it rejects, rolls back and rejects with the same
-   * error.
+   * Begins a transaction and calls `work`. If `work` resolves, commits the transaction. If `work` rejects, rolls the
+   * transaction back and rejects with the same error.
    */
   transaction<Result>(work: (tx: Tx) => Promise<Result>, mode: TransactionMode): Promise<Result>;
   /**

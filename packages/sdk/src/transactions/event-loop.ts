@@ -1,6 +1,6 @@
 /** Waits for event-loop tasks. Between two tasks, the runtime runs all microtasks and reports unhandled rejections. */
 
-/** The runtime's original functions, even in a test that replaces the globals later. */
+/** The runtime's original timer functions. They are captured at load time, because tests may replace the globals later. */
 const { setImmediate, setTimeout } = globalThis as {
   readonly setImmediate?: (callback: () => void) => unknown;
   readonly setTimeout: (callback: () => void) => unknown;
@@ -11,9 +11,9 @@ const schedule = setImmediate ?? setTimeout;
 let reserved: Promise<void> | undefined;
 
 /**
- * Resolves in a new task, in which no other code is waiting to run, and reserves the following task for `nextTask`. A SQLite
- * transaction starts here. Unless its function awaits I/O, it finishes before any other code in this process can block on
- * its lock.
+ * Resolves in a new event-loop task in which no other code is waiting to run, and reserves the following task for
+ * `nextTask`. SQLite transactions start in such a task. Unless the transaction function awaits I/O, the transaction then
+ * finishes before any other code in this process can block on its lock.
  */
 export function exclusiveTask(): Promise<void> {
   const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];

@@ -57,7 +57,10 @@ export async function readDefaults(db: Adapter): Promise<Defaults> {
   return defaults;
 }
 
-/** If `isFirst` is true, this avoids taking a snapshot in PostgreSQL, so that the function can still send SET TRANSACTION. */
+/**
+ * Reads the session's current settings. If `isFirst` is true, this avoids taking a snapshot in PostgreSQL, so that the
+ * transaction function can still send SET TRANSACTION.
+ */
 export async function readSettings(db: Adapter, tx: unknown, isFirst = false): Promise<Settings> {
   if (db.dialect === "sqlite") return NONE;
   if (db.dialect === "mysql" || !isFirst)
@@ -69,8 +72,8 @@ export async function readSettings(db: Adapter, tx: unknown, isFirst = false): P
 }
 
 /**
- * Reverts the settings to `before`. For PostgreSQL, returns a statement that must be sent just before COMMIT. It reapplies
- * the function's settings locally, so that deferred triggers run with them.
+ * Reverts the settings to `before`. For PostgreSQL, returns a statement that must be sent just before COMMIT. That statement
+ * reapplies the function's settings for the rest of the transaction, so that deferred triggers run with them.
  */
 export async function restoreSettings(
   db: Driver,

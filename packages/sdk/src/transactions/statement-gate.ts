@@ -2,8 +2,9 @@
  * Every statement that a transaction function sends through its handle passes through this gate. A closed gate never
  * reopens.
  *
- * Statements reach the driver one at a time. A driver's own queue would send the next statement even if the previous one had
- * ended the transaction, as a deadlock does in MySQL, and the database would then autocommit that statement.
+ * The gate passes statements to the driver one at a time. A driver's own queue would send the next statement even if the
+ * previous one had ended the transaction, as a deadlock does in MySQL. The database would then autocommit that next
+ * statement.
  */
 import { UsageError } from "../errors.ts";
 import { messageOf } from "../replay/failure.ts";
@@ -42,7 +43,10 @@ export class StatementGate {
   /** The number of in-flight statements that bypassed the queue. */
   #unqueued = 0;
   #hasStream = false;
-  /** True once a statement has been sent at a time when the queue could not confirm that the transaction was still open. */
+  /**
+   * True once a statement has been sent while another was still in flight, so that the gate could not confirm that the
+   * transaction was still open.
+   */
   #hasOverlap = false;
   readonly #cleanUps: ((hasFailed: boolean) => unknown)[] = [];
 
@@ -55,7 +59,7 @@ export class StatementGate {
     return this.#tail === undefined && !this.#hasStream;
   }
 
-  /** True once the function and its statements have finished. The connection may then belong to other code. */
+  /** True once the function and its statements have finished. From then on, other code may be using the connection. */
   get isFinished(): boolean {
     return this.#isFinished;
   }
@@ -153,8 +157,8 @@ export class StatementGate {
   }
 
   /**
-   * A stream can end the transaction long before its reader sees the error. After this call, each statement first checks
-   * that the transaction is still open.
+   * Call when a stream starts. A stream can end the transaction long before its reader sees the error. After this call, the
+   * gate therefore checks that the transaction is still open before each statement.
    */
   noteStream(): void {
     this.noteBypass();
@@ -219,7 +223,7 @@ export class StatementGate {
     return cause;
   }
 
-  /** Ignores cleanup errors. The commit or the rollback reports the problem. */
+  /** Runs the registered cleanup functions. Their errors are ignored, because the commit or the rollback reports the problem. */
   async #cleanUp(hasFailed: boolean): Promise<void> {
     for (const cleanUp of this.#cleanUps.splice(0))
       await Promise.allSettled([(async () => await cleanUp(hasFailed))()]);
@@ -259,7 +263,7 @@ export class StatementGate {
 
   /**
    * Tracks a statement until it settles. A failed statement prevents the commit unless the function could have handled the
-   * error, that is, unless it awaited the statement and had not returned yet.
+   * error. That requires that the function awaited the statement, and had not yet returned when the statement failed.
    */
   #watched<Result>(statement: Promise<Result>): Promise<Result> {
     const promise = new DurablePromise<Result>((resolve) => resolve(statement));

@@ -63,11 +63,11 @@ async function workOnce(use: TicketUse, open: OpenTransaction): Promise<unknown>
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
   if (state.kind === "committed") return resultOf(use, state.result);
-  // If this attempt has been superseded, the error never reaches the journal. If it is the newest attempt, it records the
-  // error and issues a new ticket.
+  // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
+  // newest attempt, it records the error and issues a new ticket.
   if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410 });
   if (state.kind === "taken") throw committedInPart(name);
-  // This runs before the commit, so that a result that cannot be stored rolls the work back.
+  // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
   const store = async (value: unknown): Promise<void> => {
     const root = `result of transaction ${JSON.stringify(name)}`;
     const bytes = session.values.encode(value, root, placeOf(ticket));

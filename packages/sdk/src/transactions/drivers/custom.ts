@@ -168,7 +168,10 @@ class Handles {
     );
   }
 
-  /** A SQLite library may execute a statement synchronously, and its failure may end the transaction. */
+  /**
+   * Calls a method, and reports a synchronous failure to the gate. A SQLite library may execute a statement synchronously,
+   * and a failed statement may end the transaction.
+   */
   #apply(method: Method, self: unknown, args: readonly unknown[]): unknown {
     try {
       return Reflect.apply(method, self, args);

@@ -6,7 +6,7 @@ import type { DatabaseAdapter } from "../database.ts";
 import type { StatementGate, StatementOutcome } from "../statement-gate.ts";
 
 export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
-  /** True if `transaction` resolves only when the database has confirmed the commit. An application's adapter may not check that. */
+  /** True if `transaction` resolves only after the database has confirmed the commit. An application's adapter might not. */
   readonly confirmsCommit: boolean;
   /** Returns the handle for the transaction function. It behaves like `tx`, but its statements pass through the gate. */
   guard(tx: Tx, gate: StatementGate): Tx;

@@ -1,6 +1,7 @@
 /**
- * A prepared statement stays bound to the database in which it was prepared, and mysql2 caches it by its SQL text. Once a
- * transaction may have sent USE, a comment is therefore prepended to make the text unique per database.
+ * Keeps mysql2's cache of prepared statements separate for each database. A prepared statement stays bound to the database
+ * in which it was prepared, but mysql2 caches it by its SQL text alone. Once a transaction may have sent USE, a comment is
+ * prepended to each prepared statement to make its text unique per database.
  */
 
 /**
@@ -12,7 +13,10 @@ const MAY_SWITCH =
 
 /** A parameter at the start of the SQL can expand to any statement. */
 const IS_PARAMETER = /^\s*\?/;
-/** Matches a string literal, or a comment or quoted name, inside which a quotation mark does not start a string. */
+/**
+ * Matches a string literal. Also matches comments and quoted names, because a quotation mark inside them does not start a
+ * string.
+ */
 const QUOTED = /(\/\*[^]*?\*\/|(?:--(?=\s)|#).*|`[^`]*`)|'[^']*'|"[^"]*"/g;
 const ONLY_USE = /^\s*use\b[^;]*(?:;\s*)?$/i;
 
@@ -52,12 +56,15 @@ export class StatementCacheKeys {
     if (maySwitch || IS_PARAMETER.test(text)) this.#comment = undefined;
   }
 
-  /** Calls `send` with the first argument for the driver's method `name`. It does so synchronously if the database is known. */
+  /**
+   * Calls `send` with the query to pass to the driver's method `name`. The call is synchronous if the current database is
+   * known.
+   */
   async send(name: string, query: unknown, send: (query: unknown) => unknown): Promise<unknown> {
     if (name !== "query") this.#comment ??= await this.#readComment();
     const result = await send(this.argumentFor(name, query));
     // Look up the database right after a plain USE, because a stream may follow and cannot wait for the lookup. After any
-    // other statement, defer the lookup, because it resets ROW_COUNT().
+    // other statement, defer the lookup, because the lookup query resets ROW_COUNT().
     if (ONLY_USE.test(textOf(query))) this.#comment = await this.#readComment();
     return result;
   }

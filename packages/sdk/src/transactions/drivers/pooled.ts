@@ -51,5 +51,5 @@ export function pooled<Connection>(
 
 /** Replaces `release` on the handle that the transaction function receives. */
 export function keepConnection(): void {
-  // The connection returns to the pool when the transaction has ended.
+  // Do nothing. The connection is returned to the pool when the transaction ends.
 }

@@ -96,12 +96,15 @@ function guard(client: PgClient, gate: StatementGate): PgClient {
 }
 
 /**
- * Tracks a cursor or COPY. Its pending reads count as part of the function's work. It is closed when the function ends,
- * because it would otherwise block the connection.
+ * Tracks a cursor or COPY. Its pending reads count as part of the transaction function's work. The cursor or COPY is closed
+ * when the function ends, because it would otherwise block the connection.
  */
 function watch(query: Submittable, client: PgClient, gate: StatementGate): void {
   const cursor = query.cursor ?? query;
-  /** Functions that stop tracking each pending read. A cursor that was never submitted does not call back. */
+  /**
+   * For each pending read, a function that stops tracking it. These are needed because a cursor that was never submitted
+   * never calls its read callbacks.
+   */
   const reads = new Set<() => void>();
   gate.whenFunctionEnds((hasFailed) => {
     // A failed cursor is already closed, and its `close` would never resolve.
@@ -112,7 +115,7 @@ function watch(query: Submittable, client: PgClient, gate: StatementGate): void 
     return void client.end();
   });
   const { read } = cursor;
-  // A COPY is a stream, whose `read` method is unrelated.
+  // Do not wrap the `read` method of a COPY. A COPY is a stream, and a stream's `read` differs from a cursor's.
   if (read === undefined || cursor.close === undefined) return;
   cursor.read = (rows, callback) => {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -132,7 +135,10 @@ function isSubmittable(query: unknown): query is Submittable {
   return typeof (query as Partial<Submittable> | undefined)?.submit === "function";
 }
 
-/** A failure leaves the transaction open. PostgreSQL then accepts only a rollback, which may be to a savepoint. */
+/**
+ * Returns true if the transaction is still open. A failed statement leaves it open, although PostgreSQL then accepts only a
+ * rollback, which may be to a savepoint.
+ */
 function isOpenAfter(outcome: StatementOutcome, client: PgClient): boolean | Promise<boolean> {
   if ("error" in outcome) return true;
   const results = [outcome.value].flat(2) as readonly (PgResult | undefined)[];

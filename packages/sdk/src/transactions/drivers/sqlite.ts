@@ -47,7 +47,7 @@ export function sqlite(db: SqliteDatabase): Driver<SqliteDatabase> {
  */
 function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
   const checked = (execute: () => unknown, sql?: unknown): unknown => {
-    // The function may also have used the connection directly.
+    // Check first, because the function may have ended the transaction by using the connection directly.
     if (!db.isTransaction) gate.endedBy({ value: undefined });
     gate.requireAllowed(sql);
     let outcome: StatementOutcome = { value: undefined };
@@ -69,9 +69,9 @@ function guard(db: SqliteDatabase, gate: StatementGate): SqliteDatabase {
       };
     return guarded(statement, gate, Object.fromEntries(EXECUTING.map((name) => [name, executing(name)])));
   };
-  // The statement executes when the first row is read.
+  // Guard the iterator too, because the statement executes only when the first row is read.
   const guardIterator = (iterator: object): object => {
-    // An unfinished statement would block this commit and all later ones.
+    // Close the iterator when the function ends. An unfinished statement would block this commit and all later ones.
     gate.whenFunctionEnds(() => invoke(iterator, "return", []));
     return Object.assign(Object.create(Object.getPrototypeOf([].values()) as object) as object, {
       next: () => checked(() => invoke(iterator, "next", [])),
