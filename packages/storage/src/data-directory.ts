@@ -19,8 +19,9 @@ export { DirectoryObstructedError, requireNoObstacle } from "./directory-obstacl
 
 const FILE_MODE = 0o600;
 /**
- * This file exists while an engine is using the directory, so that the next start can distinguish a crash from a clean stop.
- * It only helps to identify invocations that crash the process, so the engine still runs if the file cannot be written.
+ * The marker file that exists while an engine is using the directory, so that the next start can distinguish a crash from a
+ * clean stop. That distinction is used only to identify invocations that crash the process, so the engine still runs if the
+ * file cannot be written.
  */
 const RUNNING_FILE = "running";
 
@@ -30,7 +31,7 @@ export type DataDirectory = {
   readonly log: EmbeddedLog;
   /** True if the previous process did not stop cleanly. If the marker file is lost, one crash goes uncounted. */
   readonly wasCrash: boolean;
-  /** Records that the engine was closed. It counts as a clean stop unless the engine had failed. Does not throw. */
+  /** Records that the engine was closed. This counts as a clean stop unless the engine had failed. Does not throw. */
   noteEnd(health: { readonly status: string }): void;
   close(): Promise<void>;
 };

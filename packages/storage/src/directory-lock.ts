@@ -82,14 +82,15 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     process.removeListener("exit", release);
     database.close();
   };
-  // The listener also keeps the connection reachable. If it were garbage-collected, it would close and release the lock.
+  // The listener also keeps the connection reachable. A garbage-collected connection would be closed, which would release
+  // the lock.
   process.once("exit", release);
   return { release: async () => release() };
 }
 
 /**
- * Creates the file, because SQLite would make it readable by other users. An existing file is not opened, because closing it
- * would release the lock.
+ * Creates the lock file with owner-only permissions. If SQLite created the file, other users could read it. An existing file
+ * is not opened, because closing it would release the lock.
  */
 function makeFile(path: string): void {
   try {

@@ -1,6 +1,6 @@
 /**
- * Reports entries of the wrong type in a data directory. The operating system and SQLite would only report "file already
- * exists" or "disk I/O error".
+ * Reports entries of the wrong file type in a data directory. Without this check, the operating system and SQLite would
+ * report only "file already exists" or "disk I/O error".
  */
 
 import { lstatSync, readlinkSync, statSync, type Stats } from "node:fs";
@@ -28,7 +28,7 @@ function requireKind(path: string, needed: "a file" | "a directory"): void {
   if (entry === undefined) return;
   const target = entry.isSymbolicLink() ? followed(path) : entry;
   if (target === undefined) {
-    // The operating system creates a file through a dangling link, but not a directory.
+    // A file can be created through a dangling symbolic link, but a directory cannot.
     if (needed === "a file") return;
     throw new DirectoryObstructedError(
       `${path} is a link to ${readlinkSync(path)}, which is not a directory. Mount or create that directory, or fix the link`,

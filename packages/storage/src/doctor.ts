@@ -62,7 +62,7 @@ export type StoreInspection = {
 
 export type DataDirectoryReport = {
   readonly directory: string;
-  /** The process that has the directory open, if any. The report then reflects some recent state. */
+  /** The process that has the directory open, if any. In that case, the report might be slightly out of date. */
   readonly inUseBy: string | undefined;
   readonly store: StoreInspection;
   readonly log: LogInspection | undefined;
@@ -81,8 +81,8 @@ const NO_STORE: OpenedStore = {
 };
 
 /**
- * Inspects a data directory. Throws only if there is no data directory at `directory`, or if something else is in its place.
- * All other problems are listed in the report.
+ * Inspects a data directory. Throws only if there is no data directory at `directory`, or if one of its paths has the wrong
+ * file type. All other problems are listed in the report.
  */
 export async function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
   requireNoObstacle(directory);
@@ -128,8 +128,8 @@ export async function inspectDataDirectory(directory: string): Promise<DataDirec
     return { directory, inUseBy: lock.inUseBy, store: inspection, log, tables, problems };
   } finally {
     store.close();
-    // A read-only connection leaves SQLite's auxiliary files behind, with an empty write-ahead log. A non-empty one belongs
-    // to a server that was started and killed during the check, and must be kept.
+    // Remove the auxiliary files that the read-only connection left behind, but only if the write-ahead log is empty. A
+    // non-empty write-ahead log belongs to a server that was started and killed during the check, and must be kept.
     const [log, index] = [`${CHECKPOINT_FILE}-wal`, `${CHECKPOINT_FILE}-shm`];
     const isLeftBehind = (statSync(join(directory, log), { throwIfNoEntry: false })?.size ?? 0) === 0;
     for (const name of [log, index]) {

@@ -1,10 +1,10 @@
 /**
- * The `log-position` file records a position up to which the log is known to have been durable. It exposes damage that
- * destroys the end of the log together with its seal, such as a bad page or a missing segment. Such damage would otherwise
- * look like an interrupted write.
+ * The `log-position` file records a position up to which the log is known to have been durable. It is used to detect damage
+ * that destroys the end of the log together with its seal, such as a bad page or a missing segment. Such damage would
+ * otherwise look like an interrupted write.
  *
- * The file is written after the log's sync and is never synced itself. A crash can leave it stale, torn or missing, in which
- * case it merely proves less. It can never be ahead of an intact log.
+ * The file is written after the log is synced, and is never synced itself. A crash can leave the file stale, torn or
+ * missing, which only means that less damage can be detected. The recorded position is never ahead of an intact log.
  */
 import { constants, existsSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";

@@ -29,7 +29,7 @@ export type BackupManifest = {
   readonly format: number;
   /** The version of Holdfast that created the backup. */
   readonly version: string;
-  /** The backup contains everything that was acknowledged up to this time, given in ISO 8601 format. */
+  /** The time of the backup, in ISO 8601 format. The backup contains everything that was acknowledged up to this time. */
   readonly time: string;
   /** The log position that the backup reflects. */
   readonly position: number;

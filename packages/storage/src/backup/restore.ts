@@ -100,7 +100,7 @@ export async function restoreBackup(
     return manifest;
   } finally {
     rmSync(work, { recursive: true, force: true });
-    // Remove the lock files before releasing the lock. Afterwards, another process may have locked them.
+    // Remove the lock files before releasing the lock. Once it is released, another process might lock them.
     if (!isDone && process.platform !== "win32")
       for (const name of LOCK_FILES) if (before?.includes(name) !== true) rmSync(join(directory, name));
     await lock.release();
@@ -110,7 +110,8 @@ export async function restoreBackup(
 
 /**
  * Replaces the checkpoint store in `directory` with the one from a backup. This process must hold the directory's lock. A
- * crash during the replacement leaves no store, so use this only for directories whose data also exists elsewhere.
+ * crash during the replacement can leave the directory without a store, so use this only for directories whose data also
+ * exists elsewhere.
  */
 export async function replaceStore(stream: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
   const work = join(directory, WORK);
@@ -148,8 +149,8 @@ function unpackInto(
 }
 
 /**
- * Throws if the directory's disk has fewer than `bytes` free. A file system that does not report its space shows zero blocks
- * and is not checked.
+ * Throws if the directory's disk has fewer than `bytes` free. The check is skipped if the file system does not report its
+ * size, which shows as zero blocks.
  */
 export function requireSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
@@ -178,7 +179,10 @@ function skippedSince(time: number): number {
   return SKIPPED_MIN + Math.ceil(Math.max(0, Date.now() - time) / 1_000) * SKIPPED_PER_SECOND;
 }
 
-/** Shifts the store and the log after it to later positions. Also migrates a store in an older format to the current one. */
+/**
+ * Shifts the positions of the store and of the log forward by `skipped`. Also migrates a store in an older format to the
+ * current one.
+ */
 async function skipPositions(work: string, skipped: number, { onNotice }: RestoreOptions): Promise<void> {
   await using store = await SqliteStore.open({ dir: work, ...(onNotice === undefined ? {} : { onNotice }) });
   const from = store.appliedPosition();

@@ -20,14 +20,14 @@ export class DirectoryDamagedError extends Error {
 }
 
 /**
- * Backs up a stopped directory. Holds the directory's lock until the backup is disposed of, so that no server can start on
- * it. Throws `DirectoryLockedError` if a server is using the directory, and `DirectoryDamagedError` if the log or checkpoint
- * is damaged.
+ * Backs up a data directory that no server is using. Holds the directory's lock until the backup is disposed of, so that no
+ * server can start in the meantime. Throws `DirectoryLockedError` if a server is using the directory, and
+ * `DirectoryDamagedError` if the log or checkpoint is damaged.
  */
 export async function backUpStopped(directory: string, version: string): Promise<PackedBackup> {
   const log = join(directory, "log");
   if (!existsSync(log)) throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
-  // Fail early if a server is running: the inspection would read the whole directory first.
+  // Fail early if a server is running. Without this check, the inspection would first read the whole directory.
   await (await lockDirectory(directory)).release();
   const { store, log: inspected, problems } = await inspectDataDirectory(directory);
   if (store.damage.length > 0 || inspected === undefined || inspected.corruption !== undefined)

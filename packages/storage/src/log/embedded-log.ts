@@ -36,7 +36,7 @@ export type EmbeddedLogOptions = {
    * thread.
    */
   readonly disk?: Disk;
-  /** Returns an 8-byte nonce on each call, to make files reproducible. Used only with `disk`. */
+  /** Returns an 8-byte nonce on each call. Tests set this to make the files reproducible. Used only with `disk`. */
   readonly nonce?: () => Uint8Array;
   /** Schedules the writer's work and its replies. Defaults to a microtask. Used only with `disk`. */
   readonly defer?: Defer;
@@ -179,8 +179,8 @@ export class EmbeddedLog implements PartitionLog {
   }
 
   /**
-   * Writes a seal now. The log's thread does this automatically when idle. Without a thread, the caller must call this
-   * method.
+   * Writes a seal now. The log's thread does this automatically when idle. If the writer runs without a thread, the caller
+   * must call this method instead.
    */
   seal(): Promise<void> {
     return this.#request({ kind: "seal" });
@@ -250,8 +250,8 @@ export class EmbeddedLog implements PartitionLog {
   }
 
   /**
-   * Sends the gathered appends. While the link is not accepting requests, batches accumulate here, and the next request
-   * carries more of them.
+   * Sends the gathered appends to the writer. While the link is not accepting requests, appends accumulate, so the next
+   * request is larger.
    */
   #flush(): void {
     while (this.#gathered.length > 0 && this.#link.canAppend) {

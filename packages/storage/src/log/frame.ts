@@ -170,10 +170,7 @@ export function setUint53(view: DataView, offset: number, value: number): void {
   view.setUint32(offset + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
-/**
- * Reads a 64-bit integer. Returns `undefined` if JavaScript cannot represent it exactly, because the log never writes such a
- * number.
- */
+/** Reads a 64-bit integer. Returns `undefined` if JavaScript cannot represent it exactly. The log never writes such a number. */
 export function getUint53(view: DataView, offset: number): number | undefined {
   const value = view.getUint32(offset + 4, true) * 0x1_0000_0000 + view.getUint32(offset, true);
   return value <= Number.MAX_SAFE_INTEGER ? value : undefined;

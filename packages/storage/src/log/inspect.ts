@@ -50,8 +50,8 @@ export type InspectOptions = {
 };
 
 /**
- * Reads a log directory without changing it. If an engine is writing to the log, the result reflects some recent state, and
- * an in-flight write appears as a torn tail. Like opening the log, this can fail with `LogVersionError`.
+ * Reads a log directory without changing it. If an engine is writing to the log, the result might be slightly out of date,
+ * and an in-flight write appears as a torn tail. Like opening the log, this can fail with `LogVersionError`.
  */
 export function inspectLog(options: InspectOptions): LogInspection {
   const { dir, minimumTail } = options;

@@ -18,7 +18,7 @@ import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
 
 /**
  * The idle time before a seal is written, in milliseconds. It is long enough to avoid sealing between the steps of one
- * handler. It is kept short because damage to the last batch cannot be detected until the seal is written.
+ * handler, but no longer, because damage to the last batch cannot be detected until the seal is written.
  */
 const SEAL_AFTER_MS = 20;
 /** The idle time after which spare files are deleted to free disk space, in milliseconds. */
@@ -64,9 +64,9 @@ function serve(host: WriterHost, port: MessagePort, mailbox: MailboxTaker): void
 }
 
 /**
- * Merges the requests from the mailbox and the message port. An append that is sent as a message is posted before its
- * mailbox slot is published. If the message arrives early, it is held here until its slot is taken. Other requests come
- * after the appends, because their order relative to appends does not matter.
+ * Merges the requests from the mailbox and the message port. When an append is sent as a message, the message is posted
+ * before its mailbox slot is published. A message that arrives early is held here until its slot is taken. Requests other
+ * than appends are returned last, because their order relative to appends does not matter.
  */
 class Requests {
   readonly #port: MessagePort;

@@ -21,9 +21,9 @@ import { SpareSegment } from "./spare-segment.ts";
 const GROWTH = 4;
 
 /**
- * The next segment is zero-filled gradually while the active segment fills from `FILL_FROM` to `FILL_UNTIL`. A batch may
- * have to wait for one slice of zeros, so slices are large and infrequent. With 4 KiB batches, fewer than one batch in a
- * hundred waits.
+ * The next segment is zero-filled gradually, while the active segment is between `FILL_FROM` and `FILL_UNTIL` full. A batch
+ * might have to wait for one slice of zeros to be written, so slices are large and infrequent. With 4 KiB batches, fewer
+ * than one batch in a hundred waits.
  */
 const FILL_FROM = 1 / 8;
 const FILL_UNTIL = 7 / 8;
@@ -41,7 +41,7 @@ const SPARES_MAX = 2;
  * thread, or in any thread in tests.
  *
  * After any failure other than a lack of space (see `isOutOfSpace`), the writer rejects all further work. A failed sync is
- * never retried, because the kernel may have dropped the bytes and would then report success.
+ * never retried, because the kernel might have dropped the bytes, in which case the retry would falsely report success.
  */
 export class LogWriter {
   readonly epoch: number;
@@ -91,9 +91,9 @@ export class LogWriter {
   /**
    * Makes the group durable, or stores none of it and returns "full".
    *
-   * Crash safety: the group is written to one segment, after all durable data, in sectors of its own. It is not acknowledged
-   * until phase 4 returns, so until then recovery may find all of it, part of it or none of it. After phase 4, its frames
-   * are intact on disk, and the next frame, seal or segment proves that.
+   * Crash safety: the group is written to one segment, after all durable data, in sectors of its own. The group is not
+   * acknowledged until phase 4 returns, so until then recovery might find all, part or none of it. After phase 4, its frames
+   * are intact on disk, and the next frame, seal or segment header records that they were durable.
    */
   append(group: FrameGroup): "ok" | "full" {
     this.#requireUsable();
@@ -312,10 +312,10 @@ export class LogWriter {
   }
 
   /**
-   * Writes at the active offset. Returns false if the disk was full, after resetting the range to zeros.
+   * Writes at the active offset. If the disk is full, resets the range to zeros and returns false.
    *
-   * A file system that does not write in place can run out of space even within an existing file. The group's first frames
-   * may be complete by then. If they were left there, a later recovery would restore batches that were reported as not
+   * A copy-on-write file system can run out of space even within an existing file. The group's first frames might be
+   * complete by then. If those frames were left in place, a later recovery would restore batches that were reported as not
    * stored.
    */
   #write(bytes: Uint8Array): boolean {
