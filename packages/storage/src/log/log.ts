@@ -8,7 +8,7 @@
  *   that is not "ok", no later append is stored.
  * - "full" means that nothing was stored, and the same append may be retried later.
  * - "fenced" means that another writer took over (a later epoch exists). This log object can no longer be used.
- * - "unknown" means that the outcome cannot be determined locally. Resolve it by calling `read` past the barrier.
+ * - "unknown" means that the batch might or might not have been stored. Recovery determines which by reading the log.
  * - If every failed sync is fatal for an implementation (as for the embedded log), `append` rejects instead of
  *   returning "unknown". The caller must then exit the process without performing another effect.
  * - `read` yields exactly the durable batches, in order, byte for byte.
@@ -44,8 +44,8 @@ export interface PartitionLog {
   read(from: number): AsyncIterable<LogBatch>;
   trim(upTo: number): Promise<void>;
   /**
-   * True if other processes may take over this log. A reader must then complete an append before it trusts what it read,
-   * because another process may have written in the meantime.
+   * True if other processes can take over this log. In that case, a reader must complete an append before it trusts what it
+   * has read, because another process might have written in the meantime.
    */
   readonly isShared?: boolean;
   /** The reason that an append is waiting, as reported by the system that stores a shared log. */
@@ -62,7 +62,7 @@ export interface PartitionLog {
   makeRoom?(): void;
   /**
    * Calls `listener` once when the log fails, or immediately if it has already failed. The log can fail without an append,
-   * because a sync may fail while it prepares the next file or writes a seal.
+   * because it also syncs when it prepares the next file or writes a seal.
    */
   onFailed?(listener: (reason: Error) => void): void;
   /**
@@ -83,8 +83,8 @@ export class LogTrimmedError extends Error {
 }
 
 /**
- * A durable byte has changed or a file is missing, and an unfinished write cannot explain it. Such damage is never repaired
- * silently.
+ * Thrown if durable data has changed or a file is missing, and an unfinished write cannot be the cause. Such damage is never
+ * repaired silently.
  */
 export class LogCorruptError extends Error {
   override readonly name = "LogCorruptError";

@@ -3,12 +3,13 @@
  * more than the write itself. The sender lays out the frames in shared memory, and the writer completes them there and
  * passes them to the kernel. The writer sleeps on the futex instead of in an event loop.
  *
- * There is one sender and one taker. A slot belongs to the sender until it is sent, and then to the taker until the sender
- * learns that the request has a response (`freed`). Words that both threads write or wait on are accessed only with Atomics.
- * The other words of a slot are published by the counter that is stored after them.
+ * There is one producer (`MailboxSender`) and one consumer (`MailboxTaker`). A slot belongs to the producer until it is
+ * sent. It then belongs to the consumer until the producer receives the response and calls `freed`. Words that both threads
+ * write or wait on are accessed only with Atomics. The other words of a slot are published by the atomic store to the `SENT`
+ * counter that follows them.
  *
- * The bell is a counter that is incremented for every notification, including those for requests that are sent as messages.
- * A taker that reads the bell before it checks for requests and then sleeps cannot miss a wake-up.
+ * `BELL` is a wake-up counter that is incremented for every notification, including those for requests that are sent as
+ * messages. The consumer reads this counter before it checks for requests and goes to sleep, so it cannot miss a wake-up.
  */
 
 import { packGroup, type FrameGroup } from "./frame-group.ts";
@@ -72,7 +73,7 @@ export class MailboxSender {
     return fits ? undefined : group;
   }
 
-  /** Publishes the sent requests and wakes the taker. Also call this after sending a message. */
+  /** Makes the queued requests visible to the consumer thread and wakes it. Also call this after sending a message. */
   ring(): void {
     Atomics.store(this.#words, SENT, this.#sent | 0);
     Atomics.add(this.#words, BELL, 1);
@@ -96,7 +97,10 @@ export class MailboxTaker {
     for (let slot = 0; slot < MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(memory, slot));
   }
 
-  /** Sleeps until the bell rings. Returns immediately if it has rung since the last `listen`. Returns false on timeout. */
+  /**
+   * Sleeps until the producer calls `ring`. Returns immediately if `ring` was called since the last `listen`. Returns false
+   * on timeout.
+   */
   wait(timeoutMs: number): boolean {
     return Atomics.wait(this.#words, BELL, this.#heard, timeoutMs) !== "timed-out";
   }
@@ -106,7 +110,10 @@ export class MailboxTaker {
     this.#heard = Atomics.load(this.#words, BELL);
   }
 
-  /** Returns the next request, or "message" if it was sent as a message. The result is valid until the writer responds to it. */
+  /**
+   * Returns the next request, "message" if the request was sent as a message, or undefined if there is none. The returned
+   * group is valid until the writer responds to the request.
+   */
   take(): FrameGroup | "message" | undefined {
     if (Atomics.load(this.#words, SENT) === (this.#taken | 0)) return undefined;
     const slot = this.#taken % MAILBOX_SLOTS;

@@ -27,8 +27,9 @@ export class NodeDisk implements Disk {
   #kept: { readonly directory: string; readonly fd: number } | undefined;
 
   /**
-   * Keeps this directory open until `close`, so that syncing it needs no free file descriptor. If none were free between a
-   * rename and its sync, the log could neither continue nor undo the rename.
+   * Keeps this directory open until `close`, so that syncing it needs no free file descriptor. Without this call, the
+   * process could run out of descriptors between a rename and its sync. The log could then neither continue nor undo the
+   * rename.
    */
   keepOpen(directory: string): void {
     if (process.platform !== "win32") this.#kept = { directory, fd: openSync(directory, "r") };

@@ -53,14 +53,14 @@ export type OpenedDirectory = {
  * Recovers the log and starts a new segment in a new epoch. Works in any state of the directory: after a crash, after a
  * clean stop, and on the first start.
  *
- * Crash safety: until the new segment has its name (phase 3), only spare files have changed, so a start after a crash
- * repeats everything. From then on, the segment holds a durable copy of every unproven batch, and its header proves that
- * they are durable. Later recoveries therefore reach the same result. The files that the segment replaces are removed only
- * after that.
+ * Crash safety: until the new segment has its name (phase 3), only spare files have changed, so the next start simply
+ * repeats all steps. Once it has its name, the segment holds a durable copy of every batch that was not yet proven durable,
+ * and its header proves that those batches are durable. Later recoveries therefore reach the same result. The files that the
+ * segment replaces are removed only after that.
  *
- * Unproven batches must be rewritten because, after a failed sync, the kernel may return bytes that are not on disk. A
- * process that read them and acted on them would lose them in a power cut. The rest of the old segment is never read again,
- * because it follows that segment's last valid position and has a nonce that is never reused.
+ * Unproven batches must be rewritten because, after a failed sync, the kernel can return bytes that are not on disk. If a
+ * process acted on such batches, a power cut could still lose them. The rest of the old segment is never read again, because
+ * it follows that segment's last valid position and has a nonce that is never reused.
  */
 export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
   const { disk, directory, crc32, minimumTail } = options;
@@ -132,8 +132,8 @@ function startSegment(
   const sequence = recovery.lastSequence + 1;
   const spare = createSpare(disk, directory, sequence, { wanted, needed });
 
-  // 3. Write, sync and rename. The header can vouch for the rewritten batches, because they are durable before the file gets
-  //    its name.
+  // 3. Write, sync and rename. The header can declare the rewritten batches durable, because they are synced before the file
+  //    gets its name.
   const header = {
     sequence,
     previous: previous?.header.sequence ?? 0,

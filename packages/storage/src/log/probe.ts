@@ -19,7 +19,7 @@ const SUSPICIOUS_MICROS = 20;
 
 const MOUNTS_FILE = "/proc/self/mounts";
 
-/** File systems on which a successful sync may not make data durable, each with the reason. */
+/** File systems on which a successful sync might not make data durable, each with the reason. */
 const DOUBTFUL_FILE_SYSTEMS: Readonly<Record<string, string>> = {
   tmpfs: "it is stored in memory and is lost when the machine restarts",
   ramfs: "it is stored in memory and is lost when the machine restarts",

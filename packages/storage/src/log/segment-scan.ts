@@ -16,7 +16,7 @@ import { SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
 const WINDOW_BYTES = 1024 * 1024;
 const ZEROS = new Uint8Array(64 * 1024);
 
-/** Reads a file from start to end through a sliding window. A view is valid until the next call. */
+/** Reads a file from start to end through a sliding window. A returned view is valid only until the next call. */
 export class SegmentCursor {
   readonly #file: DiskFile;
   readonly #capacity: number;

@@ -27,8 +27,8 @@ export const SEGMENT_BYTES_MIN: number = SEGMENT_HEADER_BYTES + FRAME_ALIGNMENT 
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
 
 /**
- * The size of the first segment after opening. It is small because the server waits while it is zero-filled, and because
- * every restart leaves one behind.
+ * The size of the first segment that is created when the log is opened. It is small because startup waits for it to be
+ * zero-filled, and because every restart creates one.
  */
 export const OPENING_BYTES: number = 1024 * 1024;
 

@@ -7,8 +7,9 @@ import { encodeSegmentHeader, segmentFileName, spareFileName, type SegmentHeader
 const ZEROS_BYTES = 256 * 1024;
 
 /**
- * A file that can become the next segment: either a new file that is being zero-filled, or a trimmed segment. Preallocation
- * makes syncs cheaper, because they do not change the file's size. It also detects a full disk while no batch is waiting.
+ * A file that can become the next segment: either a new file that is being zero-filled, or a trimmed segment. Preallocating
+ * the file makes syncs cheaper, because appends do not change its size. Preallocation also detects a full disk before a
+ * batch needs the space.
  */
 export class SpareSegment {
   readonly #disk: Disk;
@@ -112,7 +113,10 @@ export class SpareSegment {
     return { file: this.#file, header: complete, fileName };
   }
 
-  /** Deletes the file. If another program prevents that, the next start deletes it. Nothing depends on a spare. */
+  /**
+   * Deletes the file. If another program prevents the deletion, the file is deleted at the next start instead. The log does
+   * not depend on spares.
+   */
   discard(): void {
     this.#file.close();
     try {

@@ -25,7 +25,7 @@ export type WriterReply =
       readonly kind: "appended";
       /** The number of append requests that this reply covers, oldest first. */
       readonly groups: number;
-      /** "ok" means that all of them are durable, and "full" means that none is. */
+      /** "ok" means that all of those appends are durable, and "full" means that none was stored. */
       readonly outcome: "ok" | "full";
       /** The current segments, if they have changed. */
       readonly segments: readonly SegmentEntry[] | undefined;

@@ -4,14 +4,14 @@
  * files.
  *
  * `entry-store.contract.ts` tests every implementation against this contract:
- * - `put` stores an entry only at the next position, as decided where the backend orders its writes. If several
- *   writers compete, one wins.
+ * - `put` stores an entry only at the next position. The backend checks this at the point where it orders its writes.
+ *   If several writers compete, one wins.
  * - A stored entry is durable on as many disks as the backend is configured for. It never changes, and only `trim`
  *   removes it.
- * - The same holds for the entries and values that `range`, `read`, `agree` and `recall` return. If the backend has
+ * - The entries and values that `range`, `read`, `agree` and `recall` return are equally durable. If the backend has
  *   an entry that is not yet on enough disks and could still be lost, these methods wait or reject. Such an entry may
  *   cause a `put` to return "refused".
- * - If a method rejects, its outcome is unknown. Its request may still be executed, even much later.
+ * - If a method rejects, its outcome is unknown. Its request might still be executed, even much later.
  * - No method waits indefinitely. A call that takes longer than a few seconds rejects.
  */
 
@@ -54,7 +54,7 @@ export interface EntryStore {
   readElsewhere?(from: number): Promise<readonly StoredEntry[]>;
   /** Removes the entries up to this position. The newest entry is always kept. */
   trim(upTo: number): Promise<void>;
-  /** Returns the agreed value with this name. The very first caller sets it, and it never changes. */
+  /** Returns the agreed value with this name. The first caller's `value` is stored, and never changes afterward. */
   agree(name: string, value: Uint8Array): Promise<Uint8Array>;
   /** Returns the agreed value with this name without setting it. */
   recall(name: string): Promise<Uint8Array | undefined>;

@@ -22,7 +22,7 @@ export class EntryMemory {
    * an administrator.
    */
   isStandbyAway = false;
-  /** The next entry, if a terminated session wrote it. It blocks other writers but is not durable. */
+  /** An entry at the next position that was written by a terminated session. It blocks other writers but is not durable. */
   doubtful: Uint8Array | undefined;
 
   constructor(first = 1) {
@@ -52,8 +52,8 @@ export class EntryMemory {
 }
 
 /**
- * Delivers a request to the backend and returns its response. It may deliver late, twice or never. It rejects if no response
- * arrives or the request throws. The default delivers immediately.
+ * Delivers a request to the backend and returns its response. The request can be delivered late, twice or never. The promise
+ * rejects if no response arrives or if the request throws. The default implementation delivers immediately.
  */
 export type Carry = <T>(request: () => T) => Promise<T>;
 
