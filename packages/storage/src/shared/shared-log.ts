@@ -41,8 +41,8 @@ import {
 const RETRY_MS_MIN = 10;
 const RETRY_MS_MAX = 500;
 /**
- * If a response takes longer than this many milliseconds, the process may have been frozen, and another server may have
- * become leader. The log then verifies the append before reporting it.
+ * The response time above which an append is verified before it is reported as stored, in milliseconds. After such a delay,
+ * the process might have been frozen, and another server might have become leader.
  */
 const LATE_MS = 1_000;
 /** The equivalent of `LATE_MS` for a verification, which takes several requests, in milliseconds. */
@@ -50,7 +50,7 @@ const LOOKED_LATE_MS = 3 * LATE_MS;
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
 const EMPTY = new Uint8Array(0);
-/** The name of an agreed value that exists once the log has had an entry. */
+/** The name of an agreed value that is set once the log has its first entry. */
 const USED = "is used";
 
 export type SharedLogOptions = {
@@ -96,7 +96,7 @@ export class SharedLog implements PartitionLog {
   #epoch = 0;
   #isLeading = false;
   #isFenced = false;
-  /** The position before this process's `begin` entry, while the hash chain across that point is still unverified. */
+  /** The position before this process's `begin` entry. Set until the hash chain has been verified from that position. */
   #unproved: number | undefined;
   /**
    * The time at which this process last started to store an entry, in milliseconds. A leader stores an entry at least twice
@@ -263,7 +263,7 @@ export class SharedLog implements PartitionLog {
     throw new LogTrimmedError(at, this.#first);
   }
 
-  /** Fails if an entry that cannot be found was not trimmed. Otherwise returns the first remaining position. */
+  /** Checks that an entry that cannot be found was trimmed, and fails otherwise. Returns the first remaining position. */
   async #requireTrimmed(position: number): Promise<number> {
     const { first } = await this.#store.range();
     if (first <= position) throw damaged(position, "an entry is missing");
@@ -271,8 +271,9 @@ export class SharedLog implements PartitionLog {
   }
 
   /**
-   * Tries to become the leader. Returns false if another entry was stored after the ones that this process has seen; read it
-   * with `next`. Fails with `LogCorruptError` if the log's history differs from the one that this process has read.
+   * Tries to become the leader. Returns false if another server has stored an entry that this process has not seen yet. In
+   * that case, call `next` to read it. Fails with `LogCorruptError` if the log's history differs from the one that this
+   * process has read.
    */
   async lead(): Promise<boolean> {
     this.#requireHere();
@@ -391,8 +392,8 @@ export class SharedLog implements PartitionLog {
 
   async #settle(append: Append): Promise<AppendOutcome> {
     let asked = this.#now();
-    // Verify the append if this leader has been silent. In the meantime, the backend may have lost entries and accepted the
-    // same number of entries from another leader.
+    // Verify the append if this leader has not written for a while. In the meantime, the backend might have lost entries and
+    // accepted the same number of entries from another leader.
     const wasSilent = asked - this.#putAt >= LATE_MS;
     this.#putAt = asked;
     const isLate = (ms: number): boolean => this.#now() - asked >= ms;
@@ -480,7 +481,7 @@ export class SharedLog implements PartitionLog {
     this.#onFailed?.(reason);
   }
 
-  /** Waits for in-flight appends as long as the backend responds. Leaves the store open. */
+  /** Waits for in-flight appends, unless the backend stops responding. Leaves the store open. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#working;

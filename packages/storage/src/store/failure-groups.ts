@@ -59,8 +59,8 @@ export function readFailure(
 }
 
 /**
- * Returns the time at which the current run of failed attempts started, based on the backoff period after each attempt. If
- * there are very many such periods, some are merged, and the result is slightly early.
+ * Returns the time at which the current series of failed attempts started. The time is derived from the recorded backoff
+ * periods. If there are very many periods, some have been merged, and the result is slightly too early.
  */
 export function failingSince({ breaks, retryCount }: Pick<Invocation, "breaks" | "retryCount">): number {
   const tries = breaks.slice(Math.max(0, breaks.length - retryCount));

@@ -15,7 +15,10 @@ import type { FailureQuery, FoundFailures } from "./store.ts";
 
 /** The maximum number of cached rows, which take about 30 MB. */
 const REMEMBERED_MAX = 300_000;
-/** The maximum number of cached causes, each with up to a few kB of text. This is more than one search reads. */
+/**
+ * The maximum number of cached causes, each with up to a few kB of text. The limit is higher than the number of rows that
+ * one search reads.
+ */
 const CAUSES_MAX = 60_000;
 
 /** The time budget for reading rows in one search, in milliseconds. The next search reads the remaining rows. */

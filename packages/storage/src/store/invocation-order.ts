@@ -38,7 +38,7 @@ export function meets(conditions: InvocationConditions, id: string, columns: Inv
   return expiredAt === undefined || (columns.nextRemovalAt ?? Infinity) <= expiredAt;
 }
 
-/** True if the invocations of a group can meet all conditions. */
+/** Returns true if the group's columns meet the conditions, so that the group can contain matching invocations. */
 export function isOfGroup(conditions: InvocationConditions, group: InvocationGroup): boolean {
   const { status, reason, service, handler, deployment, result, exceptResult, reachable } = conditions;
   if (status !== undefined && !status.includes(group.status)) return false;
@@ -99,7 +99,7 @@ export function comparePlaces(order: InvocationOrder, a: InvocationPlace, b: Inv
   return compareValues(a.id, b.id);
 }
 
-/** Compares sort values. Empty strings sort last, such as the wait reason of a completed invocation. */
+/** Compares sort values. Empty strings, such as the wait reason of a completed invocation, sort last. */
 export function compareValues(a: number | string, b: number | string): number {
   if (a === b) return 0;
   if (a === "" || b === "") return a === "" ? 1 : -1;

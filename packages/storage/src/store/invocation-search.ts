@@ -35,8 +35,8 @@ const PREFIX_LENGTH_MIN = 8;
 export const FAILURE_GROUP = "failure_group";
 
 /**
- * The maximum number of rows that a text search collects in advance. With more matches, it filters during the index scan
- * instead.
+ * The maximum number of matching rows that a text search collects before it scans the index. If more rows match, the search
+ * filters during the index scan instead.
  */
 const CONTAINING_MAX = 10_000;
 
@@ -128,8 +128,9 @@ export class InvocationSearch {
 
   /**
    * Returns conditions that select the rows whose values contain these strings. The table is first scanned in storage order,
-   * which takes less than half as long as in index order. If many rows match, filtering is left to the index scan, which
-   * then reaches its limit quickly. Searching the values takes most of the time, so rows in unselected groups are skipped.
+   * which takes less than half as long as index order. If many rows match, filtering is left to the index scan, which then
+   * reaches its limit quickly. The first scan skips rows in groups that the query excludes, because searching the values
+   * takes most of the time.
    */
   #containing(query: SearchQuery, texts: readonly string[]): readonly Condition[] {
     const contents = texts.map(contains);
@@ -151,8 +152,8 @@ export class InvocationSearch {
   }
 
   /**
-   * Switches to the alternative index if it has at most `limit` matching entries. Sorting those is faster than finding them
-   * in the first index.
+   * Switches to the alternative index if that index has at most `limit` matching entries. Sorting so few entries is faster
+   * than finding them in the main index.
    */
   #narrower(range: Range, limit: number): Range {
     const { other } = range;
@@ -166,8 +167,8 @@ export class InvocationSearch {
   }
 
   /**
-   * Returns the first rows across all ranges. Ranges are read in the order of their first rows, so once the list is full,
-   * any range that starts after its last row is skipped.
+   * Returns the first rows across all ranges. Ranges are read in the order of their first rows. Once the result is full, any
+   * range that starts after the last row of the result is skipped.
    */
   #first(query: IndexQuery, ranges: readonly Range[]): readonly Candidate[] {
     const { order, limit } = query;
@@ -309,7 +310,10 @@ function upTo({ order }: IndexQuery, range: Range, { sortValue }: InvocationPlac
   return { ...range, conditions: [...range.conditions, limit] };
 }
 
-/** Returns a SQL condition for values that may contain `text`. It compares UTF-8 bytes and matches all compressed values. */
+/**
+ * Returns a SQL condition that selects the values that might contain `text`. It compares UTF-8 bytes, and always selects
+ * compressed values.
+ */
 export function contains(text: string): Condition {
   return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED})`, new TextEncoder().encode(text));
 }

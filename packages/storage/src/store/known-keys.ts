@@ -1,11 +1,11 @@
 /**
  * Keeps a Bloom filter of all keys in the `invocations` and `objects` tables. Most lookups in these tables are for rows that
- * do not exist, such as an invocation with a given idempotency key. Each such lookup would traverse a B-tree whose pages the
- * last commit has just changed. A key that is not in the filter is not in the store.
+ * do not exist, such as an invocation with a given idempotency key. Without the filter, each such lookup would traverse a
+ * B-tree whose pages the last commit has just changed. A key that is not in the filter is not in the store.
  *
  * The filter is loaded in slices after the store is opened. Until it is complete, every lookup goes to the file. Keys that
  * are committed in the meantime are added, and keys of deleted rows are not removed, so the filter is always a superset of
- * the existing keys. It is rebuilt when it has received far more keys than there were rows.
+ * the existing keys. The filter is rebuilt once it holds far more keys than the table had rows when the filter was loaded.
  */
 
 import { KeyFilter } from "./key-filter.ts";
@@ -23,8 +23,8 @@ const SLICE_KEYS = 1_000;
  */
 const PAUSE_MS = 10;
 /**
- * The minimum number of keys (3 to 8 MB) before the filter is rebuilt. For larger tables, the threshold is twice the number
- * of rows.
+ * The minimum number of keys that a filter holds before it is rebuilt. A filter of that size takes 3 to 8 MB. For larger
+ * tables, the threshold is twice the number of rows.
  */
 const KEYS_BEFORE_REFILL = 2_000_000;
 

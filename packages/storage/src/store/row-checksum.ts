@@ -34,7 +34,7 @@ export function invocationChecksum(id: string, columns: InvocationColumns, value
   return checksum(`invocations${SEPARATOR}${texts}${SEPARATOR}${numbers}`, value);
 }
 
-/** A lone surrogate is hashed as U+FFFD, which is what the file returns. */
+/** Computes a checksum. A lone surrogate is hashed as U+FFFD, because that is how SQLite returns it. */
 function checksum(head: string, value: Uint8Array): number {
   return crc32(value, crc32(head + SEPARATOR)) | 0;
 }

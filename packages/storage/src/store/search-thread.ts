@@ -83,7 +83,8 @@ export class SearchThread {
     const running = { worker, waiting };
     worker.on("message", (reply: SearchReply) => {
       const first = waiting.shift();
-      // Keep the reference while closing, because nothing else might keep the process alive until the thread exits.
+      // Do not unref the worker while closing. It might be the only thing that keeps the process alive until the thread
+      // exits.
       if (waiting.length === 0 && !this.#isClosed) worker.unref();
       if (reply.kind !== "failed") first?.resolve(reply);
       else if (reply.damage === undefined) first?.reject(this.#failure(reply.message));

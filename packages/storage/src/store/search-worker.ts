@@ -97,8 +97,8 @@ class Searcher {
 function main({ path }: SearchWorkerOptions): void {
   const port = parentPort;
   if (port === null) throw new Error("Cannot run store searches: not in a worker thread");
-  // Do not lower this thread's priority. It could be preempted while holding a SQLite or allocator lock, and the engine
-  // would wait for it.
+  // Do not lower this thread's priority. A low-priority thread could be preempted while holding a SQLite or allocator lock,
+  // which would block the engine.
   let searcher: Searcher | undefined;
   port.on("message", (request: SearchRequest) => {
     if (request.kind === "close") {

@@ -311,8 +311,8 @@ export class SqliteStore implements CheckpointStore {
     const thread = this.#openThread();
     thread.hold();
 
-    // 1. Wait for the WAL checkpoint of the last commit. An earlier snapshot would keep the write-ahead log from being
-    //    reset.
+    // 1. Wait for the WAL checkpoint of the last commit. A read snapshot that is opened before then would prevent the
+    //    write-ahead log from being reset.
     await this.#settled;
 
     // 2. Pin reads to the last commit's snapshot until this transaction ends.

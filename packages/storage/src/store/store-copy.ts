@@ -3,8 +3,9 @@
  *
  * SQLite writes a commit to its write-ahead log. The file itself changes only when the log's pages are moved into it, and
  * only this thread does that. The file therefore stays as it was when the copy started, except for the moved pages.
- * `preserve` is called before each move, and saves the affected pages that the copy has not yet reached. Neither commits nor
- * the log's size depend on how long the copy takes, as they would if a read transaction stayed open throughout.
+ * `preserve` is called before each move, and saves the affected pages that the copy has not yet reached. As a result, a slow
+ * copy neither delays commits nor makes the log grow. Keeping a read transaction open for the whole copy would not have that
+ * property.
  *
  * The file is read through a descriptor that the caller keeps open, because closing any descriptor would release this
  * process's SQLite locks on the file.

@@ -13,7 +13,10 @@ const DAMAGE: readonly number[] = [SQLITE_ERROR, SQLITE_CORRUPT, SQLITE_MISMATCH
 /** Node's error code for an integer that a JavaScript number cannot represent. The store never writes one. */
 const OUT_OF_RANGE = "ERR_OUT_OF_RANGE";
 
-/** A column holds a value that the store never writes. Code that knows the row turns this into a `StoreCorruptError`. */
+/**
+ * Thrown if a column holds a value that the store never writes. The caller adds the table and key, and converts this to a
+ * `StoreCorruptError`.
+ */
 export class UnreadableValueError extends Error {
   override readonly name = "UnreadableValueError";
 }

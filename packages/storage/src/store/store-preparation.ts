@@ -49,8 +49,8 @@ export async function prepareStoreFile(path: string, options: PrepareOptions): P
     const [found] = isChecked ? damageIn(database, PRESENT_FORMAT) : [schemaDamage(database, PRESENT_FORMAT)];
     if (found !== undefined) throw storeDamage(path, found, found.what);
     if (RENUMBERED_FORMATS.includes(format)) {
-      // This is one synced commit. The log is opened afterwards, so an older program never finds new records under the old
-      // format number.
+      // Update the format number in one synced commit. The log is opened only afterward, so an older program never finds new
+      // records together with the old format number.
       database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
       options.onNotice?.(upgradedNotice(path));
     }
