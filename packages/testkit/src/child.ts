@@ -6,7 +6,10 @@ import { atExit } from "./at-exit.ts";
 export type ChildOptions = {
   readonly command: string;
   readonly args: readonly string[];
-  /** Variables added to this process's environment. Variables that apply only to this process are not inherited. */
+  /**
+   * Additional environment variables. The child also inherits this process's environment, except for the variables that
+   * configure the test or harness itself.
+   */
   readonly environment?: Readonly<NodeJS.ProcessEnv>;
   readonly directory?: string;
   readonly stdin?: string;
@@ -21,7 +24,10 @@ export type ChildOptions = {
 export type Exit = { readonly code: number | null; readonly signal: NodeJS.Signals | null };
 export type Ended = Exit & { readonly stdout: string; readonly stderr: string };
 
-/** The timeout for expected output. It is shorter than test timeouts, whose errors do not show what the process printed. */
+/**
+ * The timeout for expected output. It is shorter than the test timeouts, because a test timeout error does not show what the
+ * process printed.
+ */
 const WORD_MS_MAX = 180_000;
 const STOP_MS_MAX = 5_000;
 /** The maximum timer delay. Node's timers fire immediately for longer delays. */

@@ -5,8 +5,8 @@
  *
  * There is one producer (`MailboxSender`) and one consumer (`MailboxTaker`). A slot belongs to the producer until it is
  * sent. It then belongs to the consumer until the producer receives the response and calls `freed`. Words that both threads
- * write or wait on are accessed only with Atomics. The other words of a slot are published by the atomic store to the `SENT`
- * counter that follows them.
+ * write or wait on are accessed only with Atomics. The producer writes the other words of a slot first, and then publishes
+ * them with an atomic store to the `SENT` counter.
  *
  * `BELL` is a wake-up counter that is incremented for every notification, including those for requests that are sent as
  * messages. The consumer reads this counter before it checks for requests and goes to sleep, so it cannot miss a wake-up.

@@ -22,8 +22,8 @@ export const BUSY_TIMEOUT_MS = 5000;
 export function openForWriting(path: string): DatabaseSync {
   const database = open(path, false);
   try {
-    // Set this pragma only on a new file. On an existing file it has no effect but still writes to the file, which may
-    // belong to a newer version.
+    // Set this pragma only on a new file. On an existing file, the pragma has no effect but still writes to the file, which
+    // might belong to a newer version of Holdfast.
     if (pragma(database, "page_count") === 0) database.exec("PRAGMA auto_vacuum = INCREMENTAL");
     database.exec(`
       PRAGMA journal_mode = WAL;

@@ -5,7 +5,7 @@ import type { StoreTable } from "./store.ts";
 
 /**
  * The store format version. Increment it for every change to the tables, to the encoding of rows or records, or to the state
- * machine's edition, because it is the first thing that an older program checks in a directory.
+ * machine's edition. This number is the first thing that an older program checks in a data directory.
  * `docs/internals/decisions/checkpoint-store.md` describes each format.
  */
 export const STORE_VERSION = 7;

@@ -3,9 +3,9 @@
  * then replaces the old file.
  *
  * A crash at any point leaves either the old store or the new one. Until the rename, the old store is complete and is only
- * read, and the next start begins the migration again. The new file is synced before the rename. The old store's write-ahead
- * log must not exist at that moment, because SQLite would apply it to the new file. It is therefore emptied and removed
- * first, and a lock keeps other processes from creating another.
+ * read, so the next start simply begins the migration again. The new file is synced before the rename. The old store's
+ * write-ahead log must not exist at the time of the rename, because SQLite would apply it to the new file. The write-ahead
+ * log is therefore emptied and removed first, and a lock keeps other processes from creating another.
  *
  * Every row is verified while it is copied, and the rows must add up to the old store's counts.
  */
@@ -105,9 +105,9 @@ export function upgradedNotice(path: string): string {
 }
 
 /**
- * Sets the directory for the temporary files in which SQLite sorts a large index. The default is /var/tmp or /tmp, which may
- * be read-only or small, whereas the data directory has the space. The setting applies to all connections in the process. ""
- * restores the default.
+ * Sets the directory for the temporary files in which SQLite sorts a large index. The default, /var/tmp or /tmp, might be
+ * read-only or too small, so the upgrade uses the data directory. The setting applies to all connections in the process. An
+ * empty string restores the default.
  */
 function sortIn(database: DatabaseSync, directory: string): void {
   database.exec(`PRAGMA temp_store_directory = '${directory.replaceAll("'", "''")}'`);

@@ -24,7 +24,7 @@ export const SELECT_CHUNKS = `
 
 type Row = Readonly<Record<string, unknown>>;
 
-/** Yields all damage that can be found before SQLite is unable to read further. */
+/** Yields all damage in the store. Stops early if SQLite cannot read any further. */
 export function* damageIn(
   database: DatabaseSync,
   format: StoreFormat,

@@ -163,11 +163,11 @@ export class StoreWriter {
 
   /**
    * Moves the write-ahead log into the database and empties it, once it has reached `CHECKPOINT_PAGES`. Call this when no
-   * reader holds an older snapshot. Otherwise SQLite stops at that snapshot, and the log would grow without bound.
+   * reader holds an older snapshot. Otherwise SQLite moves pages only up to that snapshot, and the log grows without bound.
    *
-   * The log must be emptied because SQLite replays it after a crash and stops at the first damaged frame. The earlier frames
-   * would then hide newer pages in the database, while other pages would show later commits. Rows from several commits would
-   * be mixed, each with a valid checksum.
+   * The log must be emptied because SQLite replays it after a crash and stops at the first damaged frame. The frames before
+   * the damage would then override newer pages in the database, while other pages would still reflect later commits. The
+   * store would contain a mix of rows from several commits, each with a valid checksum.
    */
   settle(): void {
     this.#withoutWaiting(() => this.#emptyLog());
@@ -237,11 +237,11 @@ export class StoreWriter {
     if (share > FREE_SHARE_MIN) {
       this.#isShrinking = true;
       this.#database.exec(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`);
-      // Checkpoint the write-ahead log now. The next commit may be a long way off, and until then the log would accumulate a
-      // copy of all remaining rows.
+      // Checkpoint the write-ahead log now. The next commit might not come for a long time, and until then the log would
+      // accumulate a copy of all remaining rows.
       this.settle();
     }
-    // The file gets shorter only when the write-ahead log is moved into it, which must wait while a query holds an older
+    // The file shrinks only when the write-ahead log is moved into it. That move has to wait while a query holds an older
     // snapshot.
     else this.#withoutWaiting(() => (this.#isShrinking = this.#moveLog().busy === 1));
     return this.#isShrinking;

@@ -52,8 +52,9 @@ export type InvocationConditions = {
   readonly exceptResult?: string;
   readonly reason?: readonly string[];
   /**
-   * The deployments that are reachable. An invocation that needs any other deployment has the reason "no-process" in the
-   * `reason` filter, in sort orders and in the columns of hits. If absent, the stored reason is used.
+   * The deployments that are reachable. An invocation that needs any other deployment is treated as having the reason
+   * "no-process". This applies to the `reason` filter, to sort orders and to the columns of search results. If this field is
+   * absent, the stored reason is used.
    */
   readonly reachable?: readonly string[];
   /** Only ids that start with this prefix. */
@@ -74,7 +75,10 @@ export type InvocationConditions = {
 /** The conditions that can be counted using an index. */
 export type CountedConditions = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
 
-/** The text columns by which a list can be sorted. Such a list is assembled from the groups that have each value. */
+/**
+ * The text columns by which a list can be sorted. Such a list is built one column value at a time, from the groups that have
+ * that value.
+ */
 export const GROUP_ORDERS = ["status", "reason", "service", "handler", "deployment"] as const;
 export type GroupOrder = (typeof GROUP_ORDERS)[number];
 
@@ -188,13 +192,13 @@ export type FoundFailures = {
   /** The groups, largest first. */
   readonly groups: readonly FailureGroup[];
   readonly looked: number;
-  /** The number of invocations that may have failed. */
+  /** The number of invocations that might have failed. */
   readonly total: number;
-  /** The time from which all failures were examined, in epoch milliseconds. */
+  /** The start of the period for which all failures were examined, in epoch milliseconds. */
   readonly completeFrom: number;
 };
 
-/** A search result. It omits the row's value, because a thousand values may not fit in memory. */
+/** A search result. It omits the row's value, because a thousand values might not fit in memory. */
 export type InvocationHit = {
   readonly id: string;
   readonly columns: InvocationColumns;
@@ -269,7 +273,7 @@ export interface CheckpointStore {
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void>;
   /**
    * Calls `listener` once, before the first read or commit fails because of damage, or immediately if one already has. The
-   * failing caller may only have been running a query, but the engine must stop. Absent if the store cannot be damaged.
+   * engine uses this to stop even if the damage was found by a mere query. Absent if the store cannot be damaged.
    */
   onDamaged?(listener: (reason: StoreCorruptError) => void): void;
   close(): Promise<void>;

@@ -24,7 +24,10 @@ const SAMPLE_BYTES = 16 * 1024;
 
 /** The fastest Zstandard level that also compresses text without repetitions, such as base64. */
 const LEVEL = { [zlib.constants.ZSTD_c_compressionLevel]: 1 };
-/** The bounds of the chunk size in which Node collects a result. A damaged length must not cause a multi-gigabyte allocation. */
+/**
+ * The bounds of the chunk size in which Node collects zlib output. The upper bound prevents a damaged length from causing a
+ * multi-gigabyte allocation.
+ */
 const PIECE_BYTES_MIN = 64;
 const PIECE_BYTES_MAX = 1024 * 1024;
 

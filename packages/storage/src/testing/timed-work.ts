@@ -1,10 +1,11 @@
 /**
- * The services of `golden-timed-work.test.ts`, and the program that wrote its data directory with the last release of format 6:
+ * Defines the services of `golden-timed-work.test.ts`. This file is also the program that wrote the test's data directory,
+ * using the last release with format 6:
  *
  *     node_modules/.bin/node packages/storage/src/testing/timed-work.ts DIR
  *
- * The directory holds the same work twice: once in the checkpoint, and once only in the log after it. The journals of these handlers
- * are stored there, so their commands must not change.
+ * The directory holds the same work twice: once in the checkpoint, and once only in the log after the checkpoint. It
+ * contains journals of these handlers, so the handlers' commands must not change.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -131,7 +132,8 @@ async function startWork({ client, jobs, mail, rooms, advance }: Opened, place: 
     await advance(MINUTE);
   }
 
-  // Both are cancelled and then back off, because their cleanup fails. A second call waits for each.
+  // Both `hold` invocations are cancelled and then back off, because their cleanup fails. A second call is queued for each
+  // key.
   const held = await client.send(rooms.hold, `${place} cancelled`, "handler");
   await client.send(rooms.enter, `${place} cancelled`);
   await client.send(rooms.hold, `${place} replaced`, "step", { singleton: "replace" });
