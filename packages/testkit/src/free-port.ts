@@ -3,16 +3,17 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 
 /**
- * The start of the port range. Operating systems assign ephemeral ports from 32768 (Linux) or 49152 (others). Both the
- * reserved TCP ports and the UDP ports that claim them are below that.
+ * The start of the port range. The reserved TCP ports and the UDP ports that claim them are all below the ephemeral range,
+ * which starts at 32768 on Linux and 49152 elsewhere.
  */
 const FIRST_PORT = 12_000;
 const PORTS = 10_000;
 let offset = (process.pid * 131) % PORTS;
 
 /**
- * Reserves a port for a program that must be given one. The port stays reserved until this process exits, including before
- * the program starts and between a kill and a restart. The operating system never assigns it, and other tests see its claim.
+ * Reserves a port for a program that needs an explicit port number. The port stays reserved until this process exits,
+ * including before the program starts and between a kill and a restart. The operating system never assigns the port
+ * automatically, and other tests skip it because it is claimed.
  */
 export async function freePort(): Promise<number> {
   for (let tried = 0; tried < PORTS; tried++) {

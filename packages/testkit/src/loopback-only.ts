@@ -1,6 +1,6 @@
-// Prevents a test process from connecting to other machines. The tests of blocked addresses name real hosts, and must not
-// reach them if the guard under test is broken. `npm test` preloads this module. Those tests also import it, to cover runs
-// with `node --test`.
+// Prevents a test process from connecting to other machines. Tests of address blocking use real host addresses, and must not
+// reach those hosts even if the guard under test is broken. `npm test` preloads this module. Those tests also import it, so
+// that it applies when they are run with `node --test`.
 
 import { BlockList, Socket } from "node:net";
 import { networkInterfaces } from "node:os";

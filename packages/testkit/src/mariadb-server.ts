@@ -46,7 +46,8 @@ export class MariadbServer implements AsyncDisposable {
     mkdirSync(folder, { recursive: true });
     const own = ["--no-defaults", `--datadir=${join(folder, "data")}`, `--user=${userInfo().username}`];
     const small = MYSQLD === undefined ? "--innodb-log-file-size=8M" : "--innodb-redo-log-capacity=8M";
-    // At startup, a server deletes the temporary tables of all other servers that use the same directory.
+    // Use a private temporary directory. At startup, a server deletes the temporary tables of all other servers that share
+    // its directory.
     own.push(`--tmpdir=${folder}`);
     const [installer, ...install] =
       MYSQLD === undefined
@@ -79,8 +80,8 @@ export class MariadbServer implements AsyncDisposable {
   }
 
   /**
-   * Creates an empty database with its own user and returns its URL. Its defaults are deliberately the worst case for
-   * Slipway.
+   * Creates an empty database with its own user and returns its URL. The database's default settings are deliberately the
+   * worst case for Slipway.
    */
   async createDatabase(
     password = "secret-of-the-test",

@@ -10,8 +10,8 @@ import { TemporaryDirectory } from "./temporary-directory.ts";
 import { until } from "./until.ts";
 
 /**
- * Finds the server in Go's install directory or on PATH. Returns undefined if there is none, or only a version old enough to
- * lose messages.
+ * Finds `nats-server` in Go's install directory or on PATH. Returns undefined if it is not installed, or if it is older than
+ * 2.15, because older versions can lose messages.
  */
 export function natsProgram(): string | undefined {
   const go = spawnSync("go", ["env", "GOPATH"], { encoding: "utf8" }).stdout?.trim();

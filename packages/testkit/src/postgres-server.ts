@@ -29,7 +29,7 @@ export function postgresPrograms(): string | undefined {
   const found = folders.find(
     (folder) => existsSync(join(folder, "initdb")) && existsSync(join(folder, "postgres")),
   );
-  // Resolve symlinks, because PATH may have links to only these two binaries.
+  // Resolve symlinks to find the other binaries, because the directory on PATH might contain links to only these two.
   return found === undefined ? undefined : dirname(realpathSync(join(found, "initdb")));
 }
 

@@ -17,8 +17,8 @@ export async function runProgram(
 }
 
 /**
- * Runs a build command that downloads dependencies. A failed command is retried, because the cause may have been the
- * network. A missing program is not retried.
+ * Runs a build command that downloads dependencies. A failed command is retried, because the cause might have been the
+ * network. The command is not retried if the program is missing.
  */
 export function runBuild(
   command: string,

@@ -30,7 +30,7 @@ export function goTo(path: readonly string[], query?: Query): void {
 
 export function usePlace(): Place {
   const [hash, setHash] = useState(location.hash);
-  // A regular effect runs after the first paint, and would miss a navigation that happens before then.
+  // Use a layout effect. A regular effect runs after the first paint, and would miss a navigation that happens before then.
   useLayoutEffect(() => {
     const follow = (): void => setHash(location.hash);
     addEventListener("hashchange", follow);

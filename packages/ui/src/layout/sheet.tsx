@@ -1,4 +1,4 @@
-/** A page's heading and content. The heading states the page's main finding. */
+/** A page's heading and content. The heading summarizes the most important information on the page. */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect } from "preact/hooks";
 

@@ -86,7 +86,7 @@ async function faultsOfPage(): Promise<readonly string[]> {
   return scrollWidth === clientWidth ? faults : [...faults, "can be scrolled sideways"];
 }
 
-/** Returns a function that waits until the page has rendered its responses and sends no more requests. */
+/** Returns a function that waits until the page has rendered all responses and has stopped sending requests. */
 function watchRequests(page: Page): () => Promise<void> {
   const underWay = new Set<Request>();
   let ended = 0;

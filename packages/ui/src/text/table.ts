@@ -50,7 +50,7 @@ const WIDE =
   /\p{Emoji_Presentation}|[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u;
 const ASCII_ONLY = /^[\u0020-\u007e]*$/;
 
-/** Created lazily, because that takes 20 ms and a server never needs it. */
+/** The segmenter is created lazily, because creating it takes 20 ms and a server never needs it. */
 let segmenter: Intl.Segmenter | undefined;
 
 function charactersOf(text: string): Intl.Segments {
