@@ -30,8 +30,8 @@ const [TAKEN, RESULT] = ["!", "="];
 /** The `result` of a row that `byKey` inserted because the ticket did not exist. */
 const GONE = "-";
 /**
- * An open ticket this old was most likely left behind by a crash or a kill. If it is still needed, its step issues a new
- * one.
+ * The age after which an open ticket is deleted. Such a ticket was most likely left behind by a crash or a kill. If a step
+ * still needs the ticket, the step issues a new one.
  */
 const OPEN_MS_MAX = 30 * 86_400_000;
 /** Ids with this prefix (1 in 256) trigger the deletion of old open tickets. */
@@ -131,7 +131,10 @@ export class Tickets {
     return { state: state.kind === "taken" && state.mark === mark ? { kind: "open" } : state, mark };
   }
 
-  /** Returns false if the mark is gone, which means that the transaction was rolled back while its function was running. */
+  /**
+   * Stores the result in the ticket's row. Returns false if the row no longer has the mark, which means that the transaction
+   * was rolled back while its function was running.
+   */
   async store(ticket: string, mark: string, result: Uint8Array, tx: unknown): Promise<boolean> {
     const table = await this.#table(ticket);
     const set = `SET result = '${RESULT}${encodeBase64(result)}'`;
@@ -145,7 +148,10 @@ export class Tickets {
     return true;
   }
 
-  /** Inside a transaction, this locks the row, so it sees changes committed after that transaction began. */
+  /**
+   * Returns the ticket's state. Inside a transaction, the read locks the row, which makes it see changes that were committed
+   * after the transaction began.
+   */
   async read(ticket: string, tx?: unknown): Promise<TicketState> {
     const lock = tx === undefined || this.db.dialect === "sqlite" ? "" : " FOR UPDATE";
     const text = `SELECT result FROM ${await this.#table(ticket)} WHERE ${among([ticket])}${lock}`;
@@ -209,8 +215,8 @@ export class Tickets {
 }
 
 /**
- * Returns the start of a PostgreSQL update that always uses the primary key. A plain UPDATE scans a table this small, which
- * causes serialization failures between unrelated transactions.
+ * Returns the start of an upsert that makes PostgreSQL update the ticket's row by its primary key. On a table this small, a
+ * plain UPDATE uses a sequential scan, which causes serialization failures between unrelated transactions.
  */
 function byKey(table: string, ticket: string): string {
   const row = `('${idOf(ticket)}', 0, '${GONE}')`;
@@ -228,7 +234,7 @@ function stateOf(rows: readonly unknown[]): TicketState {
 }
 
 export function leaveRows(): void {
-  // A leftover row is harmless.
+  // Ignore the error, because a leftover row is harmless.
 }
 
 /** Validates a ticket from the journal, because operators can set any result for a step. */

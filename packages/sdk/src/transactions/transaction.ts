@@ -31,7 +31,10 @@ export type TransactionUndo<Tx, Output> = (tx: Tx, result: NoInfer<Output>, step
 export interface TransactionOptions<Tx, Output> extends Limits {
   /** The isolation level. Default: the database's default. SQLite is always serializable. */
   readonly isolationLevel?: IsolationLevel;
-  /** If true, the database rejects changes, and the result is not stored in it. The function may run again after a crash. */
+  /**
+   * If true, the database rejects changes, and the result is not stored in the database. The function may run again after a
+   * crash.
+   */
   readonly readOnly?: boolean;
   /** Runs exactly once when the invocation fails or is cancelled, and only if the transaction was committed. */
   readonly undo?: TransactionUndo<Tx, Output> | (Limits & { readonly run: TransactionUndo<Tx, Output> });
@@ -105,7 +108,7 @@ type Plan = Omit<TicketUse, "ticket" | "attempts">;
 /** A ticket and, once recorded, the result that the transaction committed with it. The undo needs both. */
 type Try = { readonly ticket: string; recorded?: { readonly value: unknown } };
 
-/** Awaiting the returned promise counts as awaiting the step that is in flight. */
+/** Starts the steps of a transaction. Awaiting the returned promise counts as awaiting whichever step is in flight. */
 function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unknown> {
   const { session, name } = plan;
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
@@ -140,7 +143,10 @@ type StepRunner = {
   use(run: (step: StepContext) => Promise<unknown>, one: Try): Promise<unknown>;
 };
 
-/** This runs as handler code. It awaits only steps, so a replay takes the same path. */
+/**
+ * Issues a ticket and uses it, retrying with a new ticket if the first is gone. This function runs as handler code. It
+ * awaits only steps, so a replay takes the same path.
+ */
 async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Promise<unknown> {
   const { session, tickets } = plan;
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
@@ -181,7 +187,7 @@ function cleanUp(session: Session, remove: () => Promise<void>): void {
     const late = Promise.withResolvers<void>();
     const { timers, awaitedSchemas } = session.environment;
     const stop = timers.set(CLEAN_UP_MS_MAX, late.resolve);
-    // A test engine waits for this before it advances its clock, as it does for a schema.
+    // A test engine waits for this cleanup before it advances its clock, as it does for an asynchronous schema.
     awaitedSchemas?.add(late);
     await Promise.race([removals.get(session), late.promise]);
     awaitedSchemas?.delete(late);

@@ -71,7 +71,7 @@ export type AdminSettings = {
   readonly cluster?: ClusterAccess;
   /** If absent, no invocations are moved or resumed when code changes. */
   readonly versions?: {
-    /** Call when different code may be serving a deployment's address. */
+    /** Call when the code at a deployment's address may have been replaced. */
     codeReplaced(deployment: string): void;
     unserved(): Promise<CheckReport>;
     /** Returns the unreachable deployments, including those that no attempt has tried to reach. */

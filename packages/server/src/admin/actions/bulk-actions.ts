@@ -68,7 +68,10 @@ export class BulkActions {
   readonly #jobs = new Map<string, Job>();
   /** The verdicts of the moves that are in progress. */
   readonly #verdicts = new Map<Job, Verdicts>();
-  /** Jobs with a document that cannot be read, by id. They do not run, and none of their documents is changed or removed. */
+  /**
+   * The errors of jobs that have an unreadable document, by job id. These jobs do not run, and their documents are neither
+   * changed nor removed.
+   */
   readonly #unreadable = new Map<string, HoldfastError>();
 
   /** Resumes the jobs that an earlier process did not finish. */
@@ -167,7 +170,7 @@ export class BulkActions {
     };
   }
 
-  /** Converts a delay to an absolute time, so that it stays relative to the request even after a restart. */
+  /** Converts a delay to an absolute time, so that the delay is measured from the request even after a server restart. */
   #withFixedTime({ request }: BulkOrder): BulkOrder["request"] {
     const { delayMs, ...rest } = request;
     if (delayMs === undefined) return request;
@@ -286,10 +289,7 @@ export class BulkActions {
     return verdicts === undefined ? job.order.request : { ...job.order.request, verdicts };
   }
 
-  /**
-   * Returns true if there is nothing left to resume, because the invocation continued on its own and completed after it was
-   * found.
-   */
+  /** Returns true if a resume has nothing left to do, because the invocation completed on its own after the search found it. */
   #hasGoneOn({ order }: Job, id: string): boolean {
     if (order.request.action !== "resume") return false;
     const row = this.#engine.tables.invocations.get(id);
@@ -334,15 +334,16 @@ export class BulkActions {
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
     await this.#performEach(job, alone, { from: next, offset: 0, below });
-    // These invocations were to be reached through callers that have since completed, so act on them directly.
+    // The action was meant to propagate to these invocations from their callers. Those callers have since completed, so act
+    // on the invocations directly.
     const left = through.filter(({ top }) => refusedTops.includes(top)).map(({ id }) => id);
     const from = Math.max(0, next - alone.length);
     await this.#performEach(job, left, { from, offset: alone.length, below: new Map() });
   }
 
   /**
-   * `below` is the number of other invocations reached through each invocation. `offset` is the position of the first id in
-   * the whole plan.
+   * Performs the action on each id, in slices. `below` maps an id to the number of other invocations to which the action
+   * propagates from it. `offset` is the position of the first id in the whole plan.
    */
   async #performEach(
     job: Job,
@@ -363,13 +364,13 @@ export class BulkActions {
   }
 
   /**
-   * `next` is the plan position after this invocation. The record is proposed in the same tick, so that positions in the log
-   * are in order.
+   * Performs the action on one invocation. `next` is the plan position after this invocation. The record is proposed
+   * synchronously, so that the plan positions appear in the log in order.
    */
   async #perform(job: Job, id: string, next: number, reached: number): Promise<void> {
     const { progress } = job;
     const request = this.#requestOf(job);
-    // Count first, because the record of the change includes the counters.
+    // Update the counters first, because they are stored in the same record as the change.
     let counted = 1 + reached;
     progress.done += counted;
     if (this.#hasGoneOn(job, id)) return;

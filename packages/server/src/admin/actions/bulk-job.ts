@@ -35,7 +35,7 @@ export type BulkOrder = {
   readonly filter: ReadFilter;
   readonly dryRun: boolean;
   readonly limit: number;
-  /** Also restarts invocations whose work would then be done twice. */
+  /** If true, restarts an invocation even if that would repeat work. */
   readonly repeat: boolean;
   /** Also restarts cancelled or killed invocations. Absent in requests stored by older servers. */
   readonly includeCancelled?: boolean;
@@ -58,8 +58,8 @@ export type Job = {
   readonly progress: Progress;
   isPlanned: boolean;
   /**
-   * Callers for which the action was rejected because they completed after planning. The invocations that were to be reached
-   * through them must be handled directly.
+   * The callers for which the action was rejected, because they completed after planning. The action was meant to propagate
+   * from them to other invocations, which must now be handled directly.
    */
   readonly refusedTops: string[];
   /** True if the progress has entries that have not been stored yet. */
@@ -72,7 +72,7 @@ export type Job = {
  */
 export type Place = Pick<BulkProgress, "done" | "failedCount"> & {
   readonly next: number;
-  /** Absent in positions stored by older servers, which counted these only during planning. */
+  /** The number of skipped invocations. Absent in positions stored by older servers, which counted them only during planning. */
   readonly leftOutCount?: number;
 };
 
@@ -157,7 +157,10 @@ function planPart<Item>(item: Shape<Item>): PlanPart<Item> {
 }
 
 const ALONE = planPart(string);
-/** An invocation, and the position in `alone` of the one through which it is reached. */
+/**
+ * The plan format for invocations that the action reaches through a caller. Each item is an invocation id and the caller's
+ * index in `alone`.
+ */
 const THROUGH = planPart(shape.tuple<readonly [string, number]>(string, number));
 
 export function jobDocument(job: Job): DocumentChange {
@@ -232,13 +235,13 @@ export function readJobs(tables: Tables): {
   return { jobs: jobs.toSorted((a, b) => a.orderedAt - b.orderedAt), unreadable };
 }
 
-/** Throws `document-unreadable`. */
+/** Returns the job's stored position, if any. Throws `document-unreadable` if the document cannot be read. */
 export function readPlace(tables: Tables, id: string): Place | undefined {
   const text = documentText(tables, PLACES + id);
   return text === undefined ? undefined : PLACE.read(PLACES + id, text);
 }
 
-/** Throws `document-unreadable`. */
+/** Returns the job's stored plan. Throws `document-unreadable` if a part cannot be read. */
 export function readSteps(tables: Tables, id: string): Steps {
   const itemsOf = <Item>(kind: string, format: PlanPart<Item>): Item[] =>
     documentsUnder(tables, `${PLANS}${id}/${kind}/`, ROWS_MAX).flatMap(

@@ -2,9 +2,9 @@
  * Plans a bulk action before anything is changed, like a dry run. Otherwise the first changes could affect the rest. For
  * example, pausing one invocation can start another that was not meant to be paused.
  *
- * Some invocations are reached through others. Cancelling or killing a caller also reaches its callees, which must not
- * receive the action twice. A restarted caller calls its callees again, except for workflows. It attaches to a workflow's
- * newest run, so the workflow must be restarted before the caller.
+ * Some actions propagate between invocations. Cancelling or killing a caller also affects its callees, which must not
+ * receive the action twice. A restarted caller calls its callees again, except for workflows. For a workflow, the caller
+ * attaches to the newest run, so the workflow must be restarted before the caller.
  */
 
 import { restartOf as restartOfRow, usesRestateSdk, type Invocation, type Tables } from "@holdfast/engine";
@@ -14,7 +14,7 @@ import { Sends, whyCalledOff } from "../restart/left-out.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
-  /** Invocations that are reached through another one (`top`). */
+  /** The invocations to which the action propagates from a caller, each with the id of that caller (`top`). */
   readonly through: Array<{ readonly id: string; readonly top: string }>;
   readonly leftOut: Array<{ readonly id: string; readonly reason: string }>;
 };
@@ -22,7 +22,7 @@ export type BulkPlan = {
 export type PlanOptions = {
   readonly tables: Tables;
   readonly action: InvocationAction;
-  /** For "restart": also restarts invocations whose work would then be done twice. */
+  /** For "restart": restarts an invocation even if that would repeat work. */
   readonly repeat: boolean;
   /** For "restart": also restarts cancelled or killed invocations. */
   readonly includeCancelled: boolean;
@@ -129,8 +129,8 @@ function callerOf(tables: Tables, row: Readonly<Invocation>): readonly string[] 
 type Above = (row: Readonly<Invocation>) => readonly string[];
 
 /**
- * Finds the invocations to which the action propagates from others in the set, and maps each one to its topmost caller. In a
- * cycle of calls, one invocation is treated as the topmost.
+ * Finds the invocations to which the action propagates from other invocations in the set, and maps each one to its topmost
+ * caller in the set. In a cycle of calls, one invocation is treated as the topmost.
  */
 async function reachedThrough(
   ids: ReadonlySet<string>,

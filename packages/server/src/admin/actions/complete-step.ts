@@ -91,8 +91,8 @@ function stepOf(
 }
 
 /**
- * Returns the step that the same request has already completed, if any. An operator who lost the response may retry, and by
- * then the invocation may be paused at its next step, which has not been performed.
+ * Returns the step that an identical earlier request has already completed, if any. An operator who lost the response may
+ * retry the request. By then the invocation may be paused at its next step, which must not receive the same result.
  */
 function givenBefore(
   journal: readonly JournalEntry[],

@@ -60,8 +60,9 @@ const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
 };
 
 /**
- * Returns the engine time for the wall-clock time `at`, or otherwise for `afterMs` from now. Times before the epoch become
- * 0. Times beyond the range of `Date` are rejected, because they cannot be shown or stored.
+ * Returns the engine time that corresponds to the wall-clock time `at`. If `at` is undefined, returns the engine time
+ * `afterMs` from now. Times before the epoch become 0. Times beyond the range of `Date` are rejected, because they cannot be
+ * shown or stored.
  */
 function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): number {
   if (at !== undefined) return Math.min(TIME_MAX, Math.max(0, at + engine.health().clockAheadMs));
@@ -85,8 +86,8 @@ export async function performAction(
   if (done !== undefined) return done;
   const { record, reason, callees = [] } = PREPARE[request.action](engine, row, request);
   if (callees.length > 0) preview(engine, row, request, { record, callees });
-  // Propose the callees' restarts first and in the same tick, so that the calls carried over into the caller's restart can
-  // attach to them.
+  // Propose the callees' restarts first and in the same tick. The calls that the restarted caller carries over can then
+  // attach to the restarted callees.
   const before = callees.map((callee) => engine.propose(callee));
   const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
   const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);

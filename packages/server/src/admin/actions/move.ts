@@ -1,6 +1,6 @@
 /**
- * The `move` action. The journal is first checked against the target deployment's code, and the record applies only if
- * neither has changed since that check.
+ * Implements the `move` action. The journal is first checked against the target deployment's code. The move takes effect
+ * only if neither the journal nor the code has changed since that check.
  */
 
 import type { Invocation, MoveRecord } from "@holdfast/engine";
@@ -85,7 +85,10 @@ export function targetOf(
   return deploymentFor(tables, row, deployment) ?? deploymentFor(tables, row, "latest") ?? "";
 }
 
-/** Returns undefined if the journal or the code has changed since the verdict. */
+/**
+ * Returns the cached verdict for an invocation, or undefined if its journal or the deployment's code has changed since the
+ * check.
+ */
 export function verdictFor(
   { tables }: EngineAccess,
   { id, journalLength, target }: Readonly<Invocation>,

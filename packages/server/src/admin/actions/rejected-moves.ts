@@ -7,8 +7,8 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import type { Verdict } from "@holdfast/protocol";
 
 /**
- * The maximum number of tracked rejections per service. Tracking only the first ones is enough, because both moves and
- * incidents process the oldest invocations first.
+ * The maximum number of tracked rejections per service. Later rejections can be dropped, because both moves and incidents
+ * process the oldest invocations first.
  */
 const REJECTED_MAX = 10_000;
 

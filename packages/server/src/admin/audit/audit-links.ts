@@ -19,12 +19,12 @@ const LINKS = "audit-links/";
 const LINK_ROWS = documentKey(LINKS);
 const END = "~";
 const ID_PREFIX = /^inv_1[0-9A-Za-z]+$/;
-/** The maximum number of links read for one invocation, and of callers followed from it. */
+/** The maximum number of links that are read for one invocation. Also limits how far its chain of callers is followed. */
 const FOLLOWED_MAX = 1_000;
 const ROWS_PER_TURN = 200;
 /**
- * The minimum time for which a link is kept after its action, in milliseconds. Older links are removed once their invocation
- * is deleted, because a bulk action can create a million of them.
+ * The minimum time for which a link is kept after its action, in milliseconds. After that, the link is removed once its
+ * invocation has been deleted. Links are not kept longer, because one bulk action can create a million of them.
  */
 const KEPT_MS = 7 * 86_400_000;
 
