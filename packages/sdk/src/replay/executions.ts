@@ -13,6 +13,11 @@ export type ExecutionEnd =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
 
+/** Returns the default `stopTimeout`. It is longer for a step with an undo, because a blocked undo pauses the invocation. */
+export function defaultStopTimeoutMs(hasUndo: boolean): number {
+  return hasUndo ? 30_000 : 10_000;
+}
+
 /** The attempt that started an execution. */
 interface StartingAttempt extends ListenerHost {
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
@@ -38,6 +43,8 @@ export class Execution implements StepContext {
   blocksUntil = 0;
   /** After an abort, the time until which the step's undo waits for this execution to finish. */
   stopBy = 0;
+  /** True if an earlier execution of the same step may have timed out. */
+  followsTimeout = false;
   /** The step that receives the result, or undefined if no step needs it any longer. */
   owner: { executionEnded(execution: Execution, end: ExecutionEnd): void } | undefined = undefined;
   #end: ExecutionEnd | undefined = undefined;

@@ -6,6 +6,7 @@ import {
   decodeValue,
   encodeValue,
   ErrorBehavior,
+  formatDuration,
   INCOMPATIBLE_CODE,
   MessageType,
   nearestErrorClass,
@@ -362,5 +363,13 @@ export function besideEarlier(name: string): string {
   return (
     `step ${JSON.stringify(name)} is being retried while an earlier execution is still running, because its function ignored the abort signal. ` +
     "Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option"
+  );
+}
+
+/** Returns the reason for pausing an invocation whose undo is blocked by its step. */
+export function notUndone(name: string, stopTimeoutMs: number): string {
+  return (
+    `step ${JSON.stringify(name)} cannot be undone yet, because its function ignored the abort signal and is still running after ${formatDuration(stopTimeoutMs)}. ` +
+    "Resume the invocation when the function has finished. Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option."
   );
 }

@@ -26,7 +26,13 @@ import {
 } from "../errors.ts";
 import type { CapturedContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
-import { Execution, FencingTokens, whenAllAtRest, type ExecutionEnd } from "./executions.ts";
+import {
+  defaultStopTimeoutMs,
+  Execution,
+  FencingTokens,
+  whenAllAtRest,
+  type ExecutionEnd,
+} from "./executions.ts";
 import {
   besideEarlier,
   describeError,
@@ -36,6 +42,7 @@ import {
   markRetried,
   markUnsure,
   messageOf,
+  notUndone,
   stackOf,
   USER_ERROR,
 } from "./failure.ts";
@@ -222,10 +229,6 @@ export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopT
 /** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
 export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
-/** The default `stopTimeout` in milliseconds. It is longer with an undo, because a blocked undo pauses the invocation. */
-const STOP_TIMEOUT_MS = 10_000;
-const STOP_TIMEOUT_BEFORE_UNDO_MS = 30_000;
-
 interface StepDefinition {
   readonly run: (step: StepContext) => unknown;
   readonly options: StepOptions | undefined;
@@ -235,7 +238,7 @@ interface StepDefinition {
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
-  /** True if an earlier attempt recorded the step's command, and so may have executed the step. */
+  /** True if an earlier attempt of this invocation may have executed the step. The first attempt after a restart has none. */
   readonly isReplayed: boolean;
   /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
@@ -299,8 +302,7 @@ export class RunStep {
     // The outcomes of executions in earlier attempts are unknown here, so assume that one of them may have timed out.
     this.#hasTimedOut = this.#timeoutMs !== undefined && step.isReplayed;
     this.#stopTimeoutMs =
-      intervalMs(options?.stopTimeout, "stopTimeout") ??
-      (options?.undo === undefined ? STOP_TIMEOUT_MS : STOP_TIMEOUT_BEFORE_UNDO_MS);
+      intervalMs(options?.stopTimeout, "stopTimeout") ?? defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
     this.#asksAfterTimeout = options?.asksAfterTimeout === true;
     this.#undoes = step.undoes;
@@ -355,6 +357,7 @@ export class RunStep {
   #adopt(execution: Execution): void {
     const { left, elapsed } = this.#steps.environment;
     left.take(execution);
+    this.#hasTimedOut = execution.followsTimeout;
     this.state = "running";
     this.#execution = execution;
     execution.owner = this;
@@ -379,7 +382,8 @@ export class RunStep {
       if (this.state !== "waiting") return;
       const executing = undone.find(isExecuting);
       if (executing !== undefined) {
-        this.#endAttempt(notUndone(this.#undoes?.name ?? "", executing), ErrorBehavior.Pause);
+        const message = notUndone(this.#undoes?.name ?? "", executing.stopTimeoutMs);
+        this.#endAttempt(new PauseError(message), ErrorBehavior.Pause);
         return;
       }
       if (blocking.some(isExecuting)) logWarning(this.#steps, besideEarlier(this.name));
@@ -408,6 +412,7 @@ export class RunStep {
     });
     this.#execution = execution;
     execution.owner = this;
+    execution.followsTimeout = this.#hasTimedOut;
     this.#startClock(execution, 0);
     const run = (): unknown => this.#steps.call(this.#function, execution);
     if (this.context === undefined) execution.begin(run);
@@ -590,11 +595,4 @@ const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is s
 
 function isExecuting({ end }: Execution): boolean {
   return end === undefined;
-}
-
-function notUndone(name: string, { stopTimeoutMs }: Execution): PauseError {
-  return new PauseError(
-    `step ${JSON.stringify(name)} cannot be undone yet, because its function ignored the abort signal and is still running after ${formatDuration(stopTimeoutMs)}. ` +
-      "Resume the invocation when the function has finished. Pass the step's `signal` to the functions that it calls, or set the `stopTimeout` option.",
-  );
 }

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
+import { restart } from "./testing/bank.ts";
 
 /** Runs a step that is rejected after `timeouts` executions have timed out. Returns the results that its undo received. */
 async function undoResults(timeouts: number, retry?: { attempts: number }): Promise<unknown[]> {
@@ -36,4 +37,52 @@ test("a step that times out and is then rejected is undone, with or without its 
 
 test("a step that is rejected in its first execution is not undone", async () => {
   assert.deepEqual(await undoResults(0), []);
+});
+
+test("a first execution that outlasts its attempt and is then rejected is not undone", async () => {
+  const rejection = Promise.withResolvers();
+  const counts = { reserve: 0, notify: 0, undo: 0 };
+  const reserve = () => {
+    counts.reserve += 1;
+    return rejection.promise;
+  };
+  const notify = () => {
+    if (++counts.notify === 1) throw new Error("503");
+  };
+  const seats = service("seats", {
+    book: (ctx) =>
+      Promise.all([
+        ctx.run("reserve", reserve, { timeout: "1h", undo: () => void counts.undo++ }),
+        ctx.run("notify", notify),
+      ]),
+  });
+  await using engine = await createTestEngine({ services: [seats], log: () => {} });
+  const booking = await engine.send(seats.book);
+  await engine.advance("5s");
+  rejection.reject(new TerminalError("sold out"));
+  await engine.advance("5m");
+  await assert.rejects(booking.attach(), /sold out/);
+  assert.deepEqual(counts, { reserve: 1, notify: 2, undo: 0 });
+});
+
+test("a step with a timeout that is rejected again after a restart gets a new key and is not undone", async () => {
+  for (const hasUndo of [false, true]) {
+    const keys = new Set<string>();
+    let undos = 0;
+    const charge = ({ idempotencyKey }) => {
+      keys.add(idempotencyKey);
+      throw new TerminalError("declined");
+    };
+    const orders = service("orders", {
+      async place(ctx) {
+        await ctx.run("create", () => 1);
+        await ctx.run("charge", charge, { timeout: "10s", ...(hasUndo && { undo: () => void undos++ }) });
+      },
+    });
+    await using engine = await createTestEngine({ services: [orders], log: () => {} });
+    const { invocationId } = await engine.send(orders.place);
+    await engine.advance("1m");
+    await restart(engine, await restart(engine, invocationId));
+    assert.deepEqual([keys.size, undos], [3, 0]);
+  }
 });
