@@ -34,6 +34,10 @@ test("the hint for an incomplete target suggests only public handlers, even with
   );
 });
 
+test("the hint for an incomplete target encodes the key", () => {
+  assert.match(resolve([status], "deploy/a b?c", false).hint, / deploy\/a%20b%3Fc\/HANDLER\./);
+});
+
 test('a handler named "send" can be called', () => {
   const { handler, key, mode } = resolve([{ name: "send", kind: "shared" }], "deploy/shop-46/send", true);
   assert.deepEqual([handler.name, key, mode], ["send", "shop-46", "call"]);

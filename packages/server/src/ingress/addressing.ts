@@ -1,7 +1,7 @@
 /** Resolves the path of a call to a handler, using the newest revision of its service. */
 
 import type { ServiceRow, Tables } from "@holdfast/engine";
-import { closestName, HoldfastError, shortText, type HandlerManifest } from "@holdfast/protocol";
+import { closestName, HoldfastError, type HandlerManifest } from "@holdfast/protocol";
 
 /** The maximum length of a key that is quoted in a hint. */
 const SHOWN_KEY_LENGTH_MAX = 200;
@@ -147,7 +147,8 @@ function incompleteTargetText(
   const message = `A call to the ${kind} "${service}" needs a key and a handler`;
   const handlers = visibleHandlerNames(row, true);
   if (handlers.includes(given)) return { message, hint: `Add the key: ${service}/KEY/${given}.` };
-  const start = `${service}/${shortText(given, SHOWN_KEY_LENGTH_MAX) || "KEY"}`;
+  const key = given.length > SHOWN_KEY_LENGTH_MAX ? "" : encodeURIComponent(given.toWellFormed());
+  const start = `${service}/${key || "KEY"}`;
   const main = handlers.find((name) => row.handlers.get(name)?.kind === "run");
   if (main !== undefined) return { message, hint: `To start the workflow, use ${start}/${main}.` };
   const available = handlers.join(", ") || "none";
