@@ -8,7 +8,7 @@ test("an action is shown in the past tense", () => {
   assert.equal(auditActionText("roll back"), "rolled back");
   assert.equal(auditActionText("make backup"), "created a backup of");
   assert.equal(auditActionText("resume many"), "resumed invocations matching");
-  assert.equal(auditActionText("stop kill many"), "stopped the bulk kill of invocations matching");
+  assert.equal(auditActionText("stop kill many"), 'stopped the bulk action "kill" on invocations matching');
 });
 
 test("every invocation action has a phrase", () => {

@@ -55,6 +55,7 @@ export function auditActionText(action: string): string {
   // The name of a bulk action ends with "many", and its target is a filter.
   const [, stop, single] = /^(stop )?(.+) many$/.exec(action) ?? [];
   if (single === undefined) return PHRASES.get(action) ?? action;
-  const phrase = stop === undefined ? (PHRASES.get(single) ?? single) : `stopped the bulk ${single} of`;
+  const phrase =
+    stop === undefined ? (PHRASES.get(single) ?? single) : `stopped the bulk action "${single}" on`;
   return `${phrase} invocations matching`;
 }

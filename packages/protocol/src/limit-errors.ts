@@ -7,7 +7,7 @@ export const limitErrors = {
     status: 400,
     source: "ingress",
     message: "The scope or limit key is invalid: {reason}",
-    hint: "Use short names, such as the name of a tenant. A limit key requires a scope.",
+    hint: "Use short names, such as the name of a tenant. If you send a limit key, also send a scope.",
   },
   "queue-options-invalid": {
     status: 400,
