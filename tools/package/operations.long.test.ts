@@ -308,5 +308,28 @@ describe("docs/operations", { skip: !canRun && "needs root, mmdebstrap and syste
     assert.match(await machine.run(`${page.single("set -a")}; ${count}`), /completed +5/);
   });
 
+  it("repairs one invocation by its ID", async () => {
+    const holdfast = (command: string) => machine.run(`${page.single("set -a")}; ${command}`);
+    const show = async (id: string) =>
+      JSON.parse(await holdfast(`holdfast invocations describe ${id} --json`));
+    await machine.run(
+      "rm /run/bank; systemd-run --quiet --same-dir --unit orders-3 --setenv PORT=9081 ./node orders.mjs",
+    );
+    const failed = (await holdfast("holdfast send orders/refund")).trim();
+    const paused = (await holdfast("holdfast send orders/pay '\"paused\"'")).trim();
+    await until(async () => (await show(failed)).status === "completed");
+    await holdfast(`holdfast invocations pause ${paused}`);
+    await until(async () => (await show(paused)).status === "paused");
+
+    await machine.run("touch /run/bank");
+    await holdfast(page.single("resume ID", "ID", paused));
+    await until(async () => (await show(paused)).status === "completed");
+    const refunds = async () =>
+      Number(await holdfast("holdfast invocations list orders/refund --result success --json | wc --lines"));
+    const earlier = await refunds();
+    await holdfast(page.single("restart ID", "ID", failed));
+    await until(async () => (await refunds()) === earlier + 1);
+  });
+
   it("has no untested commands", () => assert.deepEqual(page.left, []));
 });
