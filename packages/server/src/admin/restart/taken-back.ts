@@ -26,8 +26,7 @@ export function withoutUndo(steps: readonly Step[]): Undone {
   let before = work.length;
   for (const undo of steps.slice(work.length)) {
     const name = undoneBy(undo.command.name);
-    let at = before - 1;
-    while (at > 0 && !isUndoable(work[at], name)) at -= 1;
+    const at = undoneAt(work, before, name);
     const step = work[at];
     if (at <= 0 || step === undefined) continue;
     before = at;
@@ -38,13 +37,26 @@ export function withoutUndo(steps: readonly Step[]): Undone {
 }
 
 /**
+ * Returns the position of the last step before `before` that an undo step of this name reverses, or 0 if there is none. A
+ * step with an `undo` option takes precedence, because only a hand-written undo step can reverse a step without one.
+ */
+function undoneAt(work: readonly Step[], before: number, name: string | undefined): number {
+  let withoutOption = 0;
+  for (let at = before - 1; at > 0; at--) {
+    const step = work[at];
+    if (step?.command.type !== MessageType.Run || !isUndoable(step, name)) continue;
+    if (step.command.hasNoUndo !== true) return at;
+    withoutOption ||= at;
+  }
+  return withoutOption;
+}
+
+/**
  * Returns true if `step` has this name and the SDK would undo it. The SDK does not undo a failed step, unless the step timed
  * out.
  */
-function isUndoable(step: Step | undefined, name: string | undefined): boolean {
-  if (step === undefined || (step.command.name ?? "") !== name || step.command.type !== MessageType.Run)
-    return false;
-  const { failure } = step;
+function isUndoable({ command, failure }: Step, name: string | undefined): boolean {
+  if ((command.name ?? "") !== name) return false;
   return (
     failure === undefined || failure.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true
   );
