@@ -18,6 +18,10 @@ export function defaultStopTimeoutMs(hasUndo: boolean): number {
   return hasUndo ? 30_000 : 10_000;
 }
 
+export function isExecuting({ end }: Execution): boolean {
+  return end === undefined;
+}
+
 /** The attempt that started an execution. */
 interface StartingAttempt extends ListenerHost {
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
@@ -45,6 +49,8 @@ export class Execution implements StepContext {
   stopBy = 0;
   /** True if an earlier execution of the same step may have timed out. */
   followsTimeout = false;
+  /** The number of the last attempt in which a step owned this execution. */
+  ownedIn = 0;
   /** The step that receives the result, or undefined if no step needs it any longer. */
   owner: { executionEnded(execution: Execution, end: ExecutionEnd): void } | undefined = undefined;
   #end: ExecutionEnd | undefined = undefined;

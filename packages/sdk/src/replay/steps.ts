@@ -30,6 +30,7 @@ import {
   defaultStopTimeoutMs,
   Execution,
   FencingTokens,
+  isExecuting,
   whenAllAtRest,
   type ExecutionEnd,
 } from "./executions.ts";
@@ -238,8 +239,8 @@ interface StepDefinition {
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
-  /** True if an earlier attempt of this invocation may have executed the step. The first attempt after a restart has none. */
-  readonly isReplayed: boolean;
+  /** True if an attempt failed after the step's command was recorded. An attempt that only deferred the step did not fail. */
+  readonly followsFailedAttempt: boolean;
   /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
@@ -299,8 +300,8 @@ export class RunStep {
       options?.timeout === undefined
         ? undefined
         : waitMs(options.timeout, "timeout", steps.environment.now());
-    // The outcomes of executions in earlier attempts are unknown here, so assume that one of them may have timed out.
-    this.#hasTimedOut = this.#timeoutMs !== undefined && step.isReplayed;
+    // The causes of earlier failures are unknown here, so assume that one of them may have been a timeout.
+    this.#hasTimedOut = this.#timeoutMs !== undefined && (step.failures > 0 || step.followsFailedAttempt);
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ?? defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
@@ -357,10 +358,10 @@ export class RunStep {
   #adopt(execution: Execution): void {
     const { left, elapsed } = this.#steps.environment;
     left.take(execution);
-    this.#hasTimedOut = execution.followsTimeout;
+    // If another process ran an attempt in between, the step may have timed out there.
+    if (execution.ownedIn === this.#steps.start.attempt - 1) this.#hasTimedOut = execution.followsTimeout;
     this.state = "running";
-    this.#execution = execution;
-    execution.owner = this;
+    this.#own(execution);
     if (execution.end !== undefined) this.executionEnded(execution, execution.end);
     else this.#startClock(execution, elapsed() - execution.startedAt);
   }
@@ -410,13 +411,18 @@ export class RunStep {
       startedAt: environment.elapsed(),
       stopTimeoutMs: this.#stopTimeoutMs,
     });
-    this.#execution = execution;
-    execution.owner = this;
-    execution.followsTimeout = this.#hasTimedOut;
+    this.#own(execution);
     this.#startClock(execution, 0);
     const run = (): unknown => this.#steps.call(this.#function, execution);
     if (this.context === undefined) execution.begin(run);
     else this.context.runInAsyncScope(() => execution.begin(run));
+  }
+
+  #own(execution: Execution): void {
+    this.#execution = execution;
+    execution.owner = this;
+    execution.ownedIn = this.#steps.start.attempt;
+    execution.followsTimeout = this.#hasTimedOut;
   }
 
   executionEnded(execution: Execution, end: ExecutionEnd): void {
@@ -592,7 +598,3 @@ export class RunStep {
 }
 
 const FAILED_EARLIER = new Error("the step failed in an earlier attempt and is still backing off");
-
-function isExecuting({ end }: Execution): boolean {
-  return end === undefined;
-}

@@ -5,6 +5,7 @@ import { service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
+import { rowOf } from "./testing/semantics-harness.ts";
 
 /** Runs a step that is rejected after `timeouts` executions have timed out. Returns the results that its undo received. */
 async function undoResults(timeouts: number, retry?: { attempts: number }): Promise<unknown[]> {
@@ -85,4 +86,62 @@ test("a step with a timeout that is rejected again after a restart gets a new ke
     await restart(engine, await restart(engine, invocationId));
     assert.deepEqual([keys.size, undos], [3, 0]);
   }
+});
+
+test("a step that an attempt only deferred, and that is then rejected, is not undone", async () => {
+  const counts = { charge: 0, undo: 0 };
+  const charge = () => {
+    counts.charge += 1;
+    throw new TerminalError("declined");
+  };
+  const slow = Promise.withResolvers();
+  const flaky = ({ attempt }) => assert.ok(attempt > 1);
+  const orders = service("orders", {
+    place: (ctx) =>
+      Promise.all([
+        // Under a rate limit, this retry drains the attempt. The attempt then records "charge" without executing it.
+        ctx.run("flaky", flaky, { retry: { initial: "100ms" } }),
+        ctx.run("slow", () => slow.promise),
+        ctx
+          .sleep("300ms")
+          .then(() => ctx.run("charge", charge, { timeout: "10s", undo: () => void counts.undo++ })),
+      ]),
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  await engine.setLimitRules({ "handler:orders/*": { rate: "1/s" } });
+  const order = await engine.send(orders.place);
+  await engine.advance("500ms");
+  assert.deepEqual([rowOf(engine, order.invocationId).open.size, counts.charge], [3, 0]);
+  slow.resolve(1);
+  await engine.advance("1m");
+  await assert.rejects(order.attach(), /declined/);
+  assert.deepEqual([counts.charge, counts.undo], [1, 0]);
+});
+
+test("a restart repeats the undone step, not a later step of the same name that has no undo", async () => {
+  const executions: Array<[step: string, key: string]> = [];
+  const second = ({ idempotencyKey, signal }) => {
+    const number = executions.push(["second", idempotencyKey]);
+    if (number === 2) return new Promise((resolve) => signal.addEventListener("abort", resolve));
+    if (number === 3) throw new TerminalError("declined");
+    return undefined;
+  };
+  const orders = service("orders", {
+    async place(ctx) {
+      await ctx.run("pay", ({ idempotencyKey }) => void executions.push(["first", idempotencyKey]), {
+        undo() {},
+      });
+      await ctx.run("pay", second, { timeout: "10s" });
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("5m");
+  await restart(engine, invocationId);
+  assert.deepEqual(
+    executions.map(([step]) => step),
+    ["first", "second", "second", "first", "second"],
+  );
+  const keysOf = (name) => new Set(executions.filter(([step]) => step === name).map(([, key]) => key)).size;
+  assert.deepEqual([keysOf("first"), keysOf("second")], [2, 1]);
 });
