@@ -45,11 +45,15 @@ export type RestartPoint = {
 
 /**
  * Determines why the invocation failed and which of its steps were undone. Throws UnsafeRestart if the outcome of an undo
- * step is unknown.
+ * step is unknown, or if it is not known which step it reversed.
  */
 export function diagnose(history: History, takesAll: boolean): Diagnosis {
-  const { work, undone, unsure } = withoutUndo(history.steps);
+  const { work, undone, unsure, ambiguous } = withoutUndo(history.steps);
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
+  if (ambiguous !== undefined)
+    throw new UnsafeRestart(
+      `${nameOf(ambiguous)} could have reversed one of several steps with the same name`,
+    );
   const cause = causeOf(history, work, takesAll);
   const calledOff = work.filter(
     ({ command, callee = "" }) =>

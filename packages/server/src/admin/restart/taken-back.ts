@@ -14,6 +14,8 @@ export type Undone = {
   readonly undone: ReadonlySet<Step>;
   /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
+  /** An undo step that may reverse either a failed step without an `undo` option or an earlier step of the same name. */
+  readonly ambiguous: Step | undefined;
 };
 
 /** Splits off the trailing undo steps. The SDK runs them after the handler, in reverse order, as steps named "undo NAME". */
@@ -23,40 +25,35 @@ export function withoutUndo(steps: readonly Step[]): Undone {
   const work = steps.slice(0, steps.findLastIndex((step) => !isUndo(step)) + 1);
   const undone = new Set<Step>();
   let unsure: Step | undefined;
+  let ambiguous: Step | undefined;
   let before = work.length;
   for (const undo of steps.slice(work.length)) {
     const name = undoneBy(undo.command.name);
-    const at = undoneAt(work, before, name);
+    let at = before - 1;
+    while (at > 0 && !isUndoable(work[at], name)) at -= 1;
     const step = work[at];
     if (at <= 0 || step === undefined) continue;
     before = at;
+    if (failedWithoutUndo(step) && work.slice(0, at).some((earlier) => isUndoable(earlier, name)))
+      ambiguous ??= undo;
     if (hasSucceeded(undo)) undone.add(step);
     else if (!wasRefused(undo)) unsure ??= undo;
   }
-  return { work, undone, unsure };
+  return { work, undone, unsure, ambiguous };
 }
 
-/**
- * Returns the position of the last step before `before` that an undo step of this name reverses, or 0 if there is none. A
- * step with an `undo` option takes precedence, because only a hand-written undo step can reverse a step without one.
- */
-function undoneAt(work: readonly Step[], before: number, name: string | undefined): number {
-  let withoutOption = 0;
-  for (let at = before - 1; at > 0; at--) {
-    const step = work[at];
-    if (step?.command.type !== MessageType.Run || !isUndoable(step, name)) continue;
-    if (step.command.hasNoUndo !== true) return at;
-    withoutOption ||= at;
-  }
-  return withoutOption;
+function failedWithoutUndo({ command, failure }: Step): boolean {
+  return failure !== undefined && command.type === MessageType.Run && command.hasNoUndo === true;
 }
 
 /**
  * Returns true if `step` has this name and the SDK would undo it. The SDK does not undo a failed step, unless the step timed
  * out.
  */
-function isUndoable({ command, failure }: Step, name: string | undefined): boolean {
-  if ((command.name ?? "") !== name) return false;
+function isUndoable(step: Step | undefined, name: string | undefined): boolean {
+  if (step === undefined || (step.command.name ?? "") !== name || step.command.type !== MessageType.Run)
+    return false;
+  const { failure } = step;
   return (
     failure === undefined || failure.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true
   );
