@@ -514,7 +514,7 @@ export class Session implements SdkEnd {
       keptKey: this.#steps.keyOf(name, completionId),
       commandIndex: this.#commands.nextIndex,
       failures: valueFor(this.start.stepFailures, completionId),
-      followsFailedAttempt: this.start.retryCount > 0 && this.#commands.remaining > 0,
+      mayNeedUndo: options?.undo !== undefined && this.start.retryCount > 0 && this.#commands.remaining > 0,
       // Ignore the remaining backoff if the engine acknowledges results within the attempt. In that mode, an attempt rarely
       // starts before the backoff is over.
       delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays ?? [], completionId),

@@ -239,8 +239,8 @@ interface StepDefinition {
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
-  /** True if an attempt failed after the step's command was recorded. An attempt that only deferred the step did not fail. */
-  readonly followsFailedAttempt: boolean;
+  /** True if the step has an undo, and an attempt failed after its command was recorded. Deferring a step is no failure. */
+  readonly mayNeedUndo: boolean;
   /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
@@ -301,7 +301,7 @@ export class RunStep {
         ? undefined
         : waitMs(options.timeout, "timeout", steps.environment.now());
     // The causes of earlier failures are unknown here, so assume that one of them may have been a timeout.
-    this.#hasTimedOut = this.#timeoutMs !== undefined && (step.failures > 0 || step.followsFailedAttempt);
+    this.#hasTimedOut = this.#timeoutMs !== undefined && (step.failures > 0 || step.mayNeedUndo);
     this.#stopTimeoutMs =
       intervalMs(options?.stopTimeout, "stopTimeout") ?? defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);

@@ -145,3 +145,17 @@ test("a restart repeats the undone step, not a later step of the same name that 
   const keysOf = (name) => new Set(executions.filter(([step]) => step === name).map(([, key]) => key)).size;
   assert.deepEqual([keysOf("first"), keysOf("second")], [2, 1]);
 });
+
+test("a restart is rejected if an undo could belong to a timed-out step or to an earlier one of the same name", async () => {
+  const timesOut = ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", resolve));
+  const orders = service("orders", {
+    async place(ctx) {
+      await ctx.run("pay", () => 1, { undo() {} });
+      await ctx.run("pay", timesOut, { timeout: "10s", retry: { attempts: 1 } });
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("5m");
+  await assert.rejects(restart(engine, invocationId), { code: "restart-unsafe" });
+});
