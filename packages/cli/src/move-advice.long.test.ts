@@ -207,6 +207,6 @@ test("the advice to restore replaced code warns of the invocations that started 
   await op.serve([survey("consent")], op.first.port);
   await op.text("invocations", "resume", id);
   const [{ edit, detail }] = await unservedBecause(op, "replaced");
-  for (const text of [edit, detail])
-    assert.match(text, /that started on the current code can then fail with the same mismatch/);
+  assert.match(edit, /that started on the current code can also become incompatible/);
+  assert.match(detail, /that started on the current code can then fail with the same mismatch/);
 });
