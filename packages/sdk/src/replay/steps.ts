@@ -239,7 +239,7 @@ interface StepDefinition {
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
-  /** True if the step has an undo, and an attempt failed after its command was recorded. Deferring a step is no failure. */
+  /** True if the step has an undo function, and an attempt failed after the step's command was recorded. */
   readonly mayNeedUndo: boolean;
   /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
