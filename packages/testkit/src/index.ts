@@ -1,6 +1,7 @@
 export { atExit } from "./at-exit.ts";
 export { type CertificateOptions, makeCertificate, type TestCertificate } from "./certificate.ts";
 export { Child, type ChildOptions, type Ended, type Exit, killProcess } from "./child.ts";
+export { collectGarbage } from "./collect-garbage.ts";
 export { OptionError, parseOptions, readNames, readNumber, readWhole, runCommand } from "./command-line.ts";
 export { readSection, tableRows, writeSection } from "./document-section.ts";
 export { type EngineOptions, EngineProcess, EngineStartError, spawnEngine } from "./engine-process.ts";

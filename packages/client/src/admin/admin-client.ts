@@ -49,6 +49,7 @@ import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
 import { itemsOf, type Listed } from "./listed.ts";
+import { streamOf } from "./response-body.ts";
 import { scheduleAdmin } from "./schedule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
 import { TagAdmin } from "./tag-admin.ts";
@@ -226,9 +227,7 @@ export class AdminClient {
    */
   async backup(): Promise<BackupStream> {
     const response = await this.#transport.send(["backup"]);
-    const contents = response.body ?? new Response("").body;
-    if (contents === null) throw new TypeError("This runtime does not support streams");
-    return { bytes: Number(response.headers.get("content-length")), contents };
+    return { bytes: Number(response.headers.get("content-length")), contents: streamOf(response) };
   }
 
   /**

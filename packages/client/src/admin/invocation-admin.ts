@@ -22,6 +22,7 @@ import { formatTagFilter } from "@holdfast/protocol";
 
 import type { RequestOptions, Transport } from "../transport.ts";
 import { itemsOf, type Listed } from "./listed.ts";
+import { streamOf } from "./response-body.ts";
 
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 1_000;
@@ -284,9 +285,7 @@ export class InvocationAdmin implements ActionMethods {
       body: new TextEncoder().encode(JSON.stringify({ filter, ...options })),
       isRepeatable: true,
     };
-    const { body } = await this.#transport.send(["journals"], request);
-    if (body === null) throw new TypeError("This runtime does not support streams");
-    return body;
+    return streamOf(await this.#transport.send(["journals"], request));
   }
 }
 
