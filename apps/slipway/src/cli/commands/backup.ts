@@ -105,15 +105,17 @@ function newFile({ caller }: CommandContext, given: string): string {
 async function openBackup(context: CommandContext): Promise<PackedBackup> {
   const { options, caller } = context;
   try {
-    const { headers, body } = await context.client.backup();
+    // Keep a reference to the response, not only to its body. Node cancels an unread body when it garbage-collects the
+    // response.
+    const response = await context.client.backup();
     async function* contents(): AsyncGenerator<Uint8Array, void, undefined> {
       try {
-        yield* body ?? [];
+        yield* response.body ?? [];
       } catch {
         // The connection broke. The verification reports the truncated backup.
       }
     }
-    const bytes = Number(headers.get("x-slipway-bytes"));
+    const bytes = Number(response.headers.get("x-slipway-bytes"));
     return { bytes, contents: contents(), [Symbol.asyncDispose]: () => Promise.resolve() };
   } catch (error) {
     // These errors mean that Slipway was running, so do not fall back to reading its data directory. If Slipway has just

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, it } from "node:test";
 
-import { TemporaryDirectory } from "@holdfast/testkit";
+import { collectGarbage, TemporaryDirectory } from "@holdfast/testkit";
 
 import { controlOf, TestData } from "../../testing/slipway-process.ts";
 import { FORMAT, packBackup } from "./backup-file.ts";
@@ -122,6 +122,17 @@ describe("a backup", { skip: process.platform !== "linux" }, () => {
     const { code, output } = await attempt("backup", folder.file("b.tar"), "--data", folder.path);
     assert.match(output, /^No backup was created: the connection to Slipway was lost/);
     assert.equal(code, 1);
+  });
+
+  it("is complete if a garbage collection runs before the command reads the response", async () => {
+    const file = new TemporaryDirectory().file("b.tar");
+    const whole = await emptyBackup();
+    await using server = createServer((_, response) => response.end(whole));
+    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const result = attempt("backup", file, "--url", `127.0.0.1:${server.address().port}`);
+    while ((await Promise.race([result, collectGarbage()])) === undefined);
+    assert.equal((await result).code, 0, (await result).output);
+    assert.deepEqual(readFileSync(file), whole);
   });
 
   it("creates no file if it is truncated, and never overwrites an existing file", async () => {
