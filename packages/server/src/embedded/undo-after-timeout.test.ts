@@ -159,3 +159,46 @@ test("a restart is rejected if an undo could belong to a timed-out step or to an
   await engine.advance("5m");
   await assert.rejects(restart(engine, invocationId), { code: "restart-unsafe" });
 });
+
+/** A payment that times out the first time. It adds the idempotency key of each execution to `keys`. */
+function payWithTimeout(ctx, keys: string[]): Promise<unknown> {
+  const pay = ({ signal, idempotencyKey }) =>
+    keys.push(idempotencyKey) > 1 ? 1 : new Promise((resolve) => signal.addEventListener("abort", resolve));
+  return ctx.run("pay", pay, { timeout: "10s", retry: { attempts: 1 } });
+}
+
+test("a timed-out step keeps its key in a restart from the input if an undo may not have reversed it", async () => {
+  const keys: string[] = [];
+  const orders = service("orders", {
+    async place(ctx) {
+      await ctx.run("pay", () => 1, { undo() {} });
+      await payWithTimeout(ctx, keys);
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("5m");
+  await restart(engine, invocationId, { action: "restart", fromCommand: 0 });
+  assert.deepEqual(keys, [keys[0], keys[0]]);
+});
+
+test("a restart is accepted if every step of the same name has an undo step", async () => {
+  const keys: string[] = [];
+  const orders = service("orders", {
+    async place(ctx) {
+      try {
+        await ctx.run("pay", () => 1);
+        await payWithTimeout(ctx, keys);
+      } catch (error) {
+        await ctx.run("undo pay", () => {});
+        await ctx.run("undo pay", () => {});
+        throw error;
+      }
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("5m");
+  assert.equal(rowOf(engine, await restart(engine, invocationId)).result?.kind, "value");
+  assert.equal(new Set(keys).size, 2);
+});

@@ -115,8 +115,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "undone-step-kept",
     breaks: "A restart from the failed step keeps the results of steps that were undone.",
     file: `${RESTART}taken-back.ts`,
-    find: "if (hasSucceeded(undo)) undone.add(step);",
-    replace: "if (hasSucceeded(undo)) continue;",
+    find: "if (hasSucceeded(undo) && !ambiguousNames.has(name)) undone.add(step);",
+    replace: "",
   },
   {
     name: "unknown-outcome-gets-a-new-key",

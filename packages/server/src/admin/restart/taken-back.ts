@@ -11,6 +11,7 @@ export function undoneBy(name = ""): string | undefined {
 export type Undone = {
   /** The commands before the undo steps. */
   readonly work: readonly Step[];
+  /** The steps that are known to have been undone. */
   readonly undone: ReadonlySet<Step>;
   /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
@@ -26,18 +27,34 @@ export function withoutUndo(steps: readonly Step[]): Undone {
   const undone = new Set<Step>();
   let unsure: Step | undefined;
   let ambiguous: Step | undefined;
-  let before = work.length;
-  for (const undo of steps.slice(work.length)) {
-    const name = undoneBy(undo.command.name);
-    let at = before - 1;
-    while (at > 0 && !isUndoable(work[at], name)) at -= 1;
-    const step = work[at];
-    if (at <= 0 || step === undefined) continue;
-    before = at;
-    if (failedWithoutUndo(step) && work.slice(0, at).some((earlier) => isUndoable(earlier, name)))
+  const undoable = Map.groupBy(
+    work.length === steps.length ? [] : work.filter(isUndoable),
+    ({ command }) => command.name ?? "",
+  );
+  const undos = steps.slice(work.length);
+  const undosOf = Map.groupBy(undos, ({ command }) => undoneBy(command.name));
+  // If every candidate of a name has an undo step, only one match is possible.
+  const partlyUndone = new Set(
+    [...undoable.keys()].filter(
+      (name) => (undosOf.get(name)?.length ?? 0) < (undoable.get(name)?.length ?? 0),
+    ),
+  );
+  const ambiguousNames = new Set<string>();
+  let before = Infinity;
+  for (const undo of undos) {
+    const name = undoneBy(undo.command.name) ?? "";
+    const namesakes = undoable.get(name) ?? [];
+    let step = namesakes.pop();
+    while (step !== undefined && step.index >= before) step = namesakes.pop();
+    if (step === undefined) continue;
+    before = step.index;
+    if (failedWithoutUndo(step) && namesakes.length > 0 && partlyUndone.has(name)) {
       ambiguous ??= undo;
-    if (hasSucceeded(undo)) undone.add(step);
-    else if (!wasRefused(undo)) unsure ??= undo;
+      // The later matches of this name depend on this one.
+      ambiguousNames.add(name);
+    }
+    if (!hasSucceeded(undo) && !wasRefused(undo)) unsure ??= undo;
+    if (hasSucceeded(undo) && !ambiguousNames.has(name)) undone.add(step);
   }
   return { work, undone, unsure, ambiguous };
 }
@@ -46,14 +63,9 @@ function failedWithoutUndo({ command, failure }: Step): boolean {
   return failure !== undefined && command.type === MessageType.Run && command.hasNoUndo === true;
 }
 
-/**
- * Returns true if `step` has this name and the SDK would undo it. The SDK does not undo a failed step, unless the step timed
- * out.
- */
-function isUndoable(step: Step | undefined, name: string | undefined): boolean {
-  if (step === undefined || (step.command.name ?? "") !== name || step.command.type !== MessageType.Run)
-    return false;
-  const { failure } = step;
+/** Returns true if the SDK would undo the step. The SDK does not undo a failed step, unless the step timed out. */
+function isUndoable({ command, failure }: Step): boolean {
+  if (command.type !== MessageType.Run) return false;
   return (
     failure === undefined || failure.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true
   );
