@@ -65,7 +65,7 @@ export function checkTables(tables: Tables): TableReport {
   for (const key of unclaimed)
     report(
       describeObject(key),
-      "has not started and keeps promises without a timer, so they would never expire",
+      "has not started and has stored promises but no expiry timer, so the promises will never expire",
     );
   for (const bucket of buckets.wrongIn(tables))
     report(bucket, "has incorrect counts of running or waiting invocations");

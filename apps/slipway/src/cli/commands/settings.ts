@@ -92,7 +92,7 @@ function addVariables(program: Command, run: Runner): void {
       .command("set")
       .argument("<name>", "NAME=value, or NAME to read the value from a prompt or standard input"),
   )
-    .option("--plain", "store the value as plain text that lists show, not as a secret")
+    .option("--plain", "store the value as plain text instead of as a secret; env list shows it")
     .description(
       "Set a variable. You can do this before the first deployment. To keep the value out of your shell history, enter it at the prompt or pipe it in.",
     )
@@ -139,7 +139,7 @@ function addVariables(program: Command, run: Runner): void {
 
 function addImport(env: Command, run: Runner): void {
   withOwner(env.command("import").argument("[file]", "file to import, such as .env; default: standard input"))
-    .option("--plain", "store the values as plain text that lists show, not as secrets")
+    .option("--plain", "store the values as plain text instead of as secrets; env list shows them")
     .description(
       "Import all variables from a file atomically. Variables that Slipway sets, such as PORT, are skipped.",
     )

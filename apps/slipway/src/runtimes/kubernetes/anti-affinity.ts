@@ -46,7 +46,7 @@ export function antiAffinityAdvice(pod: ClusterObject, namespace: Namespace): st
   }
   const name = labelOf(blocker, "deployment");
   const remedy = isOfEnvironment(blocker)
-    ? `Add a node, or deploy once with both "keepsFiles": true in slipway.json and ${KEY} in the rule, and then remove "keepsFiles". That deployment stops ${name} first, which causes a short outage. ${STOP_FIRST}`
+    ? `Add a node. Alternatively, set "keepsFiles": true in slipway.json, add ${KEY} to the rule, and deploy once. That deployment stops ${name} first, which causes a short outage. Afterward, remove "keepsFiles". ${STOP_FIRST}`
     : `Add a node, or add ${KEY} to the rule in the environment of ${name}`;
   return `The running version ${name} has a required podAntiAffinity that excludes this pod. A new version cannot change that rule. ${remedy}`;
 }
