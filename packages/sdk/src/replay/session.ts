@@ -82,7 +82,8 @@ import {
 import { Positions } from "./positions.ts";
 import { checkResult } from "./result-check.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
-import { RunStep, Steps, type StepOptions } from "./steps.ts";
+import type { StepOptions } from "./step-options.ts";
+import { RunStep, Steps } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
 import { decideEnd, type EndDecision } from "./suspension.ts";
 import { queueMicrotask } from "./turns.ts";

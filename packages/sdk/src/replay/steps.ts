@@ -11,7 +11,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import type { RunOptions, StepContext } from "../context.ts";
+import type { StepContext } from "../context.ts";
 import { intervalMs, waitMs } from "../definition/durations.ts";
 import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
 import {
@@ -48,9 +48,9 @@ import {
   USER_ERROR,
 } from "./failure.ts";
 import type { Operation } from "./operations.ts";
+import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
 import type { StoredValues } from "./stored-values.ts";
-import type { StepUndo } from "./undo.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
 export class Steps {
@@ -220,15 +220,6 @@ type StepState =
   | "failed"
   | "proposed"
   | "dropped";
-
-export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
-  readonly undo?: StepUndo;
-  /** If the last of the `attempts` times out, calls the function once more, without a timeout, to determine the outcome. */
-  readonly asksAfterTimeout?: boolean;
-};
-
-/** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
-export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
 
 interface StepDefinition {
   readonly run: (step: StepContext) => unknown;

@@ -8,7 +8,7 @@ import type { StepContext } from "../context.ts";
 import { isPauseError, StepExhaustedError, terminalErrorOf, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { messageOf } from "../replay/failure.ts";
-import { ENDS_ATTEMPT } from "../replay/steps.ts";
+import { ENDS_ATTEMPT } from "../replay/step-options.ts";
 import { commitFailure } from "./commit-failure.ts";
 import { callFunction, type OpenTransaction, type TransactionPlan } from "./function-call.ts";
 import { defaultsOf } from "./session-settings.ts";
