@@ -12,7 +12,10 @@ export interface GateFacts {
   /** True if the deployment is or has been live. */
   readonly wasLive: boolean;
   readonly isLive: boolean;
-  /** True if the deployment's environment was rolled back, which prevents newer deployments from going live automatically. */
+  /**
+   * True if the deployment's environment has a rollback hold. The hold prevents deployments that were accepted before the
+   * rollback from going live automatically.
+   */
   readonly isHeld: boolean;
   /** True if an earlier deployment can go live again. */
   readonly hasEarlier: boolean;

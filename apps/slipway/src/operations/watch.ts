@@ -13,8 +13,8 @@ import { deleteOld } from "./retention.ts";
 
 const INTERVAL_MS = 10_000;
 /**
- * The delay before the first check. It must be long enough for the engine to replay the in-flight journals. It is no longer
- * than that, because HTTP requests might be held until a workflow is restarted.
+ * The delay before the first check. The delay must be long enough for the engine to replay the in-flight journals. It is
+ * kept short because HTTP requests might be held until a workflow is restarted.
  */
 const AFTER_START_MS = 1_000;
 /** If a deletion is overdue by this much, its delayed call is assumed to be lost. */

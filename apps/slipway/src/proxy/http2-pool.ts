@@ -112,7 +112,8 @@ export class Http2Pool {
     });
     const greeted = new Promise<void>((resolve, reject) => {
       session.once("remoteSettings", () => resolve());
-      session.on("error", reject); // Keep this listener attached, so that later errors are not unhandled. Requests see them on their own streams.
+      // Keep this listener attached, so that later errors are handled. Requests receive them on their own streams.
+      session.on("error", reject);
       session.once("close", () => reject(new Error("it closed the connection")));
     }).finally(() => clearTimeout(patience));
     const connection = { session, greeted, open: 0, uses: 0, swept: 0, resets: 0 };

@@ -125,7 +125,8 @@ function replace(args: readonly string[]): void {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     detached: true,
   });
-  next.on("error", (error) => console.error(error.message)); // No further handling is needed, because Slipway notices that the successor does not respond.
+  // Logging is enough, because Slipway detects that the successor does not respond.
+  next.on("error", (error) => console.error(error.message));
   for (const { port, server } of front.listening()) next.send(port, server);
   next.send("all");
   next.once("message", () => {

@@ -13,8 +13,8 @@ import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
 
 /**
- * The maximum number of times that one request is sent to an instance. The limit prevents a request that crashes an instance
- * from crashing every instance.
+ * The maximum number of times that one request is sent, across all instances. The limit prevents a request that crashes an
+ * instance from crashing every instance.
  */
 const SENT_MAX = 2;
 /**

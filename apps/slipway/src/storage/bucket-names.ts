@@ -11,7 +11,7 @@ const NAME = /^[0-9a-f]{16}$/;
 
 export interface BucketNames {
   readonly own: string;
-  /** The bucket names of the data directories from which this data directory was copied. */
+  /** The names of the data directories from which this data directory was copied. See `bucketNames`. */
   readonly inherited: readonly string[];
   readonly isNew: boolean;
 }

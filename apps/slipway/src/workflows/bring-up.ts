@@ -130,7 +130,8 @@ function release(
         await Promise.race([unpack(machine, deployment, PULL_ATTEMPTS_MAX), once(signal, "abort")]);
         signal.throwIfAborted();
         const region = regionNamed(machine.regions, plan.regions[0] ?? "");
-        if (region.takes === "images") await machine.desired.apply(); // With the updated desired state, the region retains the command's outcome until Slipway has recorded it.
+        // Apply the desired state, so that the region retains the command's outcome until Slipway has recorded it.
+        if (region.takes === "images") await machine.desired.apply();
         const own = readVariables(machine.secrets, row.variables, environment);
         // The command gets the build caches, because it may compile code such as the migration itself.
         const priority = row.environment === PRODUCTION ? "production" : "preview";

@@ -1,4 +1,4 @@
-/** Stores the plan and the instance count in the deployment's row. */
+/** Updates a deployment's row during the first steps of its workflow: stores the plan and changes the status. */
 
 import { TerminalError } from "@holdfast/sdk";
 

@@ -36,6 +36,8 @@ export class LimitRuleAdmin {
   /**
    * Pauses a service, handler, key or scope, so that no new attempt starts. If a rule with the same pattern exists, it is
    * saved so that `resume` can restore it.
+   *
+   * @example await admin.limitRules.pause({ handler: "billing/*", because: "gateway is down" });
    */
   pause(request: PauseRequest): Promise<LimitRuleInfo> {
     return this.#transport.exchange("POST", ["limits", "rules", "pause"], request);

@@ -36,8 +36,8 @@ export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Eleme
 const OFFERED = 20;
 
 /**
- * Lists the runs to compare with. The run that this run was restarted from and the run that it was restarted as come first.
- * Other runs of the same handler follow, newest first.
+ * Lists the runs to compare with. Runs that are linked to this run by a restart come first. Other runs of the same handler
+ * follow, newest first.
  */
 function Choice({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();

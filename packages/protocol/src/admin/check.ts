@@ -37,8 +37,8 @@ export type CheckReport = {
   readonly alreadyFailing: { readonly count: number; readonly invocations: readonly CheckedInvocation[] };
   readonly schedules: ScheduleReport;
   /**
-   * The groups of invocations that failed the check. Incompatible groups come before unknown ones, and each kind is sorted
-   * largest first.
+   * The invocations whose verdict is incompatible or unknown, in groups. Incompatible groups come before unknown ones, and
+   * each kind is sorted largest first.
    */
   readonly groups: readonly CheckGroup[];
   /** For each service that the checked code does not serve, the number of in-flight invocations that were therefore skipped. */

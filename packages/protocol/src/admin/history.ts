@@ -43,8 +43,8 @@ export type HistorySeries = {
 };
 
 /**
- * A point in time at which a service's new calls started going to a different deployment, including after a rollback. `name`
- * is absent in entries recorded by version 0.1.0.
+ * A point in time at which a service's new calls were routed to a release, by a registration or a rollback. `name` is absent
+ * in entries recorded by version 0.1.0.
  */
 export type Release = {
   readonly at: number;

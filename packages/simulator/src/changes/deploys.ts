@@ -219,6 +219,8 @@ export class Deploys extends PlainHost {
   /**
    * Describes a problem that the change caused without failing an attempt, or returns undefined. The look-ahead cannot see
    * past a step, call result or signal, so problems are ignored if the invocation has had one of those since the check.
+   * Problems are also ignored if a timer has fired and a step was pending at the time of the check, because the look-ahead
+   * ends at that step even if a sleep races with it.
    */
   #stopOf(row: Readonly<Invocation>, { name, checked }: Changed): string | undefined {
     const journal = this.#engine.tables.journal(row).map((entry) => decodeMessage(entry.type, entry.body));

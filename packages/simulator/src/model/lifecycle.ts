@@ -283,8 +283,8 @@ export function hasBegun({ attempt, source, journal, result, restateVersion }: M
 
 /**
  * Removes an invocation. Removing a workflow's newest run also removes the workflow's state and promises, except that
- * settled promises are kept if that run never started. Removing a restarted run also removes the run that it was restarted
- * from.
+ * settled promises are kept if that run never started. If a restart created the workflow run, the earlier run is removed
+ * too.
  */
 export function forgetInvocation(state: ModelState, invocation: ModelInvocation): void {
   const { id, target, source } = invocation;

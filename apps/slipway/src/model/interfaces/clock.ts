@@ -1,4 +1,4 @@
-/** The clock for all timestamps, delays and timeouts. */
+/** A source of the current time and of delays, which tests can replace. */
 export interface Clock {
   /** Milliseconds since the Unix epoch. */
   now(): number;

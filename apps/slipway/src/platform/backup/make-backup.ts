@@ -160,7 +160,7 @@ async function snapshotOwn(
 
 /**
  * Snapshots an environment's files. If a version needs to start, aborts the snapshot and retries it afterward, because
- * requests might be waiting for that version.
+ * requests might be waiting for that version. The snapshot is aborted at most `YIELDS_MAX` times.
  */
 async function filesOf(source: BackupSource, scratch: string, environment: string, live: string | null) {
   const { dataDirectory, signal } = source;

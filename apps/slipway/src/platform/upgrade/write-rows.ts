@@ -104,7 +104,7 @@ async function writeProject(change: Change, parts: Parts, host: string): Promise
 }
 
 /**
- * Returns the environment's rollback hold columns. If the environment was rolled back, the hold prevents the newer
+ * Returns the environment's rollback hold columns. If the environment was rolled back, the hold prevents its existing
  * deployments from going live automatically.
  */
 function holdOf({ newest, history }: OldDomain, live: Known | undefined) {

@@ -93,8 +93,8 @@ export class ProcessRegion implements Region {
 
   async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
     const { clock } = this.#options;
-    // Start the timeout only when the instance is allowed to start, because it might first have to wait 30 seconds for the
-    // previous version's workers to stop.
+    // Start the timeout only when the instance is allowed to start, because it might first have to wait up to 30 seconds for
+    // the previous version's workers to stop.
     let begunAt = Number.POSITIVE_INFINITY;
     void Promise.allSettled(this.#webOf(deployment).map(({ mayStart }) => mayStart)).then(
       () => (begunAt = clock.now()),

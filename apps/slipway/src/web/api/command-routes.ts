@@ -51,7 +51,7 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
         if (signal.aborted) begun.abandon();
         else signal.addEventListener("abort", () => begun.abandon(), { once: true });
         if (!body.hasInput)
-          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // The write fails if the command has already exited.
+          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // The command has exited.
         return eventStream((gone) => {
           gone.addEventListener("abort", () => begun.abandon(), { once: true });
           return eventsOf(begun);
