@@ -160,8 +160,8 @@ export const KEPT_FOR_HEIR_MS = 24 * 3_600_000;
 export const KEY_LENGTH_MAX = 65_536;
 
 /**
- * The time allowed for cleanup after a cancellation, in milliseconds. After this period, a handler that has no step or call
- * in flight is no longer considered to be cleaning up.
+ * The time for which a cancelled handler is assumed to be cleaning up, in milliseconds. After this period, the handler is
+ * considered to be cleaning up only while a step or call that it started after the cancellation is in flight.
  */
 export const CLEAN_UP_MS = 3_600_000;
 

@@ -25,8 +25,8 @@ export function isCancel({ type, cause }: JournalEntry): boolean {
 }
 
 /**
- * Returns true if the handler was cancelled at least `CLEAN_UP_MS` ago and has no step or call in flight that could be part
- * of its cleanup.
+ * Returns true if the invocation is running or suspended, was cancelled at least `CLEAN_UP_MS` ago, and has no step or call
+ * in flight that could be part of its cleanup.
  */
 export function hasGoneOn(fold: Fold, row: Invocation): boolean {
   const { tables, at } = fold;

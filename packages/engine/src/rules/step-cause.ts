@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes the `cause` of a step result. The cause includes the number of executions of the step that failed
- * before it produced the result.
+ * Encodes and decodes the `cause` of a step result. The cause includes the number of earlier executions that failed and were
+ * retried under the step's own `retry` policy. Failures that ended an attempt are not counted.
  */
 
 const HANDLER = "handler";

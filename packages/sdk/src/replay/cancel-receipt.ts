@@ -20,7 +20,7 @@ import { queueMicrotask, type Turns } from "./turns.ts";
  * - uncertain: Either the error was delivered to a sleep that may be the timeout of an already settled race, or
  *   code has read the aborted signal. Steps and calls still run, because they may be cleanup. The next wait is
  *   rejected, because the invocation might otherwise never complete.
- * - presumed: The error was delivered to an operation other than a sleep, which may have lost a race. The next
+ * - presumed: The error was delivered to an operation that is not a sleep and may have lost a race. The next
  *   operation is rejected only if it is `ctx.signal`. A signal wait has no command, so the first replay cannot
  *   delay the cancellation until the handler reaches that wait.
  */
@@ -125,8 +125,8 @@ export class CancelReceipt {
     this.#state = "received";
     if (!isRejected) return false;
     this.#reject(operation);
-    // If the command is recorded, it was in flight when the cancellation arrived. For such a call, only the operation for
-    // the callee's id was rejected.
+    // If the command is recorded, it was in flight when the cancellation arrived. For a recorded call, only the operation
+    // for the callee's id was rejected.
     return !isRecorded || operation.kind === "call id";
   }
 

@@ -765,7 +765,7 @@ export class Session implements SdkEnd {
 
   /** True if the engine has requested a suspension. */
   #isSuspendRequested = false;
-  /** True if the attempt should end without a request from the engine, because of a long wait or a failed step. */
+  /** True once a long wait or a failed step allows the attempt to end without a request from the engine. */
   #hasReasonToEnd = false;
   #isDecisionScheduled = false;
   #stopPatience: (() => void) | undefined = undefined;

@@ -230,7 +230,10 @@ interface StepDefinition {
   readonly keptKey: string | undefined;
   readonly commandIndex: number;
   readonly failures: number;
-  /** True if the step has an undo function, and an attempt failed after the step's command was recorded. */
+  /**
+   * True if the step has an undo function, its command is already in the journal, and `start.retryCount` is positive. That
+   * count excludes lost attempts, and is reset by a new command, a suspension or an operator's resume.
+   */
   readonly mayNeedUndo: boolean;
   /** The remainder of a backoff that started in an earlier attempt. */
   readonly delayMs: number;
@@ -349,7 +352,8 @@ export class RunStep {
   #adopt(execution: Execution): void {
     const { left, elapsed } = this.#steps.environment;
     left.take(execution);
-    // If another process ran an attempt in between, the step may have timed out there.
+    // An execution from the previous attempt records whether a timeout preceded it, so it overrides the constructor's
+    // assumption. An older execution does not, because the step may have timed out in another process since then.
     if (execution.ownedIn === this.#steps.start.attempt - 1) this.#hasTimedOut = execution.followsTimeout;
     this.state = "running";
     this.#own(execution);

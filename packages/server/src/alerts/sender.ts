@@ -185,8 +185,8 @@ export class Sender {
     try {
       if (!(await this.#store.whenStored(this.#closing.signal))) throw new HoldfastError("shutting-down");
       const trigger = await this.#post(alert);
-      // Only a status below 500 proves that the trigger failed. After a server error or a missing response, it may have
-      // taken effect.
+      // Only a rejection with a status below 500 proves that the trigger failed. After a server error or a missing
+      // response, the trigger may have taken effect.
       if (trigger.outcome !== "accepted" && (trigger.status ?? 500) < 500) {
         this.queue.forget(incident);
         return [responseOf("trigger", trigger)];

@@ -63,8 +63,8 @@ import { SpareTime } from "./spare-time.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
 /**
- * When the leader of a shared log shuts down, it waits this long for steps that the next leader could take over, in ms.
- * Callers on all servers are blocked during that time.
+ * When the leader of a shared log shuts down, it waits at most this long for steps that the next leader could take over, in
+ * ms. Callers on all servers are blocked during that time.
  */
 const SHARED_HAND_OVER_MS = 500;
 
@@ -527,8 +527,8 @@ export class Engine implements EngineAccess {
   }
 
   /**
-   * Lets running steps finish, waits until accepted records are durable, and then stops. No data is lost if the process
-   * crashes without calling this.
+   * Lets running steps finish, waits until accepted records are durable, and then stops. No acknowledged data is lost if
+   * the process crashes without calling this.
    */
   async close(): Promise<void> {
     this.#retention.close();

@@ -353,7 +353,7 @@ function textOf(value: unknown): string | undefined {
   return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
 }
 
-/** Like `textOf`, but also returns undefined for whitespace. This must agree with the SQL condition in `isBlank`. */
+/** Like `textOf`, but also returns undefined for a whitespace-only string. This must agree with the SQL in `isBlank`. */
 function unlessBlank(value: unknown): string | undefined {
   const text = textOf(value);
   return text !== undefined && /[^ \t\r\n]/.test(text) ? text : undefined;

@@ -9,7 +9,7 @@
  * them with an atomic store to the `SENT` counter.
  *
  * `BELL` is a wake-up counter that is incremented for every notification, including those for requests that are sent as
- * messages. The consumer reads this counter before it checks for requests and goes to sleep, so it cannot miss a wake-up.
+ * messages. The consumer must read this counter (`listen`) before it checks for requests. It then cannot miss a wake-up.
  */
 
 import { packGroup, type FrameGroup } from "./frame-group.ts";

@@ -4,8 +4,8 @@
  * SQLite writes a commit to its write-ahead log. The file itself changes only when the log's pages are moved into it, and
  * only this thread does that. The file therefore stays as it was when the copy started, except for the moved pages.
  * `preserve` is called before each move, and saves the affected pages that the copy has not yet reached. As a result, a slow
- * copy neither delays commits nor makes the log grow. Keeping a read transaction open for the whole copy would not have that
- * property.
+ * copy neither delays commits nor makes the log grow. A read transaction that stayed open for the whole copy would make the
+ * log grow.
  *
  * The file is read through a descriptor that the caller keeps open, because closing any descriptor would release this
  * process's SQLite locks on the file.

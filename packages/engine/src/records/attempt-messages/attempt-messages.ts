@@ -69,8 +69,7 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
       refuse(fold, row, refusal);
       return OK;
     }
-    // A command can end its own attempt, either by cancelling its own invocation or by killing an invocation that is waiting
-    // for this one.
+    // Stop if the message has ended its own attempt, either directly or through a change that propagated to this invocation.
     if (row.status !== "running" || row.attempt !== record.attempt) return OK;
   }
   if (context.hasOverfilled && openSteps(row).length === 0)

@@ -61,8 +61,8 @@ const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
 
 /**
  * Returns the engine time that corresponds to the wall-clock time `at`. If `at` is undefined, returns the engine time
- * `afterMs` from now. Times before the epoch become 0. Times beyond the range of `Date` are rejected, because they cannot be
- * shown or stored.
+ * `afterMs` from now. A time beyond the range of `Date` cannot be shown or stored, so `at` is clamped to between 0 and
+ * `TIME_MAX`, and a delay that ends after `TIME_MAX` is rejected.
  */
 function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): number {
   if (at !== undefined) return Math.min(TIME_MAX, Math.max(0, at + engine.health().clockAheadMs));

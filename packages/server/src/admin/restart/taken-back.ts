@@ -11,7 +11,7 @@ export function undoneBy(name = ""): string | undefined {
 export type Undone = {
   /** The commands before the undo steps. */
   readonly work: readonly Step[];
-  /** The steps that are known to have been undone. */
+  /** The steps whose undo succeeded. Each undo step is matched to the latest remaining candidate with its name. */
   readonly undone: ReadonlySet<Step>;
   /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
@@ -63,7 +63,10 @@ function failedWithoutUndo({ command, failure }: Step): boolean {
   return failure !== undefined && command.type === MessageType.Run && command.hasNoUndo === true;
 }
 
-/** Returns true if the SDK would undo the step. The SDK does not undo a failed step, unless the step timed out. */
+/**
+ * Returns true if the step is a candidate for an undo. A failed step is a candidate only if it may have timed out. The step
+ * needs no `undo` option, because a handler can run its own step named "undo NAME".
+ */
 function isUndoable({ command, failure }: Step): boolean {
   if (command.type !== MessageType.Run) return false;
   return (

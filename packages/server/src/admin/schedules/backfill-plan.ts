@@ -117,7 +117,8 @@ function requireKnown(
   const listedFrom = isComplete
     ? 0
     : (history.findLast(({ by }) => by === undefined)?.due ?? Number.POSITIVE_INFINITY);
-  // A complete history lists every run, including runs under earlier settings whose timing is no longer known.
+  // A complete history lists every run. That rules out an occurrence in a legacy period only if the timing has never changed,
+  // because earlier timings are no longer known.
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
     ...coveredPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),

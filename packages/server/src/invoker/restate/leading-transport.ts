@@ -12,8 +12,8 @@ import { Http1Transport, type TransportOptions } from "./http1-transport.ts";
 import { Http2Transport } from "./http2-transport.ts";
 
 /**
- * For writes larger than this, the transport holds back the last byte until it has confirmed leadership again. Node buffers
- * data that a connection cannot accept yet, and would send it later without a leadership check.
+ * If the connection cannot immediately accept a write larger than this, the transport holds back the last byte until it has
+ * confirmed leadership again. Node buffers such data, and would send it later without a leadership check.
  */
 const UNBUFFERED_BYTES_MAX = 16 * 1024;
 
