@@ -34,8 +34,9 @@ test("the hint for an incomplete target suggests only public handlers, even with
   );
 });
 
-test("the hint for an incomplete target encodes the key", () => {
-  assert.match(resolve([status], "deploy/a b?c", false).hint, / deploy\/a%20b%3Fc\/HANDLER\./);
+test("the hint for an incomplete target quotes only a key that needs no encoding", () => {
+  assert.match(resolve([status], "deploy/a@b.c", false).hint, / deploy\/a@b\.c\/HANDLER\./);
+  assert.match(resolve([status], "deploy/a b?c", false).hint, / deploy\/KEY\/HANDLER\./);
 });
 
 test('a handler named "send" can be called', () => {

@@ -147,8 +147,9 @@ function incompleteTargetText(
   const message = `A call to the ${kind} "${service}" needs a key and a handler`;
   const handlers = visibleHandlerNames(row, true);
   if (handlers.includes(given)) return { message, hint: `Add the key: ${service}/KEY/${given}.` };
-  const key = given.length > SHOWN_KEY_LENGTH_MAX ? "" : encodeURIComponent(given.toWellFormed());
-  const start = `${service}/${key || "KEY"}`;
+  // The hint can be pasted into a URL or a CLI command, so it quotes only a key that is written the same way in both.
+  const isPlain = given.length <= SHOWN_KEY_LENGTH_MAX && /^[\w.~@:-]+$/.test(given);
+  const start = `${service}/${isPlain ? given : "KEY"}`;
   const main = handlers.find((name) => row.handlers.get(name)?.kind === "run");
   if (main !== undefined) return { message, hint: `To start the workflow, use ${start}/${main}.` };
   const available = handlers.join(", ") || "none";
