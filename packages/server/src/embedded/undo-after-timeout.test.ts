@@ -146,20 +146,6 @@ test("a restart repeats the undone step, not a later step of the same name that 
   assert.deepEqual([keysOf("first"), keysOf("second")], [2, 1]);
 });
 
-test("a restart is rejected if an undo could belong to a timed-out step or to an earlier one of the same name", async () => {
-  const timesOut = ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", resolve));
-  const orders = service("orders", {
-    async place(ctx) {
-      await ctx.run("pay", () => 1, { undo() {} });
-      await ctx.run("pay", timesOut, { timeout: "10s", retry: { attempts: 1 } });
-    },
-  });
-  await using engine = await createTestEngine({ services: [orders], log: () => {} });
-  const { invocationId } = await engine.send(orders.place);
-  await engine.advance("5m");
-  await assert.rejects(restart(engine, invocationId), { code: "restart-unsafe" });
-});
-
 /** A payment that times out the first time. It adds the idempotency key of each execution to `keys`. */
 function payWithTimeout(ctx, keys: string[]): Promise<unknown> {
   const pay = ({ signal, idempotencyKey }) =>

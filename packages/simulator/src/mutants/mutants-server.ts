@@ -115,7 +115,7 @@ export const serverMutants: readonly Mutant[] = [
     name: "undone-step-kept",
     breaks: "A restart from the failed step keeps the results of steps that were undone.",
     file: `${RESTART}taken-back.ts`,
-    find: "if (hasSucceeded(undo) && !ambiguousNames.has(name)) undone.add(step);",
+    find: "else if (hasSucceeded(undo)) undone.add(step);",
     replace: "",
   },
   {

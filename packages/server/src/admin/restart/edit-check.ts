@@ -47,9 +47,14 @@ export function refuseRenamed(
   }
 }
 
+function mayHaveUndone(history: History): boolean {
+  const { undone, ambiguous } = withoutUndo(history);
+  return undone.size > 0 || ambiguous !== undefined;
+}
+
 function hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood: boolean): boolean {
   if (callee.status !== "completed" || callee.journalLength === 0) return false;
-  const { work, undone } = withoutUndo(readHistory(tables, callee).steps);
+  const { work, undone } = withoutUndo(readHistory(tables, callee));
   const isVoid = (step: Step): boolean =>
     isMadeGood && failureOf(callee) !== undefined && (undone.has(step) || wasRefused(step));
   return work.every((step) => !isWrite(step) && (!hasEffect(step) || isVoid(step)));
@@ -69,7 +74,7 @@ export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, his
     );
   const hasBegun = row.attempt > 0 || row.inherited !== undefined;
   const hasFailed = failureOf(row) !== undefined && hasBegun;
-  if (hasFailed && (edit.isPassedOnBy(call) || withoutUndo(steps).undone.size > 0))
+  if (hasFailed && (edit.isPassedOnBy(call) || mayHaveUndone(history)))
     throw new UnsafeRestart(`${callee} has failed. Restart it first`);
   try {
     refuseSecondCommit(steps, steps, 1);

@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { service, TerminalError } from "@holdfast/sdk";
+
+import { createTestEngine } from "./test-engine.ts";
+import { restart } from "./testing/bank.ts";
+import { rowOf } from "./testing/semantics-harness.ts";
+
+const UNDO_STYLES = ["none", "option", "handler"];
+/** How the second payment ends before the restart. All but "rejected" take effect at the provider. */
+const OUTCOMES = ["succeeded", "rejected", "exhausted", "timed out", "timed out, then rejected"];
+
+/** A provider that executes each idempotency key once. */
+function newProvider() {
+  const keys = new Set<string>();
+  const paid = { first: 0, second: 0 };
+  return {
+    paid,
+    pay(who, key) {
+      if (!keys.has(key)) paid[who] += 1;
+      keys.add(key);
+    },
+    refund: (who) => void (paid[who] = 0),
+  };
+}
+
+/** Makes two payments and fails. Returns the payments in effect after a restart, or undefined if the restart is rejected. */
+async function paidAfterRestart({ styles, outcome, names, isForward }) {
+  const provider = newProvider();
+  let [isBroken, executions] = [true, 0];
+  const second = ({ idempotencyKey, signal }) => {
+    executions += 1;
+    if (isBroken && (outcome === "rejected" || executions > 1)) throw new TerminalError("declined");
+    provider.pay("second", idempotencyKey);
+    if (!isBroken || outcome === "succeeded") return undefined;
+    if (outcome === "exhausted") throw new Error("connection lost");
+    return new Promise((resolve) => signal.addEventListener("abort", resolve));
+  };
+  const steps = [
+    { who: "first", run: ({ idempotencyKey }) => provider.pay("first", idempotencyKey) },
+    { who: "second", run: second },
+  ];
+  const retry = outcome === "timed out, then rejected" ? {} : { retry: { attempts: 1 } };
+  const orders = service("orders", {
+    async place(ctx) {
+      const own = [];
+      try {
+        for (const [at, { who, run }] of steps.entries()) {
+          const undo = () => provider.refund(who);
+          if (styles[at] === "handler") own.push([`undo ${names[at]}`, undo]);
+          await ctx.run(names[at], run, {
+            timeout: "10s",
+            ...retry,
+            ...(styles[at] === "option" && { undo }),
+          });
+        }
+        await ctx.run("ship", () => {
+          if (isBroken) throw new TerminalError("out of stock");
+        });
+      } catch (error) {
+        // A handler does not undo a payment that was rejected.
+        if (outcome === "rejected" && styles[1] === "handler") own.pop();
+        for (const [name, undo] of isForward ? own : own.toReversed()) await ctx.run(name, undo);
+        throw error;
+      }
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("5m");
+  isBroken = false;
+  try {
+    assert.equal(rowOf(engine, await restart(engine, invocationId)).result?.kind, "value");
+  } catch (error) {
+    if (error.code === "restart-unsafe") return undefined;
+    throw error;
+  }
+  return provider.paid;
+}
+
+for (const names of [
+  ["pay", "pay"],
+  ["pay first", "pay second"],
+])
+  test(`after a restart, each of the steps ${names.join(" and ")} is in effect once, however it was undone`, async () => {
+    for (const styles of UNDO_STYLES.flatMap((first) => UNDO_STYLES.map((second) => [first, second])))
+      for (const outcome of OUTCOMES)
+        for (const isForward of styles.every((style) => style === "handler") ? [false, true] : [false]) {
+          const plan = { styles, outcome, names, isForward };
+          const paid = await paidAfterRestart(plan);
+          // Only an undo that the handler ran for some of the steps of one name can be ambiguous.
+          const mayBeRejected =
+            names[0] === names[1] && styles.includes("handler") && styles.includes("none");
+          if (paid !== undefined || !mayBeRejected)
+            assert.deepEqual({ ...plan, paid }, { ...plan, paid: { first: 1, second: 1 } });
+        }
+  });
