@@ -5,12 +5,15 @@ const SHOWN_MAX = 10;
 
 /**
  * Returns the lines of a restart plan. Outside a dry run, returns nothing unless the restart would repeat work that
- * succeeded.
+ * succeeded, or needs a warning.
  */
 export function planText({ reason, plan }: InvocationActionResponse, isDryRun: boolean): readonly string[] {
   if (plan === undefined) return [];
   const { kept, keptCount, again, againCount, changes = [] } = plan;
-  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return [];
+  const warnings = [...kept, ...again.filter(({ sameKey }) => sameKey)]
+    .flatMap(warningOf)
+    .slice(0, SHOWN_MAX);
+  if (!isDryRun && !again.some(({ succeeded }) => succeeded)) return warnings;
   return [
     ...(reason === undefined
       ? []
@@ -19,6 +22,18 @@ export function planText({ reason, plan }: InvocationActionResponse, isDryRun: b
     ...changes.map(({ path, before = "(none)", after = "(none)" }) => `  ${path}  ${before} → ${after}`),
     ...stepLines("Kept:", kept, keptCount),
     ...stepLines("Repeated:", again, againCount),
+    ...warnings,
+  ];
+}
+
+/** Warns about a step that keeps its result or its idempotency key although its effect may have been reversed. */
+function warningOf({ commandIndex, name, undo }: RestartStep): readonly string[] {
+  if (undo === undefined) return [];
+  const step = `step ${commandIndex}${name === undefined ? "" : ` (${name})`}`;
+  return [
+    undo === "succeeded"
+      ? `Warning: ${step} was undone, but the restart does not repeat its effect.`
+      : `Warning: the undo of ${step} failed. If the step was reversed anyway, for example manually, the restart does not repeat its effect.`,
   ];
 }
 

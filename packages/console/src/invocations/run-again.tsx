@@ -152,11 +152,12 @@ function Steps({ title, steps, count }: StepsProps): JSX.Element | null {
         {title} <span>{shownCount(count)}</span>
       </h3>
       <ul>
-        {shown.map(({ commandIndex, type, name, detail, succeeded, sameKey }) => (
+        {shown.map(({ commandIndex, type, name, detail, succeeded, sameKey, undo }) => (
           <li key={commandIndex}>
             {!succeeded && <span>did not succeed: </span>}
             <bdi>{shownLine(name ?? detail ?? type)}</bdi>
             {sameKey === true && <span>, with the same idempotency key</span>}
+            {undo !== undefined && <span>{undo === "failed" ? " (its undo failed)" : " (was undone)"}</span>}
           </li>
         ))}
         {count > shown.length && <li>and {shownCount(count - shown.length)} more</li>}

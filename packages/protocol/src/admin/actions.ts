@@ -55,6 +55,8 @@ export type RestartStep = Pick<JournalEntryInfo, "type" | "name" | "detail"> & {
   readonly succeeded: boolean;
   /** Set if the step runs again with its original idempotency key. */
   readonly sameKey?: true;
+  /** The outcome of the step's undo, if it ran. An undo that failed may still have taken effect. */
+  readonly undo?: "succeeded" | "failed";
   /** The failure message, if the step failed. */
   readonly failure?: string;
 };

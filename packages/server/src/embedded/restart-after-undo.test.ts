@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { service, TerminalError } from "@holdfast/sdk";
 
+import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
@@ -96,3 +97,24 @@ for (const names of [
             assert.deepEqual({ ...plan, paid }, { ...plan, paid: { first: 1, second: 1 } });
         }
   });
+
+test("the plan of a restart gives the outcome of each step's undo", async () => {
+  const reject = () => Promise.reject(new TerminalError("declined"));
+  const orders = service("orders", {
+    async place(ctx) {
+      await ctx.run("reserve", () => 1, { undo() {} });
+      await ctx.run("pay", () => 1, { undo: reject });
+      await ctx.run("label", () => 1);
+      await ctx.run("ship", reject);
+    },
+  });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("1m");
+  const request = { action: "restart", fromCommand: 3, dryRun: true };
+  const { plan } = await performAction(engine.engine, rowOf(engine, invocationId), request);
+  assert.deepEqual(
+    plan.kept.map(({ undo }) => undo),
+    ["succeeded", "failed", undefined],
+  );
+});

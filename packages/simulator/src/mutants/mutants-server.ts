@@ -116,7 +116,7 @@ export const serverMutants: readonly Mutant[] = [
     breaks: "A restart from the failed step keeps the results of steps that were undone.",
     file: `${RESTART}taken-back.ts`,
     find: "else if (hasSucceeded(undo)) undone.add(step);",
-    replace: "",
+    replace: "else if (hasSucceeded(undo)) undoFailed.add(step);",
   },
   {
     name: "unknown-outcome-gets-a-new-key",

@@ -10,8 +10,8 @@ import {
 } from "@holdfast/protocol";
 
 import { journalView } from "../invocations/journal-view.ts";
-import { readHistory } from "./history.ts";
-import { undoneBy } from "./taken-back.ts";
+import { readHistory, type History } from "./history.ts";
+import { undoneBy, withoutUndo } from "./taken-back.ts";
 
 const SHOWN_MAX = 100;
 
@@ -33,7 +33,9 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
   const { fromCommand, carryOver } = record;
   const dropped = new Set(carryOver?.dropped);
   const journal = journalView(row, tables.journal(row));
-  const sameKeys = withSameKeys(tables, row, record);
+  const history = readHistory(tables, row);
+  const sameKeys = withSameKeys(history, record);
+  const undos = undoOutcomesOf(history);
   const kept: RestartStep[] = [];
   const again: RestartStep[] = [];
   for (const entry of journal) {
@@ -44,7 +46,8 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
     // A command that is kept without its result is executed or awaited again.
     const isKept =
       commandIndex <= fromCommand && entry.completed !== false && !dropped.has(entry.completedBy ?? -1);
-    const step = stepOf(journal, { ...entry, commandIndex });
+    const undo = undos.get(commandIndex);
+    const step = { ...stepOf(journal, { ...entry, commandIndex }), ...(undo === undefined ? {} : { undo }) };
     if (isKept) kept.push(step);
     else again.push(sameKeys.has(commandIndex) ? { ...step, sameKey: true } : step);
   }
@@ -61,18 +64,22 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
  * Returns the indexes of the steps that get their old idempotency keys, provided that the handler reaches them in the same
  * order.
  */
-function withSameKeys(
-  tables: Tables,
-  row: Readonly<Invocation>,
-  { newId, carryOver }: RestartRecord,
-): ReadonlySet<number> {
+function withSameKeys({ steps }: History, { newId, carryOver }: RestartRecord): ReadonlySet<number> {
   if (carryOver === undefined) return new Set();
   const keys = new StepKeys(newId, carryOver.inherited.keys);
-  const same = readHistory(tables, row).steps.filter(
+  const same = steps.filter(
     ({ command, key }) =>
       command.type === MessageType.Run && keys.next(command.name ?? "", command.completionId) === key,
   );
   return new Set(same.map(({ index }) => index));
+}
+
+/** Returns the outcome of each step's undo, by the index of the step. */
+function undoOutcomesOf(history: History): ReadonlyMap<number, RestartStep["undo"]> {
+  const { undone, undoFailed } = withoutUndo(history);
+  return new Map(
+    [...undone, ...undoFailed].map((step) => [step.index, undone.has(step) ? "succeeded" : "failed"]),
+  );
 }
 
 /** Aggregates the plans of many restarts by step name. */

@@ -16,6 +16,8 @@ export type Undone = {
   readonly work: readonly Step[];
   /** The steps whose undo succeeded. A step is not included if its undo is ambiguous. */
   readonly undone: ReadonlySet<Step>;
+  /** The steps whose undo failed or has no result. */
+  readonly undoFailed: ReadonlySet<Step>;
   /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
   /** An undo step that could belong to several steps of the same name. */
@@ -39,7 +41,7 @@ export function withoutUndo({ row, steps, isEndedByHandler }: History): Undone {
   for (const [name, group] of Map.groupBy(undos, ({ command }) => undoneBy(command.name)))
     candidates.set(name, candidatesFor(group, namesakes.get(name ?? "") ?? [], hasUnwound));
 
-  const undone = new Set<Step>();
+  const [undone, undoFailed] = [new Set<Step>(), new Set<Step>()];
   let unsure: Step | undefined;
   let ambiguous: Step | undefined;
   let before = Infinity;
@@ -55,9 +57,10 @@ export function withoutUndo({ row, steps, isEndedByHandler }: History): Undone {
       ) ?? [];
     if (step === undefined) ambiguous ??= undo;
     else if (hasSucceeded(undo)) undone.add(step);
+    else undoFailed.add(step);
     before = step?.index ?? before;
   }
-  return { work, undone, unsure, ambiguous };
+  return { work, undone, undoFailed, unsure, ambiguous };
 }
 
 /**

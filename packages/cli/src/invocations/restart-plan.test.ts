@@ -1,0 +1,18 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { planText } from "./restart-plan.ts";
+
+const pay = { commandIndex: 1, type: "Run", name: "pay", succeeded: true };
+
+function warningsFor(kept, again = []) {
+  const plan = { fromCommand: 1, kept, keptCount: kept.length, again, againCount: again.length };
+  return planText({ plan }, false).filter((line) => line.startsWith("Warning"));
+}
+
+test("a restart warns about a step that may have been reversed and keeps its result or its key", () => {
+  assert.match(warningsFor([{ ...pay, undo: "succeeded" }]).join(), /step 1 \(pay\) was undone/);
+  assert.match(warningsFor([{ ...pay, undo: "failed" }]).join(), /undo of step 1 \(pay\) failed/);
+  assert.equal(warningsFor([], [{ ...pay, succeeded: false, sameKey: true, undo: "failed" }]).length, 1);
+  assert.deepEqual(warningsFor([pay], [{ ...pay, undo: "succeeded" }]), []);
+});
