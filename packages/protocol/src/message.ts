@@ -118,6 +118,11 @@ export type CommandMeta = {
   /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
   readonly hasNoUndo?: true;
   /**
+   * For a step that the SDK runs for an `undo` option, the completion id of the step that it reverses. Older SDKs do not set
+   * this. Never part of the replay comparison.
+   */
+  readonly undoes?: number;
+  /**
    * The number of cancellations delivered before this command. Always set on the first command. Later commands omit a zero
    * if `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
    */

@@ -20,6 +20,7 @@ const NO_UNDO_FIELD = 105;
 const CANCELS_BEFORE_FIELD = 106;
 const WAITS_BEFORE_CANCEL_FIELD = 107;
 const POSITIONS_FIELD = 108;
+const UNDOES_FIELD = 109;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
 export type ResultFields = { readonly void: number; readonly value: number; readonly failure: number };
@@ -104,6 +105,7 @@ export function writeMeta(writer: ProtobufWriter, meta: CommandMeta): void {
   if (meta.cancelsBefore !== undefined) writer.presentUint32(CANCELS_BEFORE_FIELD, meta.cancelsBefore);
   if (meta.waitsBeforeCancel !== undefined) writer.uint32(WAITS_BEFORE_CANCEL_FIELD, meta.waitsBeforeCancel);
   if (meta.positions !== undefined) writePairs(writer, POSITIONS_FIELD, meta.positions);
+  if (meta.undoes !== undefined) writer.uint32(UNDOES_FIELD, meta.undoes);
 }
 
 /** Reads the field that `reader.next()` returned into `meta`, or skips it. An empty name is treated as absent. */
@@ -130,6 +132,9 @@ export function readMeta(reader: ProtobufReader, field: number, meta: Mutable<Co
       return;
     case NO_UNDO_FIELD:
       if (reader.bool()) meta.hasNoUndo = true;
+      return;
+    case UNDOES_FIELD:
+      meta.undoes = reader.uint32();
       return;
     case CANCELS_BEFORE_FIELD:
       meta.cancelsBefore = reader.uint32();

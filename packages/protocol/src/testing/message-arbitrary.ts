@@ -74,6 +74,7 @@ const meta: fc.Arbitrary<CommandMeta> = fc.record(
     isAlongside: fc.constant(true as const),
     afterResult: id,
     hasNoUndo: fc.constant(true as const),
+    undoes: id,
     cancelsBefore: fc.nat(3),
     waitsBeforeCancel: fc.integer({ min: 1, max: 300 }),
     positions: fc.array(fc.tuple(text, text), { minLength: 1, maxLength: 3 }),

@@ -20,6 +20,19 @@ import type { Positions } from "./positions.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
+/** Returns the command that records the start of a step. `undoes` is the completion id of the step that it reverses. */
+export function runCommand(
+  completionId: number,
+  name: string,
+  hasUndo: boolean,
+  undoes?: number,
+): IssuedCommand {
+  if (hasUndo) return { type: MessageType.Run, completionId, name };
+  return undoes === undefined
+    ? { type: MessageType.Run, completionId, name, hasNoUndo: true }
+    : { type: MessageType.Run, completionId, name, hasNoUndo: true, undoes };
+}
+
 export class Commands {
   /** The number of cancellations that have been delivered. */
   cancels = 0;

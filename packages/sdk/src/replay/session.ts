@@ -51,7 +51,7 @@ import {
 import type { StandardSchema } from "../standard-schema.ts";
 import { guardedController } from "./abort-listeners.ts";
 import { Cancellations, storableFailureOf } from "./cancellations.ts";
-import { Commands, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
+import { Commands, runCommand, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
 import type { Environment } from "./environment.ts";
 import { groupOf } from "./executions.ts";
 import {
@@ -522,7 +522,8 @@ export class Session implements SdkEnd {
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
-    if (this.issue(runCommand(completionId, name, options), entry) === undefined) return operation.promise;
+    const command = runCommand(completionId, name, options?.undo !== undefined, undoes?.completionId);
+    if (this.issue(command, entry) === undefined) return operation.promise;
     if (undoes !== undefined) this.#steps.hasBegunUndo = true;
     operation.step = step;
     this.#operations.add(operation);
@@ -938,12 +939,6 @@ export class Session implements SdkEnd {
 // Created once, because capturing a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
-
-function runCommand(completionId: number, name: string, options: StepOptions | undefined): IssuedCommand {
-  return options?.undo === undefined
-    ? { type: MessageType.Run, completionId, name, hasNoUndo: true }
-    : { type: MessageType.Run, completionId, name };
-}
 
 /** Returns a step's value from a list in the Start message, or 0 if it has none. */
 function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {

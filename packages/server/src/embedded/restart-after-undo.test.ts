@@ -91,8 +91,8 @@ for (const names of [
           const plan = { styles, outcome, names, isForward };
           const paid = await paidAfterRestart(plan);
           // Only an undo that the handler ran for some of the steps of one name can be ambiguous.
-          const mayBeRejected =
-            names[0] === names[1] && styles.includes("handler") && styles.includes("none");
+          const isPartial = styles.includes("none") || (outcome === "exhausted" && styles[1] === "option");
+          const mayBeRejected = names[0] === names[1] && styles.includes("handler") && isPartial;
           if (paid !== undefined || !mayBeRejected)
             assert.deepEqual({ ...plan, paid }, { ...plan, paid: { first: 1, second: 1 } });
         }
@@ -117,4 +117,50 @@ test("the plan of a restart gives the outcome of each step's undo", async () => 
     plan.kept.map(({ undo }) => undo),
     ["succeeded", "failed", undefined],
   );
+});
+
+/** Runs a handler, cancels it if it is still in flight, and restarts it. Returns the provider's payments and the error. */
+async function cancelAndRestart(place, request) {
+  const provider = { ...newProvider(), isBroken: true };
+  const orders = service("orders", { place: (ctx) => place(ctx, provider) });
+  await using engine = await createTestEngine({ services: [orders], log: () => {} });
+  const { invocationId } = await engine.send(orders.place);
+  await engine.advance("1s");
+  const row = rowOf(engine, invocationId);
+  if (row.status !== "completed") await performAction(engine.engine, row, { action: "cancel" });
+  await engine.advance("1m");
+  provider.isBroken = false;
+  const code = await restart(engine, invocationId, request).then(
+    () => undefined,
+    (error) => error.code,
+  );
+  return { ...provider.paid, code };
+}
+
+test("an interrupted step that was undone gets a new key, also after a step of the same name without an undo", async () => {
+  const place = async (ctx, provider) => {
+    await ctx.run("pay", ({ idempotencyKey }) => provider.pay("first", idempotencyKey));
+    const second = async ({ idempotencyKey, signal }) => {
+      provider.pay("second", idempotencyKey);
+      if (provider.isBroken) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    };
+    await ctx.run("pay", second, { undo: () => provider.refund("second") });
+  };
+  for (const fromCommand of ["failed", 1])
+    assert.deepEqual(await cancelAndRestart(place, { action: "restart", fromCommand }), {
+      first: 1,
+      second: 1,
+      code: undefined,
+    });
+});
+
+test("a restart is rejected if the SDK began an undo before it received the failure of the step", async () => {
+  const step = (ctx, name, error) =>
+    ctx.run(name, () => Promise.reject(error), { retry: { attempts: 1 }, undo() {} });
+  const place = (ctx) =>
+    Promise.all([
+      step(ctx, "a", new TerminalError("declined")),
+      step(ctx, "b", new Error("connection lost")),
+    ]);
+  assert.equal((await cancelAndRestart(place)).code, "restart-unsafe");
 });

@@ -115,8 +115,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "undone-step-kept",
     breaks: "A restart from the failed step keeps the results of steps that were undone.",
     file: `${RESTART}taken-back.ts`,
-    find: "else if (hasSucceeded(undo)) undone.add(step);",
-    replace: "else if (hasSucceeded(undo)) undoFailed.add(step);",
+    find: "!mayHaveBeenSkipped(undo, step)) undone.add(step);",
+    replace: "!mayHaveBeenSkipped(undo, step)) continue;",
   },
   {
     name: "unknown-outcome-gets-a-new-key",

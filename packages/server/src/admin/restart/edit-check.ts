@@ -47,14 +47,14 @@ export function refuseRenamed(
   }
 }
 
-function mayHaveUndone(history: History): boolean {
-  const { undone, ambiguous } = withoutUndo(history);
+function mayHaveUndone(steps: readonly Step[]): boolean {
+  const { undone, ambiguous } = withoutUndo(steps);
   return undone.size > 0 || ambiguous !== undefined;
 }
 
 function hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood: boolean): boolean {
   if (callee.status !== "completed" || callee.journalLength === 0) return false;
-  const { work, undone } = withoutUndo(readHistory(tables, callee));
+  const { work, undone } = withoutUndo(readHistory(tables, callee).steps);
   const isVoid = (step: Step): boolean =>
     isMadeGood && failureOf(callee) !== undefined && (undone.has(step) || wasRefused(step));
   return work.every((step) => !isWrite(step) && (!hasEffect(step) || isVoid(step)));
@@ -74,7 +74,7 @@ export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, his
     );
   const hasBegun = row.attempt > 0 || row.inherited !== undefined;
   const hasFailed = failureOf(row) !== undefined && hasBegun;
-  if (hasFailed && (edit.isPassedOnBy(call) || mayHaveUndone(history)))
+  if (hasFailed && (edit.isPassedOnBy(call) || mayHaveUndone(steps)))
     throw new UnsafeRestart(`${callee} has failed. Restart it first`);
   try {
     refuseSecondCommit(steps, steps, 1);

@@ -149,7 +149,7 @@ function spend({ budget }: Cut, count: number): void {
  * inherit.
  */
 export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): Inheritance | undefined {
-  const { work, undone } = withoutUndo(history);
+  const { work, undone } = withoutUndo(history.steps);
   const unknown = work
     .slice(cut.before)
     .filter((step) => hasEffect(step) && !hasSucceeded(step) && !wasRefused(step) && !undone.has(step))

@@ -76,7 +76,7 @@ function withSameKeys({ steps }: History, { newId, carryOver }: RestartRecord): 
 
 /** Returns the outcome of each step's undo, by the index of the step. */
 function undoOutcomesOf(history: History): ReadonlyMap<number, RestartStep["undo"]> {
-  const { undone, undoFailed } = withoutUndo(history);
+  const { undone, undoFailed } = withoutUndo(history.steps);
   return new Map(
     [...undone, ...undoFailed].map((step) => [step.index, undone.has(step) ? "succeeded" : "failed"]),
   );

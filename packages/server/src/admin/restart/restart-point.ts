@@ -48,7 +48,7 @@ export type RestartPoint = {
  * step is unknown, or if it is not known which step it reversed.
  */
 export function diagnose(history: History, takesAll: boolean): Diagnosis {
-  const { work, undone, unsure, ambiguous } = withoutUndo(history);
+  const { work, undone, unsure, ambiguous } = withoutUndo(history.steps);
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
   if (ambiguous !== undefined)
     throw new UnsafeRestart(

@@ -1,10 +1,10 @@
 /**
- * Finds the steps that a failed invocation has undone. They must run again, with new keys. The journal links an undo step to
- * its step only by name, and a wrong match would repeat one step and skip another.
+ * Finds the steps that a failed invocation has undone. They must run again, with new keys. Matching an undo step to the wrong
+ * step would repeat one effect and skip another.
  */
-import { isUndoName, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
+import { isUndoName, MessageType, UNDO_PREFIX, type RunCommand } from "@holdfast/protocol";
 
-import { failureOf, hasSucceeded, wasRefused, type History, type Step } from "./history.ts";
+import { hasSucceeded, wasRefused, type Step } from "./history.ts";
 
 /** Given the name of an undo step, returns the name of the step that it undoes. */
 export function undoneBy(name = ""): string | undefined {
@@ -14,9 +14,9 @@ export function undoneBy(name = ""): string | undefined {
 export type Undone = {
   /** The commands before the undo steps. */
   readonly work: readonly Step[];
-  /** The steps whose undo succeeded. A step is not included if its undo is ambiguous. */
+  /** The steps that are known to have been undone. */
   readonly undone: ReadonlySet<Step>;
-  /** The steps whose undo failed or has no result. */
+  /** The steps whose undo failed or has an unknown outcome. */
   readonly undoFailed: ReadonlySet<Step>;
   /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
@@ -24,79 +24,107 @@ export type Undone = {
   readonly ambiguous: Step | undefined;
 };
 
-/**
- * Splits off the trailing undo steps, which are named "undo NAME". The SDK runs them after the handler, in reverse order. A
- * handler can also run its own, in any order.
- */
-export function withoutUndo({ row, steps, isEndedByHandler }: History): Undone {
+type RunStep = Step & { readonly command: RunCommand };
+
+/** Maps an undo step to the step that it reverses. An undo step that reverses no step has no entry. */
+type Matches = Map<RunStep, RunStep | "ambiguous">;
+
+/** Splits off the trailing undo steps, which are named "undo NAME". */
+export function withoutUndo(steps: readonly Step[]): Undone {
   const isUndo = (step: Step): boolean => isRun(step) && undoneBy(step.command.name) !== undefined;
   const work = steps.slice(0, steps.findLastIndex((step) => !isUndo(step)) + 1);
-  const undos = steps.slice(work.length);
-  const namesakes = Map.groupBy(
-    undos.length === 0 ? [] : work.filter(isRun),
-    ({ command }) => command.name ?? "",
-  );
-  const hasUnwound = isEndedByHandler && failureOf(row) !== undefined;
-  const candidates = new Map<string | undefined, Step[] | undefined>();
-  for (const [name, group] of Map.groupBy(undos, ({ command }) => undoneBy(command.name)))
-    candidates.set(name, candidatesFor(group, namesakes.get(name ?? "") ?? [], hasUnwound));
-
+  const undos = steps.slice(work.length).filter(isRun);
   const [undone, undoFailed] = [new Set<Step>(), new Set<Step>()];
   let unsure: Step | undefined;
   let ambiguous: Step | undefined;
-  let before = Infinity;
-  for (const undo of undos) {
-    const left = candidates.get(undoneBy(undo.command.name));
-    if (left?.length === 0) continue;
-    if (!hasSucceeded(undo) && !wasRefused(undo)) unsure ??= undo;
-    // Prefer the step that the SDK's order implies. If there is none, the index is -1, which selects the latest step.
-    const [step] =
-      left?.splice(
-        left.findLastIndex(({ index }) => index < before),
-        1,
-      ) ?? [];
-    if (step === undefined) ambiguous ??= undo;
-    else if (hasSucceeded(undo)) undone.add(step);
-    else undoFailed.add(step);
-    before = step?.index ?? before;
+  for (const [undo, step] of matchesOf(undos, undos.length === 0 ? [] : work.filter(isRun))) {
+    if (step === "ambiguous") ambiguous ??= undo;
+    else if (hasSucceeded(undo) && !mayHaveBeenSkipped(undo, step)) undone.add(step);
+    else {
+      undoFailed.add(step);
+      if (!wasRefused(undo)) unsure ??= undo;
+    }
   }
   return { work, undone, undoFailed, unsure, ambiguous };
 }
 
-/**
- * Returns the steps that the undo steps of one name belong to, or undefined if the journal does not determine them.
- * `hasUnwound` is true if the SDK has run every `undo` option that applies.
- */
-function candidatesFor(
-  undos: readonly Step[],
-  namesakes: readonly Step[],
-  hasUnwound: boolean,
-): Step[] | undefined {
-  const bySdk = namesakes.filter(isUndoneBySdk);
-  const all = namesakes.filter((step) => isUndoneBySdk(step) || mayBeUndoneByHandler(step));
-  if (all.length === bySdk.length || all.length === 1) return all;
-  // The SDK's undo steps account for all of them, so the handler ran none of its own.
-  if (hasUnwound && undos.length === bySdk.length && bySdk.every(({ doneAt }) => doneAt < Infinity))
-    return bySdk;
-  // The handler's order is unknown, so it must not matter which undo step belongs to which step.
-  return undos.length >= all.length && undos.every(hasSucceeded) ? all : undefined;
-}
-
-function isRun({ command }: Step): boolean {
-  return command.type === MessageType.Run;
+function matchesOf(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
+  const matches: Matches = new Map();
+  const left = new Map(steps.map((step) => [step.command.completionId, step]));
+  for (const undo of undos) {
+    const step = left.get(undo.command.undoes ?? 0);
+    // Compare the names too, because the undo of a transaction has a second step that only issues a ticket.
+    if (step === undefined || nameOf(step) !== undoneBy(undo.command.name)) continue;
+    matches.set(undo, step);
+    left.delete(step.command.completionId);
+  }
+  // An SDK that records `hasNoUndo` also records `undoes`, so such a step without `undoes` is the handler's own.
+  const unlinked = undos.filter(({ command }) => command.undoes === undefined);
+  const own = unlinked.filter(({ command }) => command.hasNoUndo === true);
+  const older = unlinked.filter(({ command }) => command.hasNoUndo !== true);
+  return new Map([
+    ...matches,
+    ...matchByCount(own, [...left.values()]),
+    ...matchByOrder(older, [...left.values()]),
+  ]);
 }
 
 /**
- * The SDK does not undo a failed step, unless the step may have timed out. Older SDKs and Restate's SDKs do not record whether
- * a step has an `undo` option, so all of their steps are assumed to have one.
+ * Matches the handler's own undo steps, which can run in any order. If several steps of one name may have taken effect, each
+ * of them must have been undone. Otherwise, the journal does not show which ones were.
  */
-function isUndoneBySdk({ command, failure }: Step): boolean {
-  if (command.hasNoUndo === true) return false;
+function matchByCount(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
+  const matches: Matches = new Map();
+  const namesakes = Map.groupBy(steps, nameOf);
+  for (const [name = "", group] of Map.groupBy(undos, ({ command }) => undoneBy(command.name))) {
+    const candidates = namesakes.get(name)?.filter((step) => !wasRefused(step)) ?? [];
+    const isCertain =
+      (candidates.length === 1 && group.length === 1) ||
+      (group.length >= candidates.length && group.every(hasSucceeded));
+    for (const [at, undo] of group.entries()) {
+      const step = candidates[at];
+      if (step !== undefined) matches.set(undo, isCertain ? step : "ambiguous");
+    }
+  }
+  return matches;
+}
+
+/** Matches the undo steps of older SDKs and of Restate's SDKs, on the assumption that the latest steps were undone first. */
+function matchByOrder(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
+  const matches: Matches = new Map();
+  const namesakes = Map.groupBy(steps.filter(isDueForUndo), nameOf);
+  let before = Infinity;
+  for (const undo of undos) {
+    const candidates = namesakes.get(undoneBy(undo.command.name) ?? "") ?? [];
+    const at = candidates.findLastIndex(({ index }) => index < before);
+    // If no candidate precedes the previous match, the handler did not undo its steps in reverse order.
+    const step = at < 0 ? candidates.pop() : candidates.splice(at, 1)[0];
+    if (step === undefined) continue;
+    matches.set(undo, step);
+    before = step.index;
+  }
+  return matches;
+}
+
+/**
+ * The SDK can issue an undo step before it receives the failure of the step. It skips the undo function if the failure then
+ * arrives in time, and the journal does not show whether it did. This does not matter if the step had no effect.
+ */
+function mayHaveBeenSkipped(undo: RunStep, step: RunStep): boolean {
+  return undo.command.undoes !== undefined && !isDueForUndo(step) && !wasRefused(step);
+}
+
+/** The SDK does not undo a failed step, unless the step may have timed out. */
+function isDueForUndo({ failure }: Step): boolean {
   return (
     failure === undefined || failure.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true
   );
 }
 
-function mayBeUndoneByHandler(step: Step): boolean {
-  return step.command.hasNoUndo === true && !wasRefused(step);
+function isRun(step: Step): step is RunStep {
+  return step.command.type === MessageType.Run;
+}
+
+function nameOf({ command }: RunStep): string {
+  return command.name ?? "";
 }
