@@ -33,7 +33,7 @@ function warningOf({ commandIndex, name, undo }: RestartStep): readonly string[]
   return [
     undo === "succeeded"
       ? `Warning: ${step} was undone, but the restart does not repeat its effect.`
-      : `Warning: the undo of ${step} failed. If the step was reversed anyway, for example manually, the restart does not repeat its effect.`,
+      : `Warning: the undo of ${step} failed or has an unknown outcome. If the step was reversed, even manually, the restart does not repeat its effect.`,
   ];
 }
 

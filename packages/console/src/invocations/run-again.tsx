@@ -157,7 +157,9 @@ function Steps({ title, steps, count }: StepsProps): JSX.Element | null {
             {!succeeded && <span>did not succeed: </span>}
             <bdi>{shownLine(name ?? detail ?? type)}</bdi>
             {sameKey === true && <span>, with the same idempotency key</span>}
-            {undo !== undefined && <span>{undo === "failed" ? " (its undo failed)" : " (was undone)"}</span>}
+            {undo !== undefined && (
+              <span>{undo === "failed" ? " (its undo may not have taken effect)" : " (was undone)"}</span>
+            )}
           </li>
         ))}
         {count > shown.length && <li>and {shownCount(count - shown.length)} more</li>}

@@ -55,7 +55,7 @@ export type RestartStep = Pick<JournalEntryInfo, "type" | "name" | "detail"> & {
   readonly succeeded: boolean;
   /** Set if the step runs again with its original idempotency key. */
   readonly sameKey?: true;
-  /** The outcome of the step's undo, if it ran. An undo that failed may still have taken effect. */
+  /** The outcome of the step's undo, if it ran. "failed" includes an unknown outcome. */
   readonly undo?: "succeeded" | "failed";
   /** The failure message, if the step failed. */
   readonly failure?: string;

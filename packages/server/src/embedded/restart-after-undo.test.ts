@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
-import { service, TerminalError } from "@holdfast/sdk";
+import { service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
@@ -91,8 +92,8 @@ for (const names of [
           const plan = { styles, outcome, names, isForward };
           const paid = await paidAfterRestart(plan);
           // Only an undo that the handler ran for some of the steps of one name can be ambiguous.
-          const isPartial = styles.includes("none") || (outcome === "exhausted" && styles[1] === "option");
-          const mayBeRejected = names[0] === names[1] && styles.includes("handler") && isPartial;
+          const mayBeRejected =
+            names[0] === names[1] && styles.includes("handler") && styles[0] !== styles[1];
           if (paid !== undefined || !mayBeRejected)
             assert.deepEqual({ ...plan, paid }, { ...plan, paid: { first: 1, second: 1 } });
         }
@@ -163,4 +164,31 @@ test("a restart is rejected if the SDK began an undo before it received the fail
       step(ctx, "b", new Error("connection lost")),
     ]);
   assert.equal((await cancelAndRestart(place)).code, "restart-unsafe");
+});
+
+test("an undone transaction does not keep a restart from generating new UUIDs", async () => {
+  using database = new DatabaseSync(":memory:");
+  const place = async (ctx, provider) => {
+    const key = ctx.uuid();
+    await transaction(ctx, database, "debit", () => {}, { undo() {} });
+    await ctx.run("pay", () => provider.pay("first", key), { undo: () => provider.refund("first") });
+    await ctx.run("ship", () => provider.isBroken && Promise.reject(new TerminalError("out of stock")));
+  };
+  assert.deepEqual(await cancelAndRestart(place), { first: 1, second: 0, code: undefined });
+});
+
+test("a transaction runs again in a restart if its undo succeeded with a second ticket", async () => {
+  using database = new DatabaseSync(":memory:");
+  let undos = 0;
+  const place = async (ctx, provider) => {
+    const undo = () => {
+      if (++undos > 1) return provider.refund("first");
+      setImmediate(() => database.exec("DELETE FROM holdfast_transactions"));
+      throw new Error("connection lost");
+    };
+    await transaction(ctx, database, "debit", () => void (provider.paid.first += 1), { undo });
+    await ctx.run("ship", () => provider.isBroken && Promise.reject(new TerminalError("out of stock")));
+  };
+  assert.deepEqual(await cancelAndRestart(place), { first: 1, second: 0, code: undefined });
+  assert.equal(undos, 2);
 });

@@ -52,7 +52,7 @@ export function diagnose(history: History, takesAll: boolean): Diagnosis {
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
   if (ambiguous !== undefined)
     throw new UnsafeRestart(
-      `${nameOf(ambiguous)} could have reversed one of several steps with the same name`,
+      `${nameOf(ambiguous)} cannot be matched to the step that it reversed`,
     );
   const cause = causeOf(history, work, takesAll);
   const calledOff = work.filter(

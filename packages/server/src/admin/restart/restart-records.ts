@@ -10,6 +10,7 @@ import { failureOf, hasEffect, nameOf, newestOf, readHistory, UnsafeRestart, was
 import { DEPTH_MAX, inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
 import { diagnose, firstWithId, idsOf, restartPointOf, type Diagnosis } from "./restart-point.ts";
+import { transactionsIn } from "./transactions.ts";
 
 export type Restart = {
   readonly record: RestartRecord;
@@ -172,7 +173,9 @@ function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean
   )
     return false;
   const failed = new Set(cause.failed);
+  // A ticket has no effect apart from its transaction.
+  const tickets = new Set(transactionsIn(work).values());
   return work
-    .filter(hasEffect)
+    .filter((step) => hasEffect(step) && !tickets.has(step))
     .every((step) => takenBack.has(step) || (failed.has(step) && wasRefused(step)));
 }

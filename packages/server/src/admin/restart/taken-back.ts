@@ -20,7 +20,7 @@ export type Undone = {
   readonly undoFailed: ReadonlySet<Step>;
   /** An undo step that may or may not have taken effect. */
   readonly unsure: Step | undefined;
-  /** An undo step that could belong to several steps of the same name. */
+  /** An undo step that cannot be matched to one step with certainty. */
   readonly ambiguous: Step | undefined;
 };
 
@@ -51,10 +51,11 @@ export function withoutUndo(steps: readonly Step[]): Undone {
 function matchesOf(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
   const matches: Matches = new Map();
   const left = new Map(steps.map((step) => [step.command.completionId, step]));
-  for (const undo of undos) {
+  // The undo of a transaction is repeated if its ticket was lost, so the last undo step decides.
+  for (const undo of undos.toReversed()) {
     const step = left.get(undo.command.undoes ?? 0);
     // Compare the names too, because the undo of a transaction has a second step that only issues a ticket.
-    if (step === undefined || nameOf(step) !== undoneBy(undo.command.name)) continue;
+    if (step === undefined || stepName(step) !== undoneBy(undo.command.name)) continue;
     matches.set(undo, step);
     left.delete(step.command.completionId);
   }
@@ -62,24 +63,21 @@ function matchesOf(undos: readonly RunStep[], steps: readonly RunStep[]): Matche
   const unlinked = undos.filter(({ command }) => command.undoes === undefined);
   const own = unlinked.filter(({ command }) => command.hasNoUndo === true);
   const older = unlinked.filter(({ command }) => command.hasNoUndo !== true);
-  return new Map([
-    ...matches,
-    ...matchByCount(own, [...left.values()]),
-    ...matchByOrder(older, [...left.values()]),
-  ]);
+  return new Map([...matches, ...matchByCount(own, steps), ...matchByOrder(older, [...left.values()])]);
 }
 
 /**
  * Matches the handler's own undo steps, which can run in any order. If several steps of one name may have taken effect, each
- * of them must have been undone. Otherwise, the journal does not show which ones were.
+ * of them must have been undone, or none. Otherwise, the journal does not show which ones were.
  */
 function matchByCount(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
   const matches: Matches = new Map();
-  const namesakes = Map.groupBy(steps, nameOf);
+  const namesakes = Map.groupBy(steps, stepName);
   for (const [name = "", group] of Map.groupBy(undos, ({ command }) => undoneBy(command.name))) {
     const candidates = namesakes.get(name)?.filter((step) => !wasRefused(step)) ?? [];
     const isCertain =
       (candidates.length === 1 && group.length === 1) ||
+      group.every(wasRefused) ||
       (group.length >= candidates.length && group.every(hasSucceeded));
     for (const [at, undo] of group.entries()) {
       const step = candidates[at];
@@ -92,15 +90,20 @@ function matchByCount(undos: readonly RunStep[], steps: readonly RunStep[]): Mat
 /** Matches the undo steps of older SDKs and of Restate's SDKs, on the assumption that the latest steps were undone first. */
 function matchByOrder(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
   const matches: Matches = new Map();
-  const namesakes = Map.groupBy(steps.filter(isDueForUndo), nameOf);
+  const namesakes = Map.groupBy(steps.filter(isDueForUndo), stepName);
+  const undosOf = Map.groupBy(undos, ({ command }) => undoneBy(command.name));
+  const partlyUndone = new Set(
+    [...namesakes].flatMap(([name, { length }]) => (length > (undosOf.get(name)?.length ?? 0) ? [name] : [])),
+  );
   let before = Infinity;
   for (const undo of undos) {
-    const candidates = namesakes.get(undoneBy(undo.command.name) ?? "") ?? [];
+    const name = undoneBy(undo.command.name) ?? "";
+    const candidates = namesakes.get(name) ?? [];
     const at = candidates.findLastIndex(({ index }) => index < before);
     // If no candidate precedes the previous match, the handler did not undo its steps in reverse order.
     const step = at < 0 ? candidates.pop() : candidates.splice(at, 1)[0];
     if (step === undefined) continue;
-    matches.set(undo, step);
+    matches.set(undo, at < 0 && partlyUndone.has(name) ? "ambiguous" : step);
     before = step.index;
   }
   return matches;
@@ -125,6 +128,6 @@ function isRun(step: Step): step is RunStep {
   return step.command.type === MessageType.Run;
 }
 
-function nameOf({ command }: RunStep): string {
+function stepName({ command }: RunStep): string {
   return command.name ?? "";
 }
