@@ -48,8 +48,8 @@ import {
   USER_ERROR,
 } from "./failure.ts";
 import type { Operation } from "./operations.ts";
-import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
+import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
 import type { StoredValues } from "./stored-values.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */

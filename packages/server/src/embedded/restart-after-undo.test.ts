@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
-import { service, TerminalError, transaction } from "@holdfast/sdk";
+import { object, service, TerminalError, transaction } from "@holdfast/sdk";
 
 import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
@@ -191,4 +191,31 @@ test("a transaction runs again in a restart if its undo succeeded with a second 
   };
   assert.deepEqual(await cancelAndRestart(place), { first: 1, second: 0, code: undefined });
   assert.equal(undos, 2);
+});
+
+test("a restart is rejected if the handler continued after its own undo step", async () => {
+  const place = async (ctx, provider) => {
+    await ctx.run("hold", () => 1, { undo() {} });
+    await ctx.run("pay", ({ idempotencyKey }) => provider.pay("first", idempotencyKey));
+    if (!(await ctx.run("check", () => provider.isBroken))) return;
+    await ctx.run("undo pay", () => provider.refund("first"));
+    await ctx.run("notify customer", () => {});
+    throw new TerminalError("the check failed");
+  };
+  assert.equal((await cancelAndRestart(place)).code, "restart-unsafe");
+});
+
+test("a restart from the beginning is rejected if it would repeat a state change that ran concurrently with the first step", async () => {
+  const counter = object("counter", {
+    async add(ctx) {
+      const reserved = ctx.run("reserve", () => 1, { undo() {} });
+      ctx.state.set("count", ((await ctx.state.get("count")) ?? 0) + 1);
+      await reserved;
+      await ctx.run("ship", () => Promise.reject(new TerminalError("out of stock")));
+    },
+  });
+  await using engine = await createTestEngine({ services: [counter], log: () => {} });
+  const { invocationId } = await engine.send(counter.add, "a");
+  await engine.advance("1m");
+  await assert.rejects(restart(engine, invocationId), { code: "restart-unsafe" });
 });

@@ -36,7 +36,7 @@ import {
 import type { InputEdit } from "./input-edit.ts";
 import { diagnose, type Diagnosis } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
-import { withoutUndo } from "./taken-back.ts";
+import { undoWithin, withoutUndo } from "./taken-back.ts";
 import { refuseSecondCommit } from "./transactions.ts";
 
 /**
@@ -73,6 +73,9 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
   const isNew = (step: Step): boolean => takenBack.has(step) || (failed.has(step) && wasRefused(step));
   const repeated = work.slice(cut.before).filter((step) => hasEffect(step) && !isNew(step));
   refuseSecondCommit(work, repeated, cut.before);
+  const undo = undoWithin(work, cut.before);
+  if (undo !== undefined)
+    throw new UnsafeRestart(`${nameOf(undo)} reversed a step, and the handler then issued other commands`);
   const isOrdered = orderedIn(diagnosis);
   refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered, cut);
   refuseMixedUp(cut, work, (step) => !isNew(step));

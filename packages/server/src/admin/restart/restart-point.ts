@@ -51,9 +51,7 @@ export function diagnose(history: History, takesAll: boolean): Diagnosis {
   const { work, undone, unsure, ambiguous } = withoutUndo(history.steps);
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
   if (ambiguous !== undefined)
-    throw new UnsafeRestart(
-      `${nameOf(ambiguous)} cannot be matched to the step that it reversed`,
-    );
+    throw new UnsafeRestart(`${nameOf(ambiguous)} cannot be matched to the step that it reversed`);
   const cause = causeOf(history, work, takesAll);
   const calledOff = work.filter(
     ({ command, callee = "" }) =>

@@ -10,6 +10,7 @@ import { failureOf, hasEffect, nameOf, newestOf, readHistory, UnsafeRestart, was
 import { DEPTH_MAX, inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
 import { diagnose, firstWithId, idsOf, restartPointOf, type Diagnosis } from "./restart-point.ts";
+import { StateCheck } from "./state-check.ts";
 import { transactionsIn } from "./transactions.ts";
 
 export type Restart = {
@@ -125,7 +126,11 @@ function continuationOf(
     };
   const diagnosis = diagnose(readHistory(tables, row), takesAll);
   const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis, edit);
-  if (hasLeftNothing(diagnosis)) return { record, reason };
+  if (hasLeftNothing(diagnosis)) {
+    const { history, cause } = diagnosis;
+    new StateCheck(tables, history).requireRepeatable(({ issuedAt }) => takesAll || issuedAt < cause.since);
+    return { record, reason };
+  }
   const callees = new Map<string, string>();
   for (const step of calls) {
     const { callee = "" } = step;
@@ -173,9 +178,10 @@ function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean
   )
     return false;
   const failed = new Set(cause.failed);
-  // A ticket has no effect apart from its transaction.
-  const tickets = new Set(transactionsIn(work).values());
+  // Ignore tickets, because only the transaction changes the user's data.
+  const transactions = transactionsIn(work);
+  const tickets = new Set(transactions.values());
   return work
-    .filter((step) => hasEffect(step) && !tickets.has(step))
+    .filter((step) => transactions.has(step) || (hasEffect(step) && !tickets.has(step)))
     .every((step) => takenBack.has(step) || (failed.has(step) && wasRefused(step)));
 }

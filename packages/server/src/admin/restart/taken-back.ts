@@ -48,6 +48,20 @@ export function withoutUndo(steps: readonly Step[]): Undone {
   return { work, undone, undoFailed, unsure, ambiguous };
 }
 
+/**
+ * Returns the first undo step from index `from` on that may have reversed a step of `work`. Such an undo step is followed by
+ * other commands, so `withoutUndo` does not match it.
+ */
+export function undoWithin(work: readonly Step[], from: number): Step | undefined {
+  const names = new Set<string | undefined>();
+  for (const step of work.filter(isRun)) {
+    if (wasRefused(step)) continue;
+    if (step.index >= from && names.has(undoneBy(step.command.name))) return step;
+    names.add(stepName(step));
+  }
+  return undefined;
+}
+
 function matchesOf(undos: readonly RunStep[], steps: readonly RunStep[]): Matches {
   const matches: Matches = new Map();
   const left = new Map(steps.map((step) => [step.command.completionId, step]));
