@@ -75,7 +75,9 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
   refuseSecondCommit(work, repeated, cut.before);
   const undo = undoWithin(work, cut.before);
   if (undo !== undefined)
-    throw new UnsafeRestart(`${nameOf(undo)} reversed a step, and the handler then issued other commands`);
+    throw new UnsafeRestart(
+      `${nameOf(undo)} may have reversed a step, and the handler then issued other commands`,
+    );
   const isOrdered = orderedIn(diagnosis);
   refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered, cut);
   refuseMixedUp(cut, work, (step) => !isNew(step));

@@ -178,7 +178,8 @@ function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean
   )
     return false;
   const failed = new Set(cause.failed);
-  // Ignore tickets, because only the transaction changes the user's data.
+  // Ignore tickets, because only the transaction changes the user's data. Count every transaction, because `hasEffect`
+  // mistakes one that is named "now" for a read of the clock.
   const transactions = transactionsIn(work);
   const tickets = new Set(transactions.values());
   return work
