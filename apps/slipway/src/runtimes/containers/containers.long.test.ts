@@ -158,7 +158,13 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     });
     t.after(() => own.stop());
     const { root, region, appOf, logOf, untilNothingRuns } = harness;
-    const [shop, blog] = [await appOf("shop-1", ""), await appOf("blog-1", "")];
+    // The blog listens only after this server has responded.
+    const blogGate = createServer().listen(0, "127.0.0.1");
+    t.after(() => blogGate.close().closeAllConnections());
+    await once(blogGate, "listening");
+    blogGate.once("request", (_, response) => response.end());
+    const shop = await appOf("shop-1", "");
+    const blog = await appOf("blog-1", `fetch=http://127.0.0.1:${blogGate.address().port} serve`);
     const wiki = { ...(await appOf("wiki-1", "'careful=$DATA_DIR/note' serve")), files: "wiki" };
     region.apply({ generation: 1, instances: [shop, blog, wiki] });
     const [stays, ends] = await Promise.all(
@@ -181,10 +187,14 @@ describe("a region with containers", { skip, concurrency: 3 }, () => {
     await region.whenStopped("wiki-1");
     assert.ok(existsSync(join(root, "files/wiki/data/note")), "it had its time");
 
+    const blogStarted = once(blogGate, "request");
     await own.start();
     assert.match((await released).message, /exited with code 4/, "a release command has its own exit code");
-    await region.whenHealthy("blog-1", signal);
+    const [, blogHeld] = await blogStarted;
+    await until(() => region.list()[1].restarts > 0, "the restart");
     assert.equal(await get(stays, "/"), life);
+    // The starts that failed during the outage must not count against a program that is not listening yet.
+    await Promise.all([region.whenHealthy("blog-1", signal), blogHeld.end()]);
     await until(() => readFileSync(logOf("shop-1"), "utf8").includes("is available again"), "the supervisor");
     await get(stays, "/?say=ahoy");
     await until(() => readFileSync(logOf("shop-1"), "utf8").includes("ahoy"), "the log to go on");

@@ -113,8 +113,7 @@ export class ProcessRegion implements Region {
         throw this.#unhealthy(deployment, "it is no longer scheduled to run");
       for (const { failures, isHopeless, reason } of instances) {
         if (isHopeless) throw this.#unhealthy(deployment, reason);
-        // Ignore failures caused by a container engine outage. They are not the program's fault, and the engine may recover
-        // before the timeout.
+        // Keep waiting during a container engine outage, because the engine may recover before the timeout.
         if (failures >= FAILURES_MAX && !ENGINE_GONE.test(reason))
           throw this.#unhealthy(deployment, `it was started ${failures} times, and ${reason}`);
       }

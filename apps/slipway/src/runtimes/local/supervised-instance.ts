@@ -12,6 +12,7 @@ import type {
   InstanceTrouble,
 } from "../../model/interfaces/region.ts";
 import { returnPort, takeFreePort, takePort } from "../../network/free-port.ts";
+import { ENGINE_GONE } from "../containers/container-run.ts";
 import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
 import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
 import { watchHealth, type WatchedProgram, type WatchTimes } from "./health-watch.ts";
@@ -67,7 +68,7 @@ export class SupervisedInstance {
   readonly spec: InstanceSpec;
   /** The best known reason that the instance is not healthy. */
   reason = "it has not been started yet";
-  /** The number of consecutive exits without a stable healthy period. */
+  /** The number of consecutive exits without a stable healthy period, apart from those caused by a container engine outage. */
   failures = 0;
   /** True if waiting will not help, because the program itself is at fault. */
   isHopeless = false;
@@ -84,6 +85,8 @@ export class SupervisedInstance {
   #startedAt: number | undefined = undefined;
   #restarts = -1;
   #lastExit: InstanceExit | undefined = undefined;
+  /** Like `failures`, but includes outages. It determines the delay before the next start. */
+  #backoffs = 0;
   /** The number of consecutive starts after which the instance never became healthy. */
   #failedStarts = 0;
   /** The number of crashes since the instance last stayed healthy for a minute. */
@@ -166,11 +169,13 @@ export class SupervisedInstance {
       });
       endTurn();
       if (signal.aborted) return;
-      this.failures = healthyMs >= STABLE_MS ? 0 : this.failures + 1;
+      this.#backoffs = healthyMs >= STABLE_MS ? 0 : this.#backoffs + 1;
+      if (healthyMs >= STABLE_MS) this.failures = 0;
+      else if (!ENGINE_GONE.test(this.reason)) this.failures += 1;
       this.#failedStarts = healthyMs > 0 ? 0 : this.#failedStarts + 1;
       if (healthyMs > 0) this.#crashes += 1;
       this.#become("restarting", undefined);
-      const wait = this.failures === 0 ? 0 : BACKOFF_MS * 2 ** (this.failures - 1);
+      const wait = this.#backoffs === 0 ? 0 : BACKOFF_MS * 2 ** (this.#backoffs - 1);
       await clock.sleep(Math.min(wait, BACKOFF_MS_MAX), signal).catch(() => undefined);
       endTurn = await turns.take(`${this.spec.deployment} ${this.spec.worker ?? ""}`, signal);
     } while (!signal.aborted);
