@@ -18,7 +18,7 @@ import type { WorkerMessage, WorkerOptions } from "./writer-link.ts";
 
 /**
  * The idle time before a seal is written, in milliseconds. It is long enough to avoid sealing between the steps of one
- * handler. It is no longer than that, because damage to the last batch cannot be detected until the seal is written.
+ * handler. It is kept short because damage to the last batch cannot be detected until the seal is written.
  */
 const SEAL_AFTER_MS = 20;
 /** The idle time after which spare files are deleted to free disk space, in milliseconds. */
