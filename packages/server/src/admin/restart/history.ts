@@ -138,6 +138,11 @@ export function hasSucceeded({ doneAt, failure }: Step): boolean {
   return doneAt < Infinity && failure === undefined;
 }
 
+/** Returns true if the step failed, and the SDK recorded that it may have taken effect, for example after a timeout. */
+export function mayHaveHappened({ failure }: Step): boolean {
+  return failure?.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true;
+}
+
 /**
  * Returns true if the step's only execution threw a TerminalError, which declares that the step had no effect. After any
  * other failure the work may have been done, possibly by an earlier execution. Restate's SDKs do not distinguish these

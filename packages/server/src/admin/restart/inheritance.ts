@@ -34,7 +34,7 @@ import {
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { diagnose, type Diagnosis } from "./restart-point.ts";
+import { diagnose, repeatedFrom, type Diagnosis } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { undoWithin, withoutUndo } from "./taken-back.ts";
 import { refuseSecondCommit } from "./transactions.ts";
@@ -88,9 +88,7 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
       return { callee: callee.id, inherited: sameWorkAs(tables, step, callee, cut) };
     if (callee.journalLength === 0) return { inherited: sameWorkAs(tables, step, callee, cut) };
     const found = diagnose(readHistory(tables, callee), takesAll);
-    new StateCheck(tables, found.history).requireRepeatable(
-      ({ issuedAt }) => takesAll || issuedAt < found.cause.since,
-    );
+    new StateCheck(tables, found.history).requireRepeatable(repeatedFrom(found, 0));
     return { inherited: inheritanceOf(tables, found, below(cut)) };
   });
   // A step may have started although its command had not reached the journal when the handler was stopped.

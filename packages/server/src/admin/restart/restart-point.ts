@@ -105,11 +105,7 @@ export function restartPointOf(
     before = step.index;
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
-  // Commands that the handler issued after the failure are error handling and are not repeated, unless the operator
-  // requested a restart from all failed steps.
-  state.requireRepeatable(
-    ({ index, issuedAt }) => index >= before && (diagnosis.takesAll || issuedAt < cause.since),
-  );
+  state.requireRepeatable(repeatedFrom(diagnosis, before));
   const stale = staleSignals(diagnosis, before);
   const cancels = cause.kind === "cancelled" ? history.cancels : [];
   return {
@@ -118,6 +114,14 @@ export function restartPointOf(
     calls: [...calls].filter(({ index }) => index < before),
     reason: reason + limit,
   };
+}
+
+/**
+ * Returns a predicate for the commands that a restart repeats from index `before` on. Commands that the handler issued after
+ * the failure are error handling and are not repeated, unless the operator requested a restart from all failed steps.
+ */
+export function repeatedFrom({ cause, takesAll }: Diagnosis, before: number): (step: Step) => boolean {
+  return ({ index, issuedAt }) => index >= before && (takesAll || issuedAt < cause.since);
 }
 
 /**

@@ -9,7 +9,14 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { failureOf, hasEffect, nameOf, newestOf, readHistory, UnsafeRestart, wasRefused } from "./history.ts";
 import { DEPTH_MAX, inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { diagnose, firstWithId, idsOf, restartPointOf, type Diagnosis } from "./restart-point.ts";
+import {
+  diagnose,
+  firstWithId,
+  idsOf,
+  repeatedFrom,
+  restartPointOf,
+  type Diagnosis,
+} from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { transactionsIn } from "./transactions.ts";
 
@@ -127,8 +134,7 @@ function continuationOf(
   const diagnosis = diagnose(readHistory(tables, row), takesAll);
   const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis, edit);
   if (hasLeftNothing(diagnosis)) {
-    const { history, cause } = diagnosis;
-    new StateCheck(tables, history).requireRepeatable(({ issuedAt }) => takesAll || issuedAt < cause.since);
+    new StateCheck(tables, diagnosis.history).requireRepeatable(repeatedFrom(diagnosis, 0));
     return { record, reason };
   }
   const callees = new Map<string, string>();

@@ -4,7 +4,7 @@
  */
 import { isUndoName, MessageType, UNDO_PREFIX, type RunCommand } from "@holdfast/protocol";
 
-import { hasSucceeded, wasRefused, type Step } from "./history.ts";
+import { hasSucceeded, mayHaveHappened, wasRefused, type Step } from "./history.ts";
 
 /** Given the name of an undo step, returns the name of the step that it undoes. */
 export function undoneBy(name = ""): string | undefined {
@@ -132,10 +132,8 @@ function mayHaveBeenSkipped(undo: RunStep, step: RunStep): boolean {
 }
 
 /** The SDK does not undo a failed step, unless the step may have timed out. */
-function isDueForUndo({ failure }: Step): boolean {
-  return (
-    failure === undefined || failure.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true
-  );
+function isDueForUndo(step: Step): boolean {
+  return step.failure === undefined || mayHaveHappened(step);
 }
 
 function isRun(step: Step): step is RunStep {
