@@ -81,8 +81,8 @@ const NO_STORE: OpenedStore = {
 };
 
 /**
- * Inspects a data directory. Throws only if `directory` has neither a log nor a checkpoint, or if one of its paths has the
- * wrong file type. All other problems are listed in the report.
+ * Inspects a data directory. Throws only if `directory` has neither a log nor a checkpoint, if its log has moved to a
+ * shared log, or if one of its paths has the wrong file type. All other problems are listed in the report.
  */
 export async function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
   requireNoObstacle(directory);

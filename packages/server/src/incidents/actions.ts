@@ -129,6 +129,6 @@ export function pauseAction(tables: Tables, { service, handler }: Handler): Inci
     label: `Pause ${name}`,
     page: pageOf(["services", service]),
     command: command("services", "pause", name, "--reason", "calls are failing"),
-    caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${sharesKeys(tables, { service, handler }) ? " A waiting call also blocks other calls with the same key." : ""}`,
+    caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${sharesKeys(tables, { service, handler }) ? " A waiting call also blocks calls to other exclusive handlers with the same key." : ""}`,
   };
 }

@@ -117,7 +117,7 @@ function findingOf(identity: string, undos: HandlerUndos, before: Finding | unde
     impact: `${counted(calls, "call")} ended with a step that was not undone`,
     cause: short(listed.at(-1)?.cause ?? before?.cause ?? ""),
     outlook:
-      "The undo step is not retried. For each call, check whether the step is still in effect, and reverse it manually. Then acknowledge this incident",
+      "The undo step is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually. Then acknowledge this incident",
     calls,
     invocations,
     tags: addTags(before?.tags ?? [], tagsOf(listed, failures)),

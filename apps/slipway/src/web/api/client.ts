@@ -245,7 +245,7 @@ export class SlipwayClient {
     return this.#ask("DELETE", path`/v1/commands/${id}`);
   }
 
-  /** Removes the pin that a rollback placed on the environment, so that deployments created before the rollback can go live. */
+  /** Releases the hold that a rollback placed on the environment, so that deployments created before the rollback can go live. */
   unpin(place: PlaceName): Promise<void> {
     return this.#ask("POST", `${pathOf(place)}/unpin`);
   }

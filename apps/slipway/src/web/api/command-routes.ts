@@ -50,8 +50,9 @@ export function commandRoutes({ views, commands }: Product): readonly Route[] {
         );
         if (signal.aborted) begun.abandon();
         else signal.addEventListener("abort", () => begun.abandon(), { once: true });
+        // The write fails if the command has already exited.
         if (!body.hasInput)
-          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined); // The command has exited.
+          await commands.write(begun.id, actor, new Uint8Array(), true).catch(() => undefined);
         return eventStream((gone) => {
           gone.addEventListener("abort", () => begun.abandon(), { once: true });
           return eventsOf(begun);

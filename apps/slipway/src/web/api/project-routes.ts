@@ -93,7 +93,7 @@ function environmentRoutes({ views, environments }: Product): readonly Route[] {
       method: "POST",
       path: "/v1/projects/{project}/environments/{environment}/unpin",
       summary:
-        "Removes the pin that a rollback sets, so that deployments created before the rollback can go live.",
+        "Releases the hold that a rollback sets, so that deployments created before the rollback can go live.",
       role: "deploy",
       scope: "project",
       handle: async ({ params, actor, scope }) => environments.unpin(await idOf(params, scope), actor),
