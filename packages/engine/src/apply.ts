@@ -27,6 +27,7 @@ import { fireTimers } from "./records/timers-fired.ts";
 import { updateDeployment } from "./records/update-deployment.ts";
 import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
 import type { Fold, FoldWatcher } from "./rules/fold.ts";
+import { budgetOf } from "./rules/slices.ts";
 import type { Tables } from "./tables/tables.ts";
 
 const OK: Outcome = { ok: true };
@@ -39,7 +40,7 @@ export class Partition {
 
   constructor(tables: Tables, watcher?: FoldWatcher) {
     this.tables = tables;
-    this.#fold = { tables, watcher, at: tables.meta.now, effects: [] };
+    this.#fold = { tables, watcher, at: tables.meta.now, effects: [], budget: 0 };
   }
 
   /** Applies one record. The caller performs the effects once the record is durable, and discards them during replay. */
@@ -48,6 +49,7 @@ export class Partition {
     // The partition's clock never moves backward, even if the system clock does.
     fold.at = Math.max(record.at, this.tables.meta.now);
     fold.effects = [];
+    fold.budget = budgetOf(this.tables.settings);
     if (fold.at > this.tables.meta.now) this.tables.editMeta().now = fold.at;
     this.tables.begin();
     const { services } = this.tables;

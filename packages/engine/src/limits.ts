@@ -20,6 +20,8 @@ export type FoldSettings = HandlerDurations & {
   readonly stateBytesMax: number;
   /** The maximum number of invocations that can wait for the lock of one object key. */
   readonly inboxMax: number;
+  /** The number of invocations that one record processes for a large operation. See `rules/slices.ts`. */
+  readonly sliceSize: number;
   /**
    * The highest Restate service protocol version used for new invocations. Absent in records from older servers, which chose
    * a version for each attempt. Replaying those records preserves that behavior and does not pin a version.
@@ -106,6 +108,12 @@ const FIFTH_EDITION = 5;
  */
 const SIXTH_EDITION = 6;
 
+/**
+ * Changes in the seventh edition:
+ * - each record has a budget of `sliceSize`, and larger operations continue in later records.
+ */
+const SEVENTH_EDITION = 7;
+
 export function isSecondEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
   return edition >= SECOND_EDITION;
 }
@@ -126,6 +134,10 @@ export function isSixthEdition({ edition = 1 }: Partial<FoldSettings>): boolean 
   return edition >= SIXTH_EDITION;
 }
 
+export function isSeventhEdition({ edition = 1 }: Partial<FoldSettings>): boolean {
+  return edition >= SEVENTH_EDITION;
+}
+
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
 export const RESTATE_VERSION_FIRST_MAX = 6;
 
@@ -143,8 +155,9 @@ export const defaultFoldSettings: FoldSettings = {
   stateValueBytesMax: 32 * 1024 * 1024,
   stateBytesMax: 256 * 1024 * 1024,
   inboxMax: 1_000_000,
+  sliceSize: 100,
   restateVersionMax: 7,
-  edition: SIXTH_EDITION,
+  edition: SEVENTH_EDITION,
 };
 
 /**

@@ -378,12 +378,16 @@ export type TagPathsRow = { paths: readonly TagPath[] };
 /** A string stored on behalf of the server. The state machine does not read it. */
 export type DocumentRow = { text: string };
 
+/** The operations that proceed in slices (see `rules/slices.ts`). Positions in this list are stored, so only append to it. */
+export const SLICE_KINDS = ["limits"] as const;
+export type SliceKind = (typeof SLICE_KINDS)[number];
+
 export type TimerRow = {
   /** A `promises` timer expires the promises of a workflow that has not started. */
-  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule" | "expiry" | "rate";
+  readonly kind: "sleep" | "start" | "retry" | "promises" | "schedule" | "expiry" | "rate" | SliceKind;
   /**
    * The invocation id. For `promises`, the key of the workflow's row. For `schedule`, the schedule's name. For `rate`, the
-   * bucket's key.
+   * bucket's key. For a slice, the subject of the operation.
    */
   readonly id: string;
   /** Completion id of a sleep; 0 otherwise. */

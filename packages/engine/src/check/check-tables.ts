@@ -5,6 +5,7 @@
  */
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
+import { isSlice } from "../rules/slices.ts";
 import { isUnclaimed } from "../rules/unclaimed-promises.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
@@ -189,6 +190,8 @@ function checkSchedule(tables: Tables, row: Readonly<ScheduleRow>): string | und
 function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): string | undefined {
   // Skip `promises` timers, because the workflow may have started or been removed since the timer was set.
   if (timer.kind === "promises") return undefined;
+  // A slice does nothing if its work no longer exists.
+  if (isSlice(timer.kind)) return undefined;
   if (timer.kind === "schedule")
     return tables.schedules.get(timer.id)?.timer === key
       ? undefined

@@ -5,21 +5,22 @@
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import type { ReleaseHistoryRow } from "../release-rows.ts";
-import type {
-  DeploymentRow,
-  DocumentRow,
-  GroupRow,
-  InboxRow,
-  BucketRow,
-  LimitRule,
-  LimitRulesRow,
-  MetaRow,
-  ObjectRow,
-  Places,
-  PromiseRow,
-  TagPathsRow,
-  ServiceOverrides,
-  TimerRow,
+import {
+  SLICE_KINDS,
+  type DeploymentRow,
+  type DocumentRow,
+  type GroupRow,
+  type InboxRow,
+  type BucketRow,
+  type LimitRule,
+  type LimitRulesRow,
+  type MetaRow,
+  type ObjectRow,
+  type Places,
+  type PromiseRow,
+  type TagPathsRow,
+  type ServiceOverrides,
+  type TimerRow,
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
@@ -37,6 +38,7 @@ const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
   "schedule",
   "expiry",
   "rate",
+  ...SLICE_KINDS,
 ];
 
 const writer = new BinaryWriter();

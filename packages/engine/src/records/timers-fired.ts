@@ -10,6 +10,7 @@ import { dropEmptyBucket } from "../rules/limit-buckets.ts";
 import { payOff, watchDebt } from "../rules/limit-rates.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
+import { isSlice } from "../rules/slices.ts";
 import { forgetUnclaimed } from "../rules/unclaimed-promises.ts";
 import { timerDue } from "../tables/tables.ts";
 
@@ -18,9 +19,9 @@ export function fireTimers(fold: Fold, keys: readonly string[]): void {
     const timer = fold.tables.timers.get(key);
     // A schedule's timer fires through `schedules-due`, which carries the occurrences.
     if (timer === undefined || timer.kind === "schedule") continue;
-    if (timerDue(key) > fold.at) {
-      // The timer service's clock was ahead of the record's time. The service has already dropped the timer, so set it
-      // again.
+    if (timerDue(key) > fold.at || (fold.budget <= 0 && isSlice(timer.kind))) {
+      // The timer service's clock was ahead of the record's time, or the budget is exhausted. The service has already
+      // dropped the timer, so set it again. A postponed slice keeps its key, so concurrent operations alternate.
       fold.effects.push({ kind: "set-timer", key, due: timerDue(key) });
       continue;
     }
@@ -66,6 +67,9 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
       startWaiting(fold, [timer.id]);
       watchDebt(fold, timer.id);
       dropEmptyBucket(fold.tables, timer.id);
+      return;
+    case "limits":
+      startWaiting(fold, [timer.id]);
       return;
     case "schedule":
       return;

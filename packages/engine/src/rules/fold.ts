@@ -26,6 +26,8 @@ export type Fold = {
   at: number;
   /** Effects of the record being applied, in order. */
   effects: Effect[];
+  /** The units of work that the record being applied has left. See `slices.ts`. */
+  budget: number;
 };
 
 /** Changes the status of an invocation. All changes go through here, so that the watcher's counts are exact. */

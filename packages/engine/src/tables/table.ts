@@ -94,6 +94,8 @@ type Slot<Row> = {
 };
 
 export class Table<Row> {
+  /** The number of times that a row was read or written. */
+  accesses = 0;
   readonly #options: TableOptions<Row>;
   readonly #source: RowSource;
   readonly #slots = new Map<string, Slot<Row>>();
@@ -183,6 +185,7 @@ export class Table<Row> {
 
   /** Returns the row. The caller must not modify it. */
   get(key: string): Readonly<Row> | undefined {
+    this.accesses += 1;
     const slot = this.#slot(key, true);
     return slot === undefined ? undefined : this.#rowOf(key, slot);
   }
@@ -195,6 +198,7 @@ export class Table<Row> {
 
   /** Returns the row for modification. It may be modified only while the current record is being applied. */
   edit(key: string): Row {
+    this.accesses += 1;
     const slot = must(this.#slot(key), `${this.#options.name}: no row ${key} to edit`);
     this.#touch(key, slot);
     if (this.#options.sealing !== undefined) this.#touched.push(key);
@@ -267,6 +271,7 @@ export class Table<Row> {
    * random id.
    */
   insert(key: string, row: Row, fresh = false): void {
+    this.accesses += 1;
     const slot = fresh ? this.#slots.get(key) : this.#slot(key);
     if (this.#options.sealing !== undefined) this.#touched.push(key);
     if (slot !== undefined) {
@@ -281,6 +286,7 @@ export class Table<Row> {
 
   /** Removes a row, if it exists. */
   delete(key: string): void {
+    this.accesses += 1;
     const slot = this.#slots.get(key);
     if (slot === undefined) {
       this.#slots.set(key, newSlot<Row>(undefined, this.#generation, true));
@@ -313,6 +319,7 @@ export class Table<Row> {
     const merged = new Map<string, Uint8Array | undefined>();
     for (const key of inMemory) if (last === undefined || key <= last) merged.set(key, undefined);
     for (const [key, value] of stored) if (!this.#slots.has(key)) merged.set(key, value);
+    this.accesses += Math.min(merged.size, limit);
     const rows: Array<readonly [string, Readonly<Row>]> = [];
     for (const key of [...merged.keys()].sort(byCodeUnit).slice(0, limit)) {
       const value = merged.get(key);

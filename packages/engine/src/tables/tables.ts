@@ -408,6 +408,11 @@ export class Tables {
     this.groups.end();
   }
 
+  /** The number of row accesses so far. The increase during a record measures the work of that record. */
+  get touched(): number {
+    return this.#all().reduce((sum, table) => sum + table.accesses, 0);
+  }
+
   get dirtyCount(): number {
     return (
       this.invocations.dirtyCount +

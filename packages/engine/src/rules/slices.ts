@@ -1,0 +1,33 @@
+/**
+ * Bounds the work of one record. Each record has a budget of `sliceSize` units, where a unit is the work for one invocation
+ * or queue. An operation that exhausts the budget stores its progress in the tables and sets a timer that is due
+ * immediately. The record that fires the timer runs the next *slice*.
+ *
+ * Timers are rows, so an unfinished operation survives a crash. The server learns of a timer only when its record is
+ * durable, so other records are applied between any two slices.
+ */
+import { isSeventhEdition, type FoldSettings } from "../limits.ts";
+import { SLICE_KINDS, type SliceKind, type TimerRow } from "../rows.ts";
+import type { Fold } from "./fold.ts";
+import { setTimer } from "./timers.ts";
+
+/** Returns the budget of one record. Earlier editions finish every operation in the record that starts it. */
+export function budgetOf(settings: FoldSettings): number {
+  return isSeventhEdition(settings) ? Math.max(1, settings.sliceSize) : Number.POSITIVE_INFINITY;
+}
+
+/** Takes one unit from the record's budget. Returns false if the budget is exhausted. */
+export function spend(fold: Fold): boolean {
+  if (fold.budget <= 0) return false;
+  fold.budget -= 1;
+  return true;
+}
+
+/** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
+export function continueLater(fold: Fold, kind: SliceKind, id: string): string {
+  return setTimer(fold, fold.at, { kind, id, completionId: 0 });
+}
+
+export function isSlice(kind: TimerRow["kind"]): kind is SliceKind {
+  return SLICE_KINDS.some((each) => each === kind);
+}
