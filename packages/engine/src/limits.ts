@@ -110,7 +110,8 @@ const SIXTH_EDITION = 6;
 
 /**
  * Changes in the seventh edition:
- * - each record has a budget of `sliceSize`, and larger operations continue in later records.
+ * - each record has a budget of `sliceSize`, and larger operations continue in later records;
+ * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts.
  */
 const SEVENTH_EDITION = 7;
 
@@ -189,6 +190,9 @@ export const BREAKS_MAX = 40;
  * logs depend on this value.
  */
 export const RESUME_STREAK_MAX = 4;
+
+/** The number of closed buckets that can be skipped for one unit of a record's budget. Stored logs depend on this value. */
+export const SKIPS_PER_UNIT = 10;
 
 /** The maximum number of limit rules. They are stored in one row, which is rewritten in full on every change. */
 export const LIMIT_RULES_MAX = 10_000;

@@ -162,6 +162,8 @@ export type Claim = {
   readonly parked: string;
   readonly bucket: string;
   readonly seq: number;
+  /** The version of the limit rules under which the claim was made. Absent before the seventh edition. */
+  readonly rulesVersion?: number;
 };
 
 export type Invocation = {
@@ -331,6 +333,22 @@ export type BucketRow = {
   debt: Debt | undefined;
   /** The key of the timer for the bucket's debt, or "" if there is none. */
   timer: string;
+  /** These three fields describe work that continues in later records. See `rules/limit-slices.ts`. */
+  isDraining?: true | undefined;
+  sweep?: Sweep | undefined;
+  /** In a service's bucket, the running invocations that have yet to be counted toward a changed rule. */
+  uncounted?: string[] | undefined;
+};
+
+/** The progress of a pass over a bucket and its descendants. */
+export type Sweep = {
+  /** True if the pass reads each queued invocation, to move those that belong in a different queue. */
+  readonly moves: boolean;
+  /** The bucket that is being visited, and the next sequence number to read in each of its lines. */
+  bucket: string;
+  next: Record<string, number>;
+  /** Set if another pass follows. */
+  repeat?: { readonly moves: boolean };
 };
 
 /** The rate allowance that has been used and not yet replenished, as of `at`. See `rules/limit-rates.ts`. */
@@ -379,7 +397,7 @@ export type TagPathsRow = { paths: readonly TagPath[] };
 export type DocumentRow = { text: string };
 
 /** The operations that proceed in slices (see `rules/slices.ts`). Positions in this list are stored, so only append to it. */
-export const SLICE_KINDS = ["limits"] as const;
+export const SLICE_KINDS = ["limits", "limit-sweep"] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 
 export type TimerRow = {

@@ -22,6 +22,7 @@ export function checkReady(tables: Tables, row: Readonly<Invocation>): string | 
   if (isParked && claim === undefined) return undefined;
   const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);
   const awaited = isAtHandler ? pathTo(handlerBucket) : bucketsOf(row.target);
+  if (awaited.some((bucket) => hasPendingSlice(tables, bucket))) return undefined;
   if (areOpen(tables, awaited))
     return "is ready although a concurrency slot is free, so it would never start";
   const isForgotten = awaited.some((bucket) => {
@@ -29,6 +30,11 @@ export function checkReady(tables: Tables, row: Readonly<Invocation>): string | 
     return !isWithinRate(tables, bucket) && promised === 0 && tables.timers.get(timer) === undefined;
   });
   return isForgotten ? "is waiting for a rate limit without a timer, so it would never start" : undefined;
+}
+
+function hasPendingSlice(tables: Tables, bucket: string): boolean {
+  const row = tables.buckets.get(bucket);
+  return (row?.isDraining ?? row?.sweep) !== undefined;
 }
 
 function isNextOfGroup(tables: Tables, row: Readonly<Invocation>): boolean {

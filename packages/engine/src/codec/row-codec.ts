@@ -170,7 +170,15 @@ export function decodeDeployment(value: Uint8Array): DeploymentRow {
 
 type BucketRest = Pick<
   BucketRow,
-  "startsInTurn" | "resumeStreak" | "isParked" | "promised" | "debt" | "timer"
+  | "startsInTurn"
+  | "resumeStreak"
+  | "isParked"
+  | "promised"
+  | "debt"
+  | "timer"
+  | "isDraining"
+  | "sweep"
+  | "uncounted"
 > & {
   readonly lines: ReadonlyArray<readonly [string, Places]>;
 };
@@ -197,9 +205,23 @@ function restText({
   promised,
   debt,
   timer,
+  isDraining,
+  sweep,
+  uncounted,
 }: BucketRest): string {
   const streak = resumeStreak === 0 ? {} : { resumeStreak };
-  return JSON.stringify({ lines, startsInTurn, isParked, promised, debt, timer, ...streak });
+  return JSON.stringify({
+    lines,
+    startsInTurn,
+    isParked,
+    promised,
+    debt,
+    timer,
+    ...streak,
+    isDraining,
+    sweep,
+    uncounted,
+  });
 }
 
 export function encodeBucket(row: BucketRow): Uint8Array {

@@ -1,6 +1,9 @@
 /**
  * Changes limit rules. The new rules also apply to waiting invocations, which start if the new limits allow it. Running
  * attempts continue.
+ *
+ * If all waiting and running invocations fit into the budget, this record updates them. Otherwise it schedules sweeps of the
+ * affected queues.
  */
 import { HANDLER_RULE, ruleOptionsOf, serviceOfRule, type RuleLimits } from "@holdfast/protocol";
 
@@ -10,10 +13,12 @@ import { LIMIT_RULES_MAX } from "../limits.ts";
 import type { ChangeLimitRulesRecord, LimitRuleChange } from "../record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
-import { returnSlots, setHandlerBucket, slotsOf, takeSlots } from "../rules/limit-buckets.ts";
+import { setHandlerBucket } from "../rules/limit-buckets.ts";
 import { bucketsBelow, byAge, idsIn, joinQueue, leaveQueue, placeOf } from "../rules/limit-queues.ts";
 import { watchDebt } from "../rules/limit-rates.ts";
-import { handlerBucketOf, hasBucket } from "../rules/limit-rules.ts";
+import { handlerBucketOf, hasBucket, topBucketOf } from "../rules/limit-rules.ts";
+import { drainLater, requestSweep } from "../rules/limit-slices.ts";
+import { recount } from "../rules/limit-sweeps.ts";
 import { dropClaim, startWaiting } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { byCodeUnit } from "../tables/key-order.ts";
@@ -27,18 +32,55 @@ export function changeLimitRules(fold: Fold, { changes }: ChangeLimitRulesRecord
       return refuseVersion(change, version);
   }
   if (countWith(tables.limitRules, changes) > LIMIT_RULES_MAX) return refuseNumber();
-  dropClaims(fold);
+  const isSmall = countAffected(tables, changes) <= fold.budget;
+  if (isSmall) dropClaims(fold);
   const moved = new Set(changes.filter((change) => movesCalls(tables, change)).map(({ pattern }) => pattern));
   const known = tables.editLimitRules();
   known.version += 1;
   const rules = changes.map((change) => changeRule(known, change, fold.at));
   tables.refreshLimitRules();
+  if (isSmall) updateQueues(fold, changes, moved);
+  else updateQueuesInSlices(fold, changes, moved);
+  return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
+}
+
+/** Returns an upper bound on the number of invocations that `updateQueues` reads. */
+function countAffected(tables: Tables, changes: readonly LimitRuleChange[]): number {
+  const waitingIn = (bucket: string): number => tables.buckets.get(bucket)?.waiting ?? 0;
+  const running = changes.reduce((sum, change) => sum + (change.running?.length ?? 0), 0);
+  return waitingIn(ROOT_BUCKET) + waitingIn(HANDLERS_BUCKET) + running;
+}
+
+/** `moved` holds the patterns whose change can assign calls to a different bucket. */
+function updateQueues(fold: Fold, changes: readonly LimitRuleChange[], moved: ReadonlySet<string>): void {
+  const { tables } = fold;
   for (const { running = [] } of changes) for (const id of running) recount(tables, id);
   if (moved.size > 0) requeue(fold, new Set([...moved].map(serviceOfRule)));
   for (const bucket of queuedBuckets(tables)) watchDebt(fold, bucket);
   const services = [...(tables.buckets.get(HANDLERS_BUCKET)?.turns ?? [])];
   startWaiting(fold, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
-  return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
+}
+
+function updateQueuesInSlices(
+  fold: Fold,
+  changes: readonly LimitRuleChange[],
+  moved: ReadonlySet<string>,
+): void {
+  const { tables } = fold;
+  const moving = new Set([...moved].map(topBucketOf));
+  for (const { pattern, running = [] } of changes) {
+    const top = topBucketOf(pattern);
+    if (running.length === 0 || !moving.has(top)) continue;
+    drainLater(fold, top);
+    tables.buckets.edit(top).uncounted = [...running];
+  }
+  // Calls to which no handler rule applied are in the queues of their scopes.
+  if ([...moved].some((pattern) => hasBucket(tables.limitRules.get(pattern)))) moving.add(ROOT_BUCKET);
+  const tops = new Set([...changes.map(({ pattern }) => topBucketOf(pattern)), ...moving]);
+  for (const top of tops) requestSweep(fold, top, moving.has(top));
+  // Leave the root to its sweep. While a bucket is draining, new calls queue, and the root contains every scope.
+  tops.delete(ROOT_BUCKET);
+  startWaiting(fold, [...tops]);
 }
 
 function queuedBuckets(tables: Tables): string[] {
@@ -51,7 +93,7 @@ function queuedBuckets(tables: Tables): string[] {
  */
 function dropClaims(fold: Fold): void {
   const { tables } = fold;
-  if (tables.limits.services.size === 0) return;
+  if (tables.buckets.get(HANDLERS_BUCKET) === undefined) return;
   const rows = idsIn(tables, queuedBuckets(tables), "claims").map((id) => tables.invocations.edit(id));
   for (const row of rows.sort(byAge)) dropClaim(fold, row);
 }
@@ -63,20 +105,6 @@ function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean
   if (hasBucket(before) !== hasBucket(rule)) return true;
   // Pausing one handler moves its calls out of the buckets of per-key rules.
   return !pattern.endsWith("/*") && (before?.concurrency === 0) !== (rule?.concurrency === 0);
-}
-
-/** Moves a running attempt's slot to its handler's current bucket. */
-function recount(tables: Tables, id: string): void {
-  const known = tables.invocations.get(id);
-  if (known?.status !== "running") return;
-  const handlerBucket = handlerBucketOf(tables, known.target);
-  if (handlerBucket === known.extras?.handlerBucket) return;
-  const row = tables.invocations.edit(id);
-  const before = slotsOf(row);
-  setHandlerBucket(row, handlerBucket);
-  row.hasSlot = handlerBucket !== undefined || row.target.scope !== undefined;
-  takeSlots(tables, slotsOf(row));
-  returnSlots(tables, before);
 }
 
 /**

@@ -8,6 +8,7 @@ import type { Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
 import { dropEmptyBucket } from "../rules/limit-buckets.ts";
 import { payOff, watchDebt } from "../rules/limit-rates.ts";
+import { continueDrain, continueSweep } from "../rules/limit-sweeps.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { isSlice } from "../rules/slices.ts";
@@ -69,7 +70,10 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
       dropEmptyBucket(fold.tables, timer.id);
       return;
     case "limits":
-      startWaiting(fold, [timer.id]);
+      continueDrain(fold, timer.id);
+      return;
+    case "limit-sweep":
+      continueSweep(fold, timer.id);
       return;
     case "schedule":
       return;

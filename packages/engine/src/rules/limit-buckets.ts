@@ -8,7 +8,7 @@
  * - A bucket's `running` counts the invocations that hold a slot in it or its descendants: those that have an attempt, or
  *   will have one within seconds. The record that starts an attempt takes the slot, and the record that ends it releases the
  *   slot. Invocations that are suspended, paused or in a long backoff hold no slot.
- * - A bucket has a row only while invocations run or wait in it, or while it has rate debt.
+ * - A bucket has a row only while invocations run or wait in it, or while it has rate debt or a pending slice.
  */
 import { assert } from "../assert.ts";
 import type { BucketRow, Invocation, LimitRule, Places, Target } from "../rows.ts";
@@ -178,5 +178,6 @@ export function editBucket(tables: Tables, bucket: string): BucketRow {
 
 export function dropEmptyBucket(tables: Tables, bucket: string): void {
   const row = tables.buckets.get(bucket);
-  if (row?.running === 0 && row.waiting === 0 && row.debt === undefined) tables.buckets.delete(bucket);
+  if (row?.running !== 0 || row.waiting > 0) return;
+  if ((row.debt ?? row.isDraining ?? row.sweep) === undefined) tables.buckets.delete(bucket);
 }

@@ -16,8 +16,9 @@
 import { PRIORITY_STEP_MS } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { isSixthEdition, RESUME_STREAK_MAX } from "../limits.ts";
+import { isSeventhEdition, isSixthEdition, RESUME_STREAK_MAX } from "../limits.ts";
 import type { BucketRow, Claim, Invocation, Places } from "../rows.ts";
+import { nextOccupied } from "../tables/inbox-gaps.ts";
 import { bucketInbox, inboxKey, type Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
 import { dropEmptyBucket, editBucket, isOpen, noPlaces, pathTo, scopeBucketOf } from "./limit-buckets.ts";
@@ -28,19 +29,27 @@ export const OWN_LINES = "";
 /** Line names. The line for a priority is named after its number. */
 export const BEGUN = "begun";
 const FRESH = "fresh";
-const CLAIMS = "claims";
+export const CLAIMS = "claims";
 
 /** A position in one of a bucket's lines. */
 export type Place = { readonly bucket: string; readonly line: string; readonly seq: number };
 
 /** Returns the queue position of a ready invocation. */
-export function placeOf({ target, attempt, extras, inboxSeq }: Readonly<Invocation>): Place {
+export function placeOf(row: Readonly<Invocation>): Place {
+  return placeUnder(row, row.extras?.handlerBucket);
+}
+
+/** Returns the bucket and the line in which an invocation would wait if it had the given handler bucket. */
+export function placeUnder(
+  { target, attempt, extras, inboxSeq }: Readonly<Invocation>,
+  handlerBucket: string | undefined,
+): Place {
   const { scope = NO_SCOPE, limitKey } = target;
   const priority = extras?.queueing?.priority ?? 0;
   const bucket =
-    extras?.handlerBucket === undefined
+    handlerBucket === undefined
       ? must(scopeBucketOf(target), "scope of a ready invocation")
-      : `${extras.handlerBucket}/${limitKey === undefined ? scope : `${scope}/${limitKey}`}`;
+      : `${handlerBucket}/${limitKey === undefined ? scope : `${scope}/${limitKey}`}`;
   return { bucket, line: attempt > 0 ? BEGUN : priority === 0 ? FRESH : String(priority), seq: inboxSeq };
 }
 
@@ -82,8 +91,7 @@ function exit(tables: Tables, place: Place): void {
   places.length -= 1;
   if (places.length === 0) row.lines.delete(place.line);
   // Keep `head` at an occupied position. Each gap is skipped only once, when all positions before it are free.
-  while (places.head < places.tail && idAt(tables, { ...place, seq: places.head }) === undefined)
-    places.head += 1;
+  places.head = nextOccupied(tables, bucketInbox(place.bucket, place.line), places.head, places.tail);
 }
 
 /**
@@ -135,7 +143,8 @@ export function makeClaim(tables: Tables, row: Invocation, parked: string): void
   tables.buckets.edit(parked).isParked = true;
   update(tables, placeOf(row).bucket, 0, row);
   const bucket = must(scopeBucketOf(row.target), "scope of a claim");
-  setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS, row.id) } });
+  const version = isSeventhEdition(tables.settings) ? { rulesVersion: tables.limits.version } : {};
+  setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS, row.id), ...version } });
   update(tables, bucket, 1);
 }
 
@@ -167,23 +176,40 @@ export function endClaim(tables: Tables, row: Invocation, claim: Claim, hadTurn:
 /**
  * Yields the invocations that a scope bucket can admit, in round-robin order. The caller must dequeue each invocation before
  * requesting the next. A closed descendant bucket is skipped and not revisited.
+ *
+ * Each skip decrements `skips.left`. At 0, the search ignores the remaining descendants, and the caller must arrange to visit
+ * them. The skipped buckets then move to the end of the round-robin, so that the next search starts with different ones.
  */
-export function* readyIn(tables: Tables, bucket: string): Generator<string, void, undefined> {
+export function* readyIn(
+  tables: Tables,
+  bucket: string,
+  skips: { left: number },
+): Generator<string, void, undefined> {
   const row = tables.buckets.get(bucket);
   if (row === undefined) return;
   const below = new Map<string, Generator<string, void, undefined>>();
+  const skipped: string[] = [];
   // `update` moves a bucket to the end after its turn, so this loop visits it again.
   for (const turn of row.turns) {
     do {
       if (!isOpen(tables, bucket)) return;
       const ready =
-        turn === OWN_LINES ? undefined : (below.get(turn) ?? readyIn(tables, `${bucket}/${turn}`));
+        turn === OWN_LINES ? undefined : (below.get(turn) ?? readyIn(tables, `${bucket}/${turn}`, skips));
       if (ready !== undefined) below.set(turn, ready);
       const next = ready === undefined ? firstOf(tables, bucket, row) : ready.next().value;
-      if (next === undefined) break;
+      if (next === undefined) {
+        skipped.push(turn);
+        skips.left -= 1;
+        break;
+      }
       yield next;
     } while (keepsTurn(tables, row, `${bucket}/${turn}`, turn));
+    if (skips.left <= 0) break;
   }
+  if (skips.left > 0 || row.turns.size === 0) return;
+  const { turns } = tables.buckets.edit(bucket);
+  for (const turn of skipped) if (turns.delete(turn)) turns.add(turn);
+  while (turns.has(OWN_LINES) && isOpen(tables, bucket)) yield firstOf(tables, bucket, row);
 }
 
 /** Returns true if a bucket keeps its round-robin position because its weight entitles it to more starts. */
@@ -258,10 +284,8 @@ export function idsIn(tables: Tables, buckets: Iterable<string>, what: "places" 
   for (const bucket of buckets) {
     for (const [line, { head, tail }] of linesOf(must(tables.buckets.get(bucket), bucket))) {
       if ((line === CLAIMS) !== (what === "claims")) continue;
-      for (let seq = head; seq < tail; seq++) {
-        const id = idAt(tables, { bucket, line, seq });
-        if (id !== undefined) ids.push(id);
-      }
+      for (let seq = head; seq < tail; seq = nextOccupied(tables, bucketInbox(bucket, line), seq + 1, tail))
+        ids.push(must(idAt(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
     }
   }
   return ids;

@@ -128,6 +128,19 @@ export function handlerBucketOf(tables: Tables, target: Target): string | undefi
   return hasBucket(ofService) ? `${service}/${ANY_PART}` : undefined;
 }
 
+/** Returns every bucket that `handlerBucketOf` could return for a call under any rules. */
+export function possibleBucketsOf({ service, handler, key }: Target): string[] {
+  const names = key === "" ? [ANY_PART, handler] : [ANY_PART, handler, KEY_MARK + escaped(key)];
+  return names.map((name) => `${HANDLERS_BUCKET}/${service}/${name}`);
+}
+
+/** Returns the bucket that contains all queues that a rule can affect. */
+export function topBucketOf(pattern: string): string {
+  if (pattern.startsWith(HANDLER_RULE)) return `${HANDLERS_BUCKET}/${serviceOfRule(pattern)}`;
+  const parts = [ROOT_BUCKET, ...pattern.split("/"), ANY_PART];
+  return parts.slice(0, parts.indexOf(ANY_PART)).join("/");
+}
+
 /** The bucket of a rule for a service, handler or key. */
 export function bucketOfRule(pattern: string): string {
   const service = serviceOfRule(pattern);

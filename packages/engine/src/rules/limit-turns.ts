@@ -2,10 +2,11 @@
  * Starts invocations when their limits allow it, either immediately or when they reach the front of their queue.
  *
  * Invariant: between records, the head of every queue is blocked by at least one closed bucket, which is a bucket whose
- * limits allow no start. After a change, it is therefore enough to check the buckets that have just opened.
+ * limits allow no start, or a pending slice will visit the queue (`limit-slices.ts`). After a change, it is therefore enough
+ * to check the buckets that have just opened.
  */
 import { assert } from "../assert.ts";
-import { isSixthEdition } from "../limits.ts";
+import { isSixthEdition, SKIPS_PER_UNIT } from "../limits.ts";
 import type { Claim, Invocation } from "../rows.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { runAttempt } from "./attempt-start.ts";
@@ -36,6 +37,16 @@ import {
 } from "./limit-queues.ts";
 import { watchDebt } from "./limit-rates.ts";
 import { handlerBucketOf, HANDLER_PARTS, isOfHandlers } from "./limit-rules.ts";
+import {
+  drainLater,
+  hasOutdatedClaim,
+  isAnyDraining,
+  isMisplaced,
+  queueingBucketOf,
+  requestSweep,
+  wouldOvertake,
+} from "./limit-slices.ts";
+import { budgetOf, spend } from "./slices.ts";
 
 /** Buckets in which waiting invocations may now be able to start. */
 type Opened = string[];
@@ -47,8 +58,12 @@ export function passLimits(fold: Fold, row: Invocation): void {
   const buckets = allBucketsOf(row.target, handlerBucket);
   if (row.hasSlot && (row.extras?.handlerBucket !== handlerBucket || !mayGoOn(tables, buckets)))
     releaseSlot(fold, row);
-  setHandlerBucket(row, handlerBucket);
-  if (row.hasSlot || areOpen(tables, buckets)) {
+  const queueing = row.hasSlot ? handlerBucket : queueingBucketOf(tables, row, handlerBucket);
+  setHandlerBucket(row, queueing);
+  if (
+    row.hasSlot ||
+    (queueing === handlerBucket && areOpen(tables, buckets) && !wouldOvertake(tables, row, buckets))
+  ) {
     start(fold, row, row.hasSlot ? [] : buckets);
     return;
   }
@@ -57,7 +72,7 @@ export function passLimits(fold: Fold, row: Invocation): void {
   // Refresh the rate timers. A bucket that had no waiting invocations may still have a timer that was set under an earlier
   // rule.
   for (const bucket of buckets) watchDebt(fold, bucket);
-  if (handlerBucket !== undefined) startWaiting(fold, [handlerBucket]);
+  if (queueing !== undefined) startWaiting(fold, [queueing]);
 }
 
 /**
@@ -115,7 +130,7 @@ function leave(fold: Fold, row: Invocation, costsTurn: boolean, opened: Opened):
 }
 
 /** Ends an invocation's claim, if it has one. The invocation keeps its position in its handler's queue. */
-export function dropClaim(fold: Fold, row: Invocation, opened: Opened = []): void {
+export function dropClaim(fold: Fold, row: Invocation, opened: Opened = [], costsTurn = false): void {
   const claim = row.extras?.claim;
   if (claim === undefined) return;
   noteClosed(fold.tables, row, opened);
@@ -123,12 +138,40 @@ export function dropClaim(fold: Fold, row: Invocation, opened: Opened = []): voi
     promiseStart(fold, slotsOf(row), -1);
     giveBack(fold.tables, row, opened);
   }
-  endClaim(fold.tables, row, claim, false);
+  endClaim(fold.tables, row, claim, costsTurn);
 }
 
 /**
- * Starts every invocation that can start now. Scope queues are processed first, because an invocation with a claim in one of
- * them has already reached the front of its handler's queue.
+ * Drops the claim of a queued invocation, and moves the invocation if the current rules assign it to a different queue. See
+ * `setAside` for `costsTurn`.
+ */
+export function applyCurrentRules(fold: Fold, row: Invocation, costsTurn: boolean, opened: Opened): void {
+  const { tables } = fold;
+  if (!isMisplaced(tables, row)) {
+    dropClaim(fold, row, opened, costsTurn);
+    return;
+  }
+  setAside(fold, row, costsTurn, opened);
+  if (isOverdue(fold, row)) return;
+  const handlerBucket = handlerBucketOf(tables, row.target);
+  if (handlerBucket === undefined && row.target.scope === undefined) {
+    row.modifiedAt = fold.at;
+    start(fold, row, []);
+    return;
+  }
+  setHandlerBucket(row, handlerBucket);
+  joinQueue(tables, row);
+  for (const bucket of allBucketsOf(row.target, handlerBucket)) watchDebt(fold, bucket);
+  opened.push(placeOf(row).bucket);
+}
+
+function isOutdated(tables: Tables, row: Invocation): boolean {
+  return hasOutdatedClaim(tables, row) || isMisplaced(tables, row);
+}
+
+/**
+ * Starts the invocations that can start now, and leaves the rest to later slices when the budget is exhausted. Scope queues
+ * are processed first, because an invocation with a claim in one of them has already reached the front of its handler's queue.
  */
 export function startWaiting(fold: Fold, opened: Opened): void {
   const services = new Set<string>();
@@ -139,9 +182,10 @@ export function startWaiting(fold: Fold, opened: Opened): void {
     }
     const [service] = [...services].sort();
     if (service === undefined) return;
-    const id = nextInService(fold.tables, service);
+    const id = isAnyDraining(fold.tables, [service]) ? undefined : nextInService(fold.tables, service);
     if (id === undefined) services.delete(service);
-    else takeTurnAtHandler(fold, readyRow(fold, id), opened);
+    else if (spend(fold)) takeTurnAtHandler(fold, readyRow(fold, id), opened);
+    else drainLater(fold, service);
   }
 }
 
@@ -153,16 +197,31 @@ function readyRow(fold: Fold, id: string): Invocation {
 
 function startInScope(fold: Fold, bucket: string, opened: Opened): void {
   const { tables } = fold;
-  const above = pathTo(bucket).slice(0, -1);
-  if (!areOpen(tables, above)) return;
-  for (const id of readyIn(tables, bucket)) {
+  if ((tables.buckets.get(bucket)?.turns.size ?? 0) === 0) return;
+  const path = pathTo(bucket);
+  if (!areOpen(tables, path) || isAnyDraining(tables, path)) return;
+  if (fold.budget <= 0) {
+    drainLater(fold, bucket);
+    return;
+  }
+  const above = path.slice(0, -1);
+  const skipsMax = budgetOf(tables.settings) * SKIPS_PER_UNIT;
+  const skips = { left: skipsMax };
+  for (const id of readyIn(tables, bucket, skips)) {
+    if (!spend(fold)) {
+      drainLater(fold, bucket);
+      break;
+    }
     const row = readyRow(fold, id);
     const claim = row.extras?.claim;
     if (isOverdue(fold, row)) setAside(fold, row, true, opened);
+    else if (isOutdated(tables, row)) applyCurrentRules(fold, row, true, opened);
     else if (claim === undefined) startFromQueue(fold, row);
     else takeTurnInScope(fold, row, claim, opened);
-    if (!areOpen(tables, above)) return;
+    if (!areOpen(tables, above)) break;
   }
+  if (skips.left < skipsMax) fold.budget -= Math.floor((skipsMax - skips.left) / SKIPS_PER_UNIT);
+  if (skips.left <= 0) requestSweep(fold, bucket, false);
 }
 
 function startFromQueue(fold: Fold, row: Invocation): void {
@@ -189,6 +248,7 @@ function takeTurnAtHandler(fold: Fold, row: Invocation, opened: Opened): void {
   // Park the deepest closed bucket, so that the scope's other limit keys can continue.
   const closed = scope.findLastIndex((bucket) => !isOpen(tables, bucket));
   if (isOverdue(fold, row)) setAside(fold, row, false, opened);
+  else if (isOutdated(tables, row)) applyCurrentRules(fold, row, true, opened);
   else if (claim !== undefined) startClaimed(fold, row, claim, opened);
   else if (closed < 0) startFromQueue(fold, row);
   else {
@@ -221,15 +281,12 @@ export function isOverdue({ at }: Fold, { extras }: Invocation): boolean {
 }
 
 /**
- * Removes an overdue invocation from all queues. It stays ready until its expiry timer fires. Callers that iterate over
- * `readyIn` must set `costsTurn`, because `readyIn` revisits a bucket only after the bucket has used a turn.
+ * Removes an invocation from all queues. An overdue invocation then stays ready until its expiry timer fires. Callers that
+ * iterate over `readyIn` must set `costsTurn`, because `readyIn` revisits a bucket only after the bucket has used a turn.
  */
 function setAside(fold: Fold, row: Invocation, costsTurn: boolean, opened: Opened): void {
   const claim = row.extras?.claim;
-  if (claim !== undefined && costsTurn) {
-    noteClosed(fold.tables, row, opened);
-    endClaim(fold.tables, row, claim, true);
-  }
-  leave(fold, row, costsTurn && claim === undefined, opened);
+  dropClaim(fold, row, opened, costsTurn);
+  leaveQueue(fold.tables, row, costsTurn && claim === undefined);
   setHandlerBucket(row, undefined);
 }

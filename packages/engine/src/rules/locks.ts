@@ -5,6 +5,7 @@
  */
 import { assert } from "../assert.ts";
 import type { Invocation, ObjectRow } from "../rows.ts";
+import { nextOccupied } from "../tables/inbox-gaps.ts";
 import { inboxKey, objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
@@ -69,12 +70,12 @@ export function releaseLock(fold: Fold, row: Invocation): void {
   if (known === undefined || known.holder !== row.id) return;
   const object = fold.tables.objects.edit(key);
   object.holder = undefined;
-  while (object.inboxLength > 0) {
-    assert(object.inboxHead < object.inboxTail, `the inbox of ${key} has fewer entries than its count`);
-    const entryKey = inboxKey(key, object.inboxHead);
-    object.inboxHead += 1;
+  if (object.inboxLength > 0) {
+    const seq = nextOccupied(fold.tables, key, object.inboxHead, object.inboxTail);
+    const entryKey = inboxKey(key, seq);
+    object.inboxHead = seq + 1;
     const entry = fold.tables.inbox.get(entryKey);
-    if (entry === undefined) continue;
+    assert(entry !== undefined, `the inbox of ${key} has fewer entries than its count`);
     fold.tables.inbox.delete(entryKey);
     object.inboxLength -= 1;
     const next = fold.tables.invocations.edit(entry.id);

@@ -1,9 +1,11 @@
 /** An index derived from the limit rules, so that a call to which no rule applies costs only one comparison. */
 import { HANDLER_RULE, serviceOfRule } from "@holdfast/protocol";
 
-import type { LimitRule } from "../rows.ts";
+import type { LimitRule, LimitRulesRow } from "../rows.ts";
 
 export type LimitRuleIndex = {
+  /** Increases with every change of any rule. */
+  readonly version: number;
   /** By pattern. */
   readonly rules: ReadonlyMap<string, LimitRule>;
   /** The services that handler rules refer to. */
@@ -14,10 +16,13 @@ export type LimitRuleIndex = {
   readonly hasQueueing: boolean;
 };
 
-export function indexOfRules(rules: ReadonlyMap<string, LimitRule>): LimitRuleIndex {
+export function indexOfRules(
+  { version, rules }: Readonly<LimitRulesRow> = { version: 0, rules: new Map() },
+): LimitRuleIndex {
   const applied = [...rules.values()].filter(({ disabled }) => !disabled);
   const ofHandlers = applied.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE));
   return {
+    version,
     rules,
     services: new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))),
     hasPauses: applied.some(({ concurrency }) => concurrency === 0),

@@ -252,6 +252,8 @@ export class Table<Row> {
    */
   end(): void {
     this.#isApplying = false;
+    // A series of slices can read many rows without changing enough of them to cause a checkpoint.
+    if (this.#hasReadEnough()) this.#forgetReadRows();
     const { sealing } = this.#options;
     if (sealing === undefined || this.#touched.length === 0) return;
     for (const key of this.#touched) {

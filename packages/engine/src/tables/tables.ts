@@ -182,7 +182,7 @@ export class Tables {
    * concatenating the names would dominate the cost.
    */
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
-  #limits: LimitRuleIndex = indexOfRules(new Map());
+  #limits: LimitRuleIndex = indexOfRules();
   #settings: FoldSettings = defaultFoldSettings;
 
   constructor(source: RowSource) {
@@ -254,7 +254,7 @@ export class Tables {
 
   /** Call after the rules change. Their row is pinned in memory, so the index can keep a reference to it. */
   refreshLimitRules(): void {
-    this.#limits = indexOfRules(this.#limitRules.get(LIMIT_RULES_KEY)?.rules ?? new Map());
+    this.#limits = indexOfRules(this.#limitRules.get(LIMIT_RULES_KEY));
   }
 
   editLimitRules(): LimitRulesRow {

@@ -20,7 +20,6 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { assert } from "../assert.ts";
 import { defaultFoldSettings } from "../limits.ts";
 import {
   ACTION_KINDS,
@@ -33,6 +32,7 @@ import {
 } from "../record.ts";
 import { anyMove } from "./any-move.ts";
 import { sessionMessage } from "./attempt.ts";
+import { finishHistory } from "./finish-history.ts";
 import { object, service, workflow } from "./handlers.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
 import { World, type WorldOptions } from "./world.ts";
@@ -75,28 +75,7 @@ export function playHistory(
   const history = new History(numbers, options, theme);
   while (!history.isOver) history.step();
   theme?.end?.(history.world);
-  finish(history.world);
-}
-
-/**
- * Kills the invocations that are not queued, one by one. Asserts that every invocation that waits for a lock or a slot
- * eventually gets it, and that no rows are left over.
- */
-function finish(world: World): void {
-  world.restart();
-  const patterns = [...world.tables.limitRules.keys()];
-  const changes = patterns.map((pattern) => ({ pattern, rule: undefined, expectedVersion: -1 }));
-  world.must({ kind: "change-limit-rules", changes });
-  for (;;) {
-    const live = [...world.tables.invocations.all()].filter(([, { status }]) => status !== "completed");
-    if (live.length === 0) break;
-    const [id] = live.find(([, { status }]) => status !== "queued" && status !== "ready") ?? [];
-    assert(id !== undefined, `these never get their turn: ${live.map(([each]) => each).join(", ")}`);
-    world.must({ kind: "kill", id });
-  }
-  assert([...world.tables.inbox.all()].length === 0, "an inbox is not empty");
-  world.replayAll();
-  world.checkStore();
+  finishHistory(history.world);
 }
 
 class History {
@@ -116,7 +95,12 @@ class History {
   constructor(numbers: readonly number[], options: WorldOptions, theme: HistoryTheme | undefined) {
     this.#theme = theme;
     this.#numbers = numbers;
-    this.world = new World({ ...options, historic: true, settings: this.#settings(), services: SERVICES });
+    this.world = new World({
+      ...options,
+      historic: true,
+      settings: { ...this.#settings(), ...options.settings },
+      services: SERVICES,
+    });
     // Without an initial limit rule, few histories have invocations that wait for a slot.
     if (this.#below(3) < 2) {
       const rule = { concurrency: 1 + this.#below(2), description: "", disabled: false };

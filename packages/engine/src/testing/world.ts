@@ -24,6 +24,7 @@ import { hashBytes } from "../hash.ts";
 import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
 import type { DocumentChange, LogRecord, RecordBody } from "../record.ts";
 import { runOf } from "../rules/promises.ts";
+import { isSlice } from "../rules/slices.ts";
 import { Tables, timerDue } from "../tables/tables.ts";
 import { Attempt } from "./attempt.ts";
 import { Census } from "./census.ts";
@@ -73,6 +74,8 @@ const EPOCH_START = 1_000_000;
 export class World {
   /** The wall clock. A test may also set it back. */
   now = EPOCH_START;
+  /** The largest number of row accesses in one record. A test may reset it. */
+  touchedMax = 0;
   readonly #writer = new BinaryWriter();
   readonly #rows = new MemoryRows();
   #partition: Partition;
@@ -112,7 +115,9 @@ export class World {
     const record: LogRecord = { at: this.now, body, documents };
     encodeRecord(this.#writer, record);
     const bytes = this.#writer.take();
+    const { touched } = this.tables;
     const applied = this.#partition.apply(record);
+    this.touchedMax = Math.max(this.touchedMax, this.tables.touched - touched);
     const logged = { bytes, applied: describeApplied(applied) };
     this.#log.push(logged);
     this.#history?.push(logged);
@@ -287,6 +292,15 @@ export class World {
   fireDue(): void {
     const keys = [...this.#timers].filter((key) => timerDue(key) <= this.now).sort();
     if (keys.length > 0) this.apply({ kind: "timers-fired", keys });
+  }
+
+  /** Runs all pending slices, without advancing the clock or firing other timers. */
+  finishSlices(): void {
+    for (;;) {
+      const keys = [...this.#timers].filter((key) => isSlice(must(this.tables.timers.get(key), key).kind));
+      if (keys.length === 0) return;
+      this.apply({ kind: "timers-fired", keys: keys.sort() });
+    }
   }
 
   #followTimers(effect: Effect): void {

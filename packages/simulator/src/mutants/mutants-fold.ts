@@ -61,15 +61,16 @@ export const foldMutants: readonly Mutant[] = [
     name: "newest-waiter-first",
     breaks: "The newest waiting invocation gets the lock.",
     file: LOCKS,
-    find: "const entryKey = inboxKey(key, object.inboxHead);\n    object.inboxHead += 1;",
-    replace: "object.inboxTail -= 1;\n    const entryKey = inboxKey(key, object.inboxTail);",
+    find: "const entryKey = inboxKey(key, seq);\n    object.inboxHead = seq + 1;",
+    replace:
+      "let entryKey; do entryKey = inboxKey(key, --object.inboxTail); while (!fold.tables.inbox.get(entryKey));",
   },
   {
     name: "queue-lost-behind-a-gap",
     breaks: "If an invocation in a lock's queue is killed, the invocations after it never start.",
     file: LOCKS,
-    find: "if (entry === undefined) continue;",
-    replace: "if (entry === undefined) return;",
+    find: "const entryKey = inboxKey(key, seq);",
+    replace: "if (seq > object.inboxHead) return; const entryKey = inboxKey(key, seq);",
   },
   {
     name: "wakeup-lost-at-suspension",

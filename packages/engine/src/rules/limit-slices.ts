@@ -1,0 +1,98 @@
+/**
+ * Tracks the work on limit queues that continues in later records. There are two kinds:
+ *
+ * - A bucket is *draining* if its queues may hold more invocations that can start. Until its next slice, no other record
+ *   starts an invocation in the bucket, so that the queue order is kept and the work per tick stays bounded.
+ * - A *sweep* visits a bucket and its descendants in key order, and applies the current rules to them (`limit-sweeps.ts`).
+ *
+ * Invariant: a draining bucket has exactly one "limits" timer, and a bucket with a sweep has exactly one "limit-sweep" timer.
+ */
+import { isSeventhEdition } from "../limits.ts";
+import type { Invocation } from "../rows.ts";
+import { HANDLERS_BUCKET, type Tables } from "../tables/tables.ts";
+import type { Fold } from "./fold.ts";
+import { editBucket, pathTo, scopeBucketOf } from "./limit-buckets.ts";
+import { linesOf, OWN_LINES, placeOf, placeUnder } from "./limit-queues.ts";
+import { handlerBucketOf, possibleBucketsOf } from "./limit-rules.ts";
+import { continueLater } from "./slices.ts";
+
+export function drainLater(fold: Fold, bucket: string): void {
+  const row = editBucket(fold.tables, bucket);
+  if (row.isDraining !== true) continueLater(fold, "limits", bucket);
+  row.isDraining = true;
+}
+
+export function isAnyDraining(tables: Tables, buckets: readonly string[]): boolean {
+  return buckets.some((bucket) => tables.buckets.get(bucket)?.isDraining === true);
+}
+
+/**
+ * Schedules a sweep. A sweep that is already in progress finishes first and then repeats, because starting over would let
+ * frequent requests starve the last buckets.
+ */
+export function requestSweep(fold: Fold, top: string, moves: boolean): void {
+  if ((fold.tables.buckets.get(top)?.waiting ?? 0) === 0) return;
+  const row = fold.tables.buckets.edit(top);
+  if (row.sweep !== undefined) {
+    row.sweep.repeat = { moves: moves || row.sweep.repeat?.moves === true };
+    return;
+  }
+  row.sweep = { moves, bucket: top, next: {} };
+  continueLater(fold, "limit-sweep", top);
+}
+
+/** Returns true if starting the invocation now would overtake invocations that a later slice will start. */
+export function wouldOvertake(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  buckets: readonly string[],
+): boolean {
+  if (isAnyDraining(tables, buckets)) return true;
+  if (!buckets.some((bucket) => tables.buckets.get(bucket)?.sweep !== undefined)) return false;
+  return [placeOf(row).bucket, scopeBucketOf(row.target)].some(
+    (bucket) => bucket !== undefined && tables.buckets.get(bucket)?.turns.has(OWN_LINES) === true,
+  );
+}
+
+/**
+ * Returns the handler bucket under which an invocation queues. Normally that is `current`, which follows from the rules.
+ * While a sweep has yet to move earlier calls out of their former queue, the invocation joins that queue to stay after them.
+ */
+export function queueingBucketOf(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  current: string | undefined,
+): string | undefined {
+  const { target } = row;
+  const hasScope = target.scope !== undefined;
+  if (!hasScope && current === undefined) return current;
+  if (hasScope && current !== undefined && awaitsMove(tables, row, undefined)) return undefined;
+  if (tables.buckets.get(`${HANDLERS_BUCKET}/${target.service}`)?.sweep === undefined) return current;
+  return (
+    possibleBucketsOf(target).find((each) => each !== current && awaitsMove(tables, row, each)) ?? current
+  );
+}
+
+/** Returns true if the invocation's line under `handlerBucket` is not empty, and a sweep will move calls out of it. */
+function awaitsMove(tables: Tables, row: Readonly<Invocation>, handlerBucket: string | undefined): boolean {
+  const { bucket, line } = placeUnder(row, handlerBucket);
+  const known = tables.buckets.get(bucket);
+  if (known === undefined || !linesOf(known).some(([name]) => name === line)) return false;
+  return pathTo(bucket).some((top) => {
+    const sweep = tables.buckets.get(top)?.sweep;
+    return sweep !== undefined && (sweep.repeat?.moves === true || (sweep.moves && sweep.bucket <= bucket));
+  });
+}
+
+/** Returns true if the current rules assign a queued invocation to a different queue. */
+export function isMisplaced(tables: Tables, { target, extras }: Readonly<Invocation>): boolean {
+  return isSeventhEdition(tables.settings) && handlerBucketOf(tables, target) !== extras?.handlerBucket;
+}
+
+/** Returns true if the invocation has a claim that was made under earlier rules. */
+export function hasOutdatedClaim(tables: Tables, { extras }: Readonly<Invocation>): boolean {
+  const claim = extras?.claim;
+  return (
+    claim !== undefined && isSeventhEdition(tables.settings) && claim.rulesVersion !== tables.limits.version
+  );
+}
