@@ -11,6 +11,7 @@ import { withCancels } from "./world/plan-cancels.ts";
 import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
 import { withSince } from "./world/plan-since.ts";
+import { withSlices } from "./world/plan-slices.ts";
 import type { Plan } from "./world/plan.ts";
 
 export type Theme = {
@@ -27,6 +28,7 @@ export const THEMES: Readonly<Record<string, Theme>> = {
   cancels: { plan: withCancels },
   since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },
+  slices: { plan: withSlices },
   schedules: { plan: withSchedules, history: scheduleHistories },
 };
 

@@ -38,6 +38,7 @@ export type Step = {
   readonly record: LogRecord;
   readonly outcome: Outcome;
   readonly effects: readonly Effect[];
+  readonly rowAccesses: number;
   readonly created: readonly Account[];
   readonly removed: readonly Account[];
   /** The entries appended to the journals of the affected invocations since those journals were last read. */
@@ -89,7 +90,9 @@ export class DurableFold {
     this.#born.clear();
     const deployment =
       "id" in record.body ? this.tables.invocations.get(record.body.id)?.deployment : undefined;
+    const accessesBefore = this.tables.touched;
     const { outcome, effects } = this.#partition.apply(record);
+    const rowAccesses = this.tables.touched - accessesBefore;
     const touched = [...new Set([...before, ...namedAfter(record, outcome, effects)])];
     const created: Account[] = [];
     const removed: Account[] = [];
@@ -105,7 +108,7 @@ export class DurableFold {
       this.#followEffect(effect, position, now);
       if (effect.kind === "completed") this.#readUnkept(record, effect.id, deployment ?? "", appended);
     }
-    return { position, record, outcome, effects, created, removed, appended, isLive };
+    return { position, record, outcome, effects, rowAccesses, created, removed, appended, isLive };
   }
 
   /** Returns the ids of the affected invocations that can be determined only before the record is applied. */

@@ -10,6 +10,7 @@ import { ModelMonitor } from "../model/model-monitor.ts";
 import { ActMonitor } from "./acts.ts";
 import { AgreementMonitor } from "./agreement.ts";
 import { AttemptMonitor } from "./attempts.ts";
+import { BoundedWorkMonitor } from "./bounded-work.ts";
 import { CancellationMonitor } from "./cancellations.ts";
 import { type Account, DurableFold } from "./durable-fold.ts";
 import { ExecutionMonitor } from "./executions.ts";
@@ -31,6 +32,8 @@ export type InvariantsOptions = {
   readonly impossible: readonly string[];
   /** Matches the messages of the failures that are retried in this run. */
   readonly accidents: RegExp;
+  /** False if operations take several slices in this run, because the model completes each operation in one record. */
+  readonly usesModel: boolean;
   /** Creates an additional monitor that sees the same events. */
   readonly further: (fold: DurableFold) => Monitor;
 };
@@ -43,7 +46,7 @@ export class Invariants {
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 
-  constructor({ further, impossible, accidents }: InvariantsOptions) {
+  constructor({ further, impossible, accidents, usesModel }: InvariantsOptions) {
     this.#tally = new Tally();
     const judge = this.#tally;
     this.#fold = new DurableFold();
@@ -67,7 +70,8 @@ export class Invariants {
       ),
       new OperatorMonitor(judge, this.#fold),
       new StepKeyMonitor(judge, this.#fold),
-      new ModelMonitor(judge, this.#fold.tables),
+      new BoundedWorkMonitor(judge, this.#fold),
+      ...(usesModel ? [new ModelMonitor(judge, this.#fold.tables)] : []),
       further(this.#fold),
     ];
     for (const { ids } of [this.#log, ...this.#monitors]) this.#tally.add(ids);
