@@ -51,6 +51,7 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
     quick: options.quick,
     sleepers: options.sleepers,
     stored: options.stored,
+    stallPercent: options.stallPercent,
     warmupMs: durationMs * WARMUP_SHARE,
     onProgress: (text) => listener.onProgress(text),
   });

@@ -1,5 +1,5 @@
 /**
- * A smoke test of the whole benchmark, with one scenario and Holdfast only. It checks that the benchmark runs and counts
+ * Smoke tests of the whole benchmark, with small scenarios and Holdfast only. They check that the benchmark runs and counts
  * correctly, not its speed.
  */
 import assert from "node:assert/strict";
@@ -31,4 +31,15 @@ test("a run produces results, and an interrupted run keeps them and lists the mi
   assert.ok(generator.perSecond > 0 && floor.samples > 0);
   assert.ok((figuresOf(scenarios[0]?.holdfast)?.median ?? 0) > 0);
   assert.ok(missing.includes("stored @ 50"));
+});
+
+test("every stall scenario completes and verifies its work", async (t) => {
+  const json = join(temporaryDirectory(t), "results.json");
+  const args = [PROGRAM, "--only", "stall", "--quick", "--stall-percent", "1", "--json", json];
+  await using run = new Child({ command: process.execPath, args });
+  assert.equal((await run.ended).code, 0);
+  const { scenarios } = readResults(json);
+  assert.equal(scenarios.length, 5);
+  for (const { name, holdfast } of scenarios)
+    assert.ok((figuresOf(holdfast)?.median ?? 0) > 0, `${name}: ${JSON.stringify(holdfast)}`);
 });

@@ -3,11 +3,12 @@ import { parseOptions, readNames, readWhole } from "@holdfast/testkit";
 
 import { CONTENDER_NAMES, type ContenderName } from "./contenders/contender.ts";
 
-/** Contenders excluded from a quick run. A tuned peer makes the run a third longer and does not reflect default settings. */
-const NOT_QUICK: readonly ContenderName[] = ["holdfast-restate-sdk", "restate-tuned"];
+/** Contenders excluded from a quick run. It includes `restate-tuned`, which is the fastest peer and therefore the baseline. */
+const NOT_QUICK: readonly ContenderName[] = ["holdfast-restate-sdk", "restate"];
 const ROUNDS = 3;
 const DURATION_MS = 2_000;
 const QUICK_DURATION_MS = 500;
+const QUICK_STALL_PERCENT = 10;
 const ROUNDS_MAX = 100;
 /** The minimum needed to fill one page of each list. */
 const STORED_MIN = 10_000;
@@ -27,6 +28,8 @@ export interface Options {
   readonly sleepers: number | undefined;
   /** The number of completed invocations in the store in the `stored` scenario. */
   readonly stored: number | undefined;
+  /** The size of the `stall` scenarios, as a percentage of their full size. */
+  readonly stallPercent: number;
   /** The duration of one measurement. Smoke tests override the default. */
   readonly durationMs: number;
 }
@@ -35,7 +38,7 @@ export const HELP = `Benchmarks Holdfast against comparable systems and prints m
 
   npm run bench -- [options]
 
-A full run takes about 30 minutes on two cores. The sleepers and cluster (servers that share a log) scenarios
+A full run takes about 30 minutes on two cores. The sleepers, stall and cluster (servers that share a log) scenarios
 take about as long again, so they run only if you select them with --only.
 
   --quick              run shorter, smaller measurements (under five minutes)
@@ -45,6 +48,7 @@ take about as long again, so they run only if you select them with --only.
   --duration MS        duration of each measurement; default ${DURATION_MS}, quick ${QUICK_DURATION_MS}
   --sleepers N         number of sleeping invocations in sleepers and cluster-join
   --stored N           number of completed invocations in the stored scenario
+  --stall-percent N    size of the stall scenarios, in percent; default 100, quick ${QUICK_STALL_PERCENT}
   --postgres URL       PostgreSQL server for DBOS; default HOLDFAST_BENCH_POSTGRES, or a temporary server
   --json FILE          write all results to FILE after each scenario
   --out DIR            write all results to DIR/NAME.json, named after the date and machine
@@ -68,6 +72,7 @@ export function readOptions(
     postgres: { type: "string" },
     duration: { type: "string" },
     sleepers: { type: "string" },
+    "stall-percent": { type: "string" },
     stored: { type: "string" },
   });
   const quick = values.quick ?? false;
@@ -85,6 +90,8 @@ export function readOptions(
     postgres: values.postgres ?? variables["HOLDFAST_BENCH_POSTGRES"],
     sleepers: readWhole("--sleepers", values.sleepers, 1),
     stored: readWhole("--stored", values.stored, STORED_MIN),
+    stallPercent:
+      readWhole("--stall-percent", values["stall-percent"], 1, 100) ?? (quick ? QUICK_STALL_PERCENT : 100),
     durationMs: readWhole("--duration", values.duration, 1) ?? (quick ? QUICK_DURATION_MS : DURATION_MS),
   };
 }

@@ -25,6 +25,7 @@ export interface RunOptions {
   readonly quick: boolean;
   readonly sleepers: number | undefined;
   readonly stored: number | undefined;
+  readonly stallPercent: number;
   readonly warmupMs: number;
   readonly durationMs: number;
   readonly onProgress: (text: string) => void;
@@ -99,7 +100,8 @@ export class CellRunner {
   }
 
   async #measure(cell: Cell, contender: Contender) {
-    const { stable, load, directory, quick, sleepers, stored, warmupMs, durationMs } = this.#options;
+    const { stable, load, directory, quick, sleepers, stored, stallPercent, warmupMs, durationMs } =
+      this.#options;
     this.#measured += 1;
     const tag = `m${this.#measured}-${Math.floor(performance.timeOrigin).toString(36)}-`;
     return stable.withFresh(contender, (fresh) => {
@@ -112,6 +114,7 @@ export class CellRunner {
         quick,
         sleepers,
         stored,
+        stallPercent,
         warmupMs,
         durationMs,
         tag,

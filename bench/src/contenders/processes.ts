@@ -53,7 +53,7 @@ export async function untilHealthy(name: ContenderName, server: Child, address: 
 
 export async function startHandlers(
   { name, handlers, registration }: HandlersProgram,
-  { ingressPort, adminPort }: Places,
+  { ingressPort, adminPort }: Pick<Places, "ingressPort" | "adminPort">,
   logFile: string,
 ): Promise<RunningHandlers> {
   const child = new Child({

@@ -8,6 +8,7 @@ export interface Usage {
 }
 
 const MICROS_PER_SECOND = 1e6;
+const NANOS_PER_MS = 1e6;
 const BYTES_PER_KIB = 1_024;
 /** Field indexes in /proc/PID/stat, counted from the field after the program name, which may contain spaces. */
 const FIELD_PARENT = 1;
@@ -27,6 +28,13 @@ export function usageOf(pids: readonly number[]): Usage {
     residentBytes += residentBytesOf(pid);
   }
   return { cpuMicros, residentBytes };
+}
+
+/** Returns the CPU time of a process's main thread. The kernel updates it at every scheduler tick and context switch. */
+export function mainThreadCpuMs(pid: number): number {
+  const [nanoseconds] = read(`/proc/${pid}/task/${pid}/schedstat`).split(" ");
+  if (nanoseconds === "") throw new Error(`cannot read the CPU time of process ${pid}`);
+  return Number(nanoseconds) / NANOS_PER_MS;
 }
 
 function cpuMicrosOf(pid: number): number {

@@ -10,6 +10,7 @@ import { openLoopCells } from "./open-loop-cells.ts";
 import { pageCells } from "./pages.ts";
 import { sendCells } from "./sends.ts";
 import { sleeperCells } from "./sleepers.ts";
+import { stallCells } from "./stalls/stall-cells.ts";
 import { storedCells } from "./stored.ts";
 
 /** Returns true if a contender appears in a cell, either with a measurement or with a reason why it cannot be measured. */
@@ -27,6 +28,7 @@ export const allCells: readonly Cell[] = [
   ...embeddedCells,
   ...storedCells,
   ...pageCells,
+  ...stallCells,
   ...clusterCells,
   ...memoryAfterCells,
 ];

@@ -43,6 +43,8 @@ export interface Stage {
   readonly sleepers: number | undefined;
   /** The number of completed invocations in the store, if set on the command line. */
   readonly stored: number | undefined;
+  /** The size of the `stall` scenarios, as a percentage of their full size. */
+  readonly stallPercent: number;
   readonly warmupMs: number;
   readonly durationMs: number;
   /** A key prefix that is unique to this measurement. */
