@@ -136,3 +136,4 @@ export type {
   ScheduleTiming,
 } from "./schedule-rows.ts";
 export { hasTags, tagOf, type Tags, type TagValues } from "@holdfast/protocol";
+export { budgetOf } from "./rules/slices.ts";

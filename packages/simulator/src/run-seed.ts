@@ -1,6 +1,6 @@
 /** Runs a seed's plan, or a subset of it, with all monitors. */
 
-import { defaultFoldSettings } from "@holdfast/engine";
+import { budgetOf, defaultFoldSettings } from "@holdfast/engine";
 
 import { Invariants } from "./invariants/invariants.ts";
 import { Markers } from "./markers.ts";
@@ -75,7 +75,7 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
   const invariants = new Invariants({
     impossible: impossibleIn(plan),
     accidents: ACCIDENTS,
-    usesModel: !(plan.tuning.fold.sliceSize < defaultFoldSettings.sliceSize),
+    usesModel: budgetOf(plan.tuning.fold) >= defaultFoldSettings.sliceSize,
     further: (fold) => {
       markers = new Markers(coverage, fold.tables);
       return markers;

@@ -159,7 +159,7 @@ for (const [name, before, [pattern, limit]] of [
   ["calls move to the queue of their scope", { s: 1, [MAIL]: 0 }, [MAIL, undefined]],
   ["calls move to the queue of their service", { s: 1 }, [MAIL, 2]],
   ["calls move to the queue of their handler", { [MAIL]: 1 }, ["handler:mail/send", 1]],
-]) {
+] as const) {
   test(`new calls do not overtake queued calls while ${name}`, () => {
     const q = new Queues();
     for (const rule of Object.entries(before)) q.limit(...rule);

@@ -1,6 +1,6 @@
 /** Checks that the work of a record depends on the record's own size, and not on the size of a backlog or a call tree. */
 
-import type { RecordBody } from "@holdfast/engine";
+import { budgetOf, type RecordBody } from "@holdfast/engine";
 
 import type { DurableFold, Step } from "./durable-fold.ts";
 import type { Judge, Monitor } from "./monitor.ts";
@@ -20,9 +20,7 @@ export class BoundedWorkMonitor implements Monitor {
   }
 
   follow({ record: { body }, rowAccesses }: Step): void {
-    // The settings of earlier editions have no slice size.
-    const { sliceSize = Number.POSITIVE_INFINITY } = this.#fold.tables.settings;
-    const limit = ACCESSES_PER_UNIT * (sliceSize + itemsIn(body));
+    const limit = ACCESSES_PER_UNIT * (budgetOf(this.#fold.tables.settings) + itemsIn(body));
     this.#judge.holds(
       ID,
       rowAccesses <= limit,
