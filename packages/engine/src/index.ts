@@ -98,7 +98,6 @@ export type {
 export type { InvocationColumns } from "./tables/packed-writes.ts";
 export type { RowSource } from "./tables/table.ts";
 export {
-  columnsOf,
   inboxKey,
   documentKey,
   HANDLERS_BUCKET,
@@ -112,6 +111,7 @@ export {
   type ObjectName,
   type ServiceRow,
 } from "./tables/tables.ts";
+export { columnsOf } from "./tables/invocation-table.ts";
 export { presentReason, reasonOf } from "./tables/wait-reason.ts";
 export { tellOfPassed } from "./rules/passed-entries.ts";
 export { trialStart } from "./rules/attempt-start.ts";

@@ -142,7 +142,7 @@ export function hasArrived(row: Invocation, awaiting: AwaitingSet): boolean {
 
 /** Returns true if an entry was appended since the current attempt started. */
 export function hasNewEntries(tables: Tables, row: Invocation): boolean {
-  const last = row.tail.at(-1) ?? tables.journal(row).at(-1);
+  const last = row.tail.at(-1) ?? tables.journalPart(row, row.journalLength - 1).entries.at(-1);
   return last?.attempt === row.attempt;
 }
 

@@ -10,8 +10,7 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
-import { chunkKey, decodeChunk, encodeChunk, entriesFromEnd } from "../codec/journal-codec.ts";
+import { chunkKey, decodeChunk, entriesFromEnd } from "../codec/journal-codec.ts";
 import { knownSettings } from "../codec/record-codec.ts";
 import {
   decodeDeployment,
@@ -46,7 +45,6 @@ import type {
   HandlerSettings,
   InboxRow,
   Invocation,
-  InvocationStatus,
   JournalEntry,
   BucketRow,
   LimitRule,
@@ -57,12 +55,12 @@ import type {
   Target,
   TimerRow,
 } from "../rows.ts";
+import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
-import { PackedWrites, type CheckpointWrite, type InvocationColumns } from "./packed-writes.ts";
+import { PackedWrites } from "./packed-writes.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { Table, type RowSource } from "./table.ts";
 import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
-import { reasonOf } from "./wait-reason.ts";
 
 /** The newest revision of a service, which serves new invocations. */
 export type ServiceRow = {
@@ -358,8 +356,10 @@ export class Tables {
    */
   journalPart(row: Readonly<Invocation>, index: number): JournalPart {
     const stored = row.journalLength - row.tail.length;
-    // Copy the tail, because its leading entries are removed once they are stored.
-    if (index >= stored) return { first: stored, entries: [...row.tail] };
+    if (index >= stored) {
+      const from = index - stored - ((index - stored) % CHUNK_ENTRIES_MAX);
+      return { first: stored + from, entries: row.tail.slice(from, from + CHUNK_ENTRIES_MAX) };
+    }
     const first = row.chunks.findLast((each) => each <= index) ?? 0;
     const value = must(
       this.#source.get("journal", chunkKey(row.id, first)),
@@ -534,67 +534,4 @@ function journalTable(source: RowSource): Table<never> {
     encode: () => must<never>(undefined, "journal chunks are not written as rows"),
     encodeDelete: (key, writes) => writes.push({ table: "journal", key, value: undefined }),
   });
-}
-
-function invocationTable(source: RowSource): Table<Invocation> {
-  return new Table<Invocation>(source, {
-    name: "invocations",
-    decode: decodeInvocation,
-    encode: (key, row, writes) => {
-      if (row.tail.length > 0) {
-        const first = row.journalLength - row.tail.length;
-        row.chunks.push(first);
-        writes.push({
-          table: "journal",
-          key: chunkKey(key, first),
-          value: encodeChunk(row.tail, row.result),
-        });
-        row.storing = row.tail.length;
-      }
-      writes.push({ table: "invocations", key, value: encodeInvocation(row), columns: columnsOf(row) });
-    },
-    encodeDelete: (key, writes) => writes.push({ table: "invocations", key, value: undefined }),
-    isPinned: (row) => row.status === "running",
-    sealing: {
-      // Do not seal a row while a checkpoint is storing its entries. Those entries are not in the store yet, but they must
-      // not be written a second time.
-      isAtRest: ({ status, storing }) => storing === 0 && RESTING.has(status),
-      unseal: unsealInvocation,
-    },
-    onStored: (row) => {
-      if (row.storing === 0) return;
-      row.tail.splice(0, row.storing);
-      row.storing = 0;
-    },
-  });
-}
-
-/** Statuses in which a row usually does not change for a while. */
-const RESTING: ReadonlySet<InvocationStatus> = new Set(["scheduled", "suspended", "paused", "completed"]);
-
-function unsealInvocation(_key: string, writes: readonly CheckpointWrite[], encoded: boolean): Invocation {
-  const row = decodeInvocation(must(writes.at(-1)?.value, "sealed invocation"));
-  const chunk = writes.length > 1 ? writes[0]?.value : undefined;
-  if (chunk === undefined) return row;
-  row.tail = decodeChunk(chunk, row.result);
-  if (encoded) row.storing = row.tail.length;
-  else row.chunks.pop();
-  return row;
-}
-
-export function columnsOf(row: Readonly<Invocation>): InvocationColumns {
-  return {
-    status: row.status,
-    service: row.target.service,
-    handler: row.target.handler,
-    key: row.target.key,
-    deployment: row.deployment ?? "",
-    result: row.result === undefined ? "" : row.result.kind === "failure" ? "failure" : "success",
-    reason: reasonOf(row),
-    createdAt: row.createdAt,
-    modifiedAt: row.modifiedAt,
-    completedAt: row.completedAt === 0 ? undefined : row.completedAt,
-    nextRemovalAt: row.nextRemovalAt === 0 ? undefined : row.nextRemovalAt,
-    size: row.journalBytes + 256,
-  };
 }

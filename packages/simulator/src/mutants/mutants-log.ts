@@ -8,7 +8,7 @@ const OPEN = `${LOG}open-log-directory.ts`;
 const RECOVER = `${LOG}recover.ts`;
 const CHECKPOINTER = "packages/server/src/partition/checkpointer.ts";
 const TABLE = "packages/engine/src/tables/table.ts";
-const TABLES = "packages/engine/src/tables/tables.ts";
+const INVOCATION_TABLE = "packages/engine/src/tables/invocation-table.ts";
 
 const SYNC_OF_APPEND = `this.#run("sync", () => active.file.datasync());
     active.offset += length;`;
@@ -146,7 +146,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "journal-entries-lost-at-checkpoint",
     breaks: "Journal entries that arrive during a checkpoint are dropped from memory with the older ones.",
-    file: TABLES,
+    file: INVOCATION_TABLE,
     find: "row.tail.splice(0, row.storing);",
     replace: "row.tail = [];",
   },

@@ -1,0 +1,94 @@
+/** The table of invocations. Each row is stored together with the new chunks of its journal. */
+import { must } from "../assert.ts";
+import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
+import { chunkKey, decodeChunk, encodeChunk } from "../codec/journal-codec.ts";
+import type { Invocation, InvocationStatus } from "../rows.ts";
+import type { CheckpointWrite, InvocationColumns } from "./packed-writes.ts";
+import { Table, type RowSource } from "./table.ts";
+import { reasonOf } from "./wait-reason.ts";
+
+/** A chunk ends with the entry that reaches either limit. Chunks that older servers wrote can be larger. */
+export const CHUNK_ENTRIES_MAX = 1_000;
+const CHUNK_BYTES_MAX = 1024 * 1024;
+
+/**
+ * The maximum number of operations, waiters and unstored entries in a sealed row. Every read of a sealed row decodes all of
+ * them, and the row of a large fan-out is read once for each callee.
+ */
+const SEALED_ITEMS_MAX = 256;
+
+export function invocationTable(source: RowSource): Table<Invocation> {
+  return new Table<Invocation>(source, {
+    name: "invocations",
+    decode: decodeInvocation,
+    encode: (key, row, writes) => {
+      if (row.tail.length > 0) encodeTail(key, row, writes);
+      writes.push({ table: "invocations", key, value: encodeInvocation(row), columns: columnsOf(row) });
+    },
+    encodeDelete: (key, writes) => writes.push({ table: "invocations", key, value: undefined }),
+    isPinned: (row) => row.status === "running",
+    sealing: {
+      // Do not seal a row while a checkpoint is storing its entries. Those entries are not in the store yet, but they must
+      // not be written a second time.
+      isAtRest: (row) => row.storing === 0 && RESTING.has(row.status) && !isWide(row),
+      unseal: unsealInvocation,
+    },
+    onStored: (row) => {
+      if (row.storing === 0) return;
+      row.tail.splice(0, row.storing);
+      row.storing = 0;
+    },
+  });
+}
+
+/** Statuses in which a row usually does not change for a while. */
+const RESTING: ReadonlySet<InvocationStatus> = new Set(["scheduled", "suspended", "paused", "completed"]);
+
+function unsealInvocation(_key: string, writes: readonly CheckpointWrite[], encoded: boolean): Invocation {
+  const row = decodeInvocation(must(writes.at(-1)?.value, "sealed invocation"));
+  const chunks = writes.slice(0, -1);
+  for (const { value } of chunks) row.tail.push(...decodeChunk(must(value, "sealed chunk"), row.result));
+  if (encoded) row.storing = row.tail.length;
+  else row.chunks.length -= chunks.length;
+  return row;
+}
+
+export function columnsOf(row: Readonly<Invocation>): InvocationColumns {
+  return {
+    status: row.status,
+    service: row.target.service,
+    handler: row.target.handler,
+    key: row.target.key,
+    deployment: row.deployment ?? "",
+    result: row.result === undefined ? "" : row.result.kind === "failure" ? "failure" : "success",
+    reason: reasonOf(row),
+    createdAt: row.createdAt,
+    modifiedAt: row.modifiedAt,
+    completedAt: row.completedAt === 0 ? undefined : row.completedAt,
+    nextRemovalAt: row.nextRemovalAt === 0 ? undefined : row.nextRemovalAt,
+    size: row.journalBytes + 256,
+  };
+}
+
+function isWide({ open, waiters, tail }: Invocation): boolean {
+  return open.size + waiters.length + tail.length > SEALED_ITEMS_MAX;
+}
+
+function encodeTail(key: string, row: Invocation, writes: CheckpointWrite[]): void {
+  const { tail } = row;
+  let from = 0;
+  let to = 0;
+  let bytes = 0;
+  for (const { body } of tail) {
+    to += 1;
+    bytes += body.length;
+    if (to < tail.length && to - from < CHUNK_ENTRIES_MAX && bytes < CHUNK_BYTES_MAX) continue;
+    const first = row.journalLength - tail.length + from;
+    const value = encodeChunk(to - from === tail.length ? tail : tail.slice(from, to), row.result);
+    row.chunks.push(first);
+    writes.push({ table: "journal", key: chunkKey(key, first), value });
+    from = to;
+    bytes = 0;
+  }
+  row.storing = tail.length;
+}
