@@ -7,7 +7,6 @@ import { isUtf8 } from "node:buffer";
 
 import { JSON_KEYS_MAX } from "./strict-json.ts";
 
-const SPACE = 0x20;
 const QUOTE = 0x22;
 const PLUS = 0x2b;
 const COMMA = 0x2c;
@@ -26,166 +25,141 @@ const TO_CLOSING = 2;
 const LOWER_CASE = 0x20;
 const LETTER_E = 0x65;
 
-const SPACES: ReadonlySet<number> = new Set(codesOf(" \t\n\r"));
 /** The characters that may follow a backslash, besides "u" with four hex digits. */
-const ESCAPED: ReadonlySet<number> = new Set(codesOf('"\\/bfnrt'));
-const HEX_DIGITS: ReadonlySet<number> = new Set(codesOf("0123456789abcdefABCDEF"));
-const WORDS: readonly Uint8Array[] = ["true", "false", "null"].map((word) => Uint8Array.from(codesOf(word)));
-
-/** 1 for each byte that can appear unescaped in a string. */
-const IS_PLAIN: Uint8Array = Uint8Array.from({ length: 256 }, (_, code) =>
-  code < SPACE || code === QUOTE || code === BACKSLASH ? 0 : 1,
-);
-
-/** After this many bytes of a string, the rest is scanned four bytes at a time. */
-const SHORT_STRING = 32;
+const IS_ESCAPED = tableOf('"\\/bfnrt');
+const IS_HEX_DIGIT = tableOf("0123456789abcdefABCDEF");
+const IS_SPACE = tableOf(" \t\n\r");
+/** "true", "null" and "fals" as little-endian words. */
+const TRUE = 0x65757274;
+const NULL = 0x6c6c756e;
+const FALS = 0x736c6166;
 const INVALID = -1;
 
 /**
- * A view of the document being checked. It is created only when the scan reaches the first long string, because creating a
- * view takes longer than scanning most strings.
+ * The scan reads a copy of the document that is followed by this many zero bytes. No token can contain a zero byte, so no
+ * loop has to test for the end of the document.
  */
-let words: DataView | undefined;
+const PADDING = 8;
+/** Holds the copy of every document that fits, because allocating a buffer takes longer than scanning most documents. */
+const SCRATCH = new Uint8Array(128 * 1024 + PADDING);
+const SCRATCH_WORDS = new DataView(SCRATCH.buffer);
 
 /**
  * Returns true if the bytes are definitely UTF-8 JSON with at most `depthMax` levels and `JSON_KEYS_MAX` keys. False is
  * inconclusive: the caller must use a parser, which also reports the reason.
  */
 export function isCertainlyJson(bytes: Uint8Array, depthMax: number): boolean {
-  const isJson = isUtf8(bytes) && isDocument(bytes, depthMax);
-  // Release the view, which would otherwise keep the last body in memory.
-  words = undefined;
-  return isJson;
+  if (!isUtf8(bytes)) return false;
+  const fits = bytes.length + PADDING <= SCRATCH.length;
+  const copy = fits ? SCRATCH : new Uint8Array(bytes.length + PADDING);
+  const words = fits ? SCRATCH_WORDS : new DataView(copy.buffer);
+  copy.set(bytes);
+  words.setFloat64(bytes.length, 0);
+  return afterDocument(words, depthMax) === bytes.length;
 }
 
-function isDocument(bytes: Uint8Array, depthMax: number): boolean {
-  /** The stack of expected closing brackets, innermost last. */
-  const closing: number[] = [];
+/** The functions below return the index after what they have scanned, or `INVALID`. */
+function afterDocument(view: DataView, depthMax: number): number {
+  /** The closing bracket of the innermost open list or object, or 0 at the top level. `outer` has the enclosing ones. */
+  let closing = 0;
+  const outer: number[] = [];
+  let isKey = false;
   let keys = 0;
-  let at = afterSpace(bytes, 0);
-  for (;;) {
-    // A value starts here.
-    const code = bytes[at];
-    const isOpening = code === OPEN_BRACE || code === OPEN_BRACKET;
-    if (isOpening) {
-      if (closing.length >= depthMax) return false;
-      closing.push(code + TO_CLOSING);
-      at = afterSpace(bytes, at + 1);
-    } else {
-      at = afterScalar(bytes, at);
-      if (at === INVALID) return false;
-    }
-    let next = closing.at(-1);
-    const isFirst = isOpening && bytes[at] !== next;
-    if (!isFirst) {
-      for (; next !== undefined && bytes[at] === next; next = closing.at(-1)) {
-        closing.pop();
-        at = afterSpace(bytes, at + 1);
+  for (let at = 0; ;) {
+    // A key or a value starts here, possibly after whitespace.
+    let code = view.getUint8(at);
+    if (code === QUOTE) {
+      at = afterString(view, at + 1);
+    } else if (IS_SPACE[code] === 1) {
+      at += 1;
+      continue;
+    } else if (isKey) {
+      return INVALID;
+    } else if (code === OPEN_BRACE || code === OPEN_BRACKET) {
+      if (outer.length >= depthMax) return INVALID;
+      at = afterSpace(view, at + 1);
+      if (view.getUint8(at) !== code + TO_CLOSING) {
+        outer.push(closing);
+        closing = code + TO_CLOSING;
+        isKey = code === OPEN_BRACE;
+        continue;
       }
-      if (next === undefined) return at === bytes.length;
-      if (bytes[at] !== COMMA) return false;
-      at = afterSpace(bytes, at + 1);
+      at += 1;
+    } else {
+      at = code <= NINE ? afterNumber(view, at) : afterWord(view, at);
     }
-    if (next !== OPEN_BRACE + TO_CLOSING) continue;
-    at = afterKey(bytes, at);
-    keys += 1;
-    if (at === INVALID || keys > JSON_KEYS_MAX) return false;
+    if (at === INVALID) return INVALID;
+    const separator = isKey ? COLON : COMMA;
+    for (code = view.getUint8(at); code !== separator; code = view.getUint8(++at)) {
+      if (IS_SPACE[code] === 1) continue;
+      if (closing === 0) return keys > JSON_KEYS_MAX ? INVALID : at;
+      if (isKey || code !== closing) return INVALID;
+      closing = outer.pop() ?? 0;
+    }
+    if (closing === 0) return INVALID;
+    at += 1;
+    if (isKey) keys += 1;
+    isKey = !isKey && closing === OPEN_BRACE + TO_CLOSING;
   }
 }
 
-function afterSpace(bytes: Uint8Array, from: number): number {
+function afterSpace(view: DataView, from: number): number {
   let at = from;
-  while (at < bytes.length) {
-    const code = bytes[at] ?? 0;
-    if (code > SPACE || !SPACES.has(code)) return at;
-    at++;
-  }
+  while (IS_SPACE[view.getUint8(at)] === 1) at++;
   return at;
 }
 
-/** The functions below return the index after the token and any whitespace that follows it, or `INVALID`. */
-function afterKey(bytes: Uint8Array, from: number): number {
-  if (bytes[from] !== QUOTE) return INVALID;
-  const at = afterString(bytes, from + 1);
-  return at === INVALID || bytes[at] !== COLON ? INVALID : afterSpace(bytes, at + 1);
+function afterWord(view: DataView, from: number): number {
+  const word = view.getInt32(from, true);
+  if (word === TRUE || word === NULL) return from + 4;
+  return word === FALS && view.getUint8(from + 4) === LETTER_E ? from + 5 : INVALID;
 }
 
-function afterScalar(bytes: Uint8Array, from: number): number {
-  const code = bytes[from] ?? 0;
-  if (code === QUOTE) return afterString(bytes, from + 1);
-  if (code === MINUS || isDigit(code)) return afterNumber(bytes, from);
-  for (const word of WORDS) {
-    if (word[0] === code && word.every((letter, index) => bytes[from + index] === letter))
-      return afterSpace(bytes, from + word.length);
-  }
-  return INVALID;
-}
-
-/** `from` is the index after the opening quote. */
-function afterString(bytes: Uint8Array, from: number): number {
-  let at = from;
-  for (;;) {
-    const shortEnd = Math.min(at + SHORT_STRING, bytes.length);
-    while (at < shortEnd && IS_PLAIN[bytes[at] ?? 0] === 1) at++;
-    if (at === bytes.length) return INVALID;
-    const code = bytes[at] ?? 0;
-    if (code === QUOTE) return afterSpace(bytes, at + 1);
-    if (at === shortEnd) at = afterPlainWords(bytes, at);
-    else if (code === BACKSLASH) {
-      at = afterEscape(bytes, at + 1);
-      if (at === INVALID) return INVALID;
-    } else return INVALID;
+/** Searches four bytes at a time for a quote, backslash or control character. `from` is the index after the opening quote. */
+function afterString(view: DataView, from: number): number {
+  for (let at = from; ;) {
+    const word = view.getInt32(at, true);
+    // Flipping bit 1 turns a quote into 0x20 and keeps control characters below it. A subtraction sets the high bit of each
+    // byte that is too small. A borrow can set it in later bytes too, so only the first match is exact.
+    const small = ((word ^ 0x02020202) - 0x21212121) | ((word ^ 0x5c5c5c5c) - 0x01010101);
+    const found = small & ~word & 0x80808080;
+    if (found === 0) {
+      at = (at + 4) | 0;
+      continue;
+    }
+    at = (at + ((31 - Math.clz32(found & (0 - found))) >> 3)) | 0;
+    const code = view.getUint8(at);
+    if (code === QUOTE) return at + 1;
+    at = code === BACKSLASH ? afterEscape(view, at + 1) : INVALID;
+    if (at === INVALID) return INVALID;
   }
 }
 
-function afterEscape(bytes: Uint8Array, from: number): number {
-  const code = bytes[from] ?? 0;
-  if (code !== LETTER_U) return ESCAPED.has(code) ? from + 1 : INVALID;
-  for (let at = from + 1; at <= from + 4; at++) if (!HEX_DIGITS.has(bytes[at] ?? 0)) return INVALID;
+function afterEscape(view: DataView, from: number): number {
+  const code = view.getUint8(from);
+  if (code !== LETTER_U) return IS_ESCAPED[code] === 1 ? from + 1 : INVALID;
+  for (let at = from + 1; at <= from + 4; at++) if (IS_HEX_DIGIT[view.getUint8(at)] !== 1) return INVALID;
   return from + 5;
 }
 
-/** Skips groups of four bytes that contain no quote, backslash or control character. */
-function afterPlainWords(bytes: Uint8Array, from: number): number {
-  const view = (words ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.length));
-  const last = bytes.length - 4;
-  let at = from;
-  for (; at <= last; at += 4) {
-    const word = view.getInt32(at);
-    const quote = word ^ 0x22222222;
-    const backslash = word ^ 0x5c5c5c5c;
-    // A byte's high bit is set if the byte is smaller than the value subtracted from it. A borrow can also set the bit in a
-    // higher byte, but only if there is a real match.
-    const found =
-      ((word - 0x20202020) & ~word) |
-      ((quote - 0x01010101) & ~quote) |
-      ((backslash - 0x01010101) & ~backslash);
-    if ((found & 0x80808080) !== 0) break;
-  }
-  return at;
+function afterNumber(view: DataView, from: number): number {
+  let at = view.getUint8(from) === MINUS ? from + 1 : from;
+  at = view.getUint8(at) === ZERO ? at + 1 : afterDigits(view, at);
+  if (at !== INVALID && view.getUint8(at) === POINT) at = afterDigits(view, at + 1);
+  if (at === INVALID || (view.getUint8(at) | LOWER_CASE) !== LETTER_E) return at;
+  const sign = view.getUint8(at + 1);
+  return afterDigits(view, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
 }
 
-function afterNumber(bytes: Uint8Array, from: number): number {
-  let at = bytes[from] === MINUS ? from + 1 : from;
-  at = bytes[at] === ZERO ? at + 1 : afterDigits(bytes, at);
-  if (at !== INVALID && bytes[at] === POINT) at = afterDigits(bytes, at + 1);
-  if (at !== INVALID && ((bytes[at] ?? 0) | LOWER_CASE) === LETTER_E) {
-    const sign = bytes[at + 1];
-    at = afterDigits(bytes, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
-  }
-  return at === INVALID ? INVALID : afterSpace(bytes, at);
-}
-
-function afterDigits(bytes: Uint8Array, from: number): number {
+function afterDigits(view: DataView, from: number): number {
   let at = from;
-  while (isDigit(bytes[at] ?? 0)) at++;
+  for (let code = view.getUint8(at); code >= ZERO && code <= NINE; code = view.getUint8(at)) at++;
   return at === from ? INVALID : at;
 }
 
-function isDigit(code: number): boolean {
-  return code >= ZERO && code <= NINE;
-}
-
-function codesOf(text: string): number[] {
-  return Array.from(text, (letter) => letter.charCodeAt(0));
+/** Returns a table that has 1 at the code of each character. */
+function tableOf(characters: string): Uint8Array {
+  return Uint8Array.from({ length: 256 }, (_, code) =>
+    Number(characters.includes(String.fromCharCode(code))),
+  );
 }
