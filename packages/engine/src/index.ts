@@ -24,6 +24,7 @@ export type {
 export { fingerprintOf, heirOf, keptKeysOf, restartOf } from "./rules/identity.ts";
 export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
+export { cacheDigest, digestInput, type DigestRequest, type InputDigest } from "./rules/input-digest.ts";
 export { hashJson, isHashOf } from "./json-hash.ts";
 export { defaultFoldSettings, EVENTS_MAX, LIMIT_RULES_MAX, type FoldSettings } from "./limits.ts";
 export { Partition, type Applied } from "./apply.ts";

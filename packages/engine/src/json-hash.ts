@@ -33,9 +33,10 @@ export function hashJson(bytes: Uint8Array): number {
 
 /**
  * Returns true if `hash` is a hash of the value. Also accepts hashes from the fourth edition and earlier, which hashed the
- * raw bytes in either the current or the original storage encoding.
+ * raw bytes in either the current or the original storage encoding. `accepted` lists these hashes, if they are known.
  */
-export function isHashOf(hash: number, value: Uint8Array): boolean {
+export function isHashOf(hash: number, value: Uint8Array, accepted?: readonly number[]): boolean {
+  if (accepted !== undefined) return accepted.includes(hash);
   return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(asFirstStored(value));
 }
 

@@ -282,7 +282,7 @@ export type ObjectRow = {
   inboxHead: number;
   inboxTail: number;
   inboxLength: number;
-  readonly state: Map<string, Uint8Array>;
+  state: Map<string, Uint8Array>;
   stateBytes: number;
   /** Increases by one with every change of `state`. */
   stateVersion: number;

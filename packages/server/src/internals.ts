@@ -63,7 +63,7 @@ export { decodeUtf8, excessOf, suspiciousKey } from "./base/strict-json.ts";
 export type { IngressSettings } from "./ingress/ingress-settings.ts";
 export { endpointsOf } from "./invoker/own-endpoints.ts";
 export { createIngress } from "./ingress/ingress.ts";
-export { checkInput } from "./ingress/input-check.ts";
+export { checkInput } from "./bodies/input-check.ts";
 export { parseManifest, parseRestateManifest } from "./invoker/discovery.ts";
 export { NativeConnection as EngineConnection } from "./invoker/native-connection.ts";
 export { NativeWire } from "./invoker/native-wire.ts";

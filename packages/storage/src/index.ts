@@ -38,3 +38,4 @@ export {
   StoreUpgradeError,
 } from "./store/store.ts";
 export { TagTally, textsOfTags } from "./store/tag-counts.ts";
+export { startWorker } from "./worker-source.ts";

@@ -31,6 +31,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["schedules", "Calendar calculations, validation of schedule settings, and occurrence times"],
     ["tracing", "Span export to an OpenTelemetry collector"],
     ["partition", "Applies and logs records, performs their effects, and runs checkpoints and timers"],
+    ["bodies", "Validates, hashes and converts bodies, in worker threads if they are large"],
     ["http", "The HTTP server of both APIs, and its limits"],
     ["metrics", "Metric definitions (`families.ts`), counters and the output of `/metrics`"],
     ["logging", "The server log and the aggregation of repeated lines"],

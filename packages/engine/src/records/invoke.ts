@@ -6,6 +6,7 @@ import { isHashOf } from "../json-hash.ts";
 import type { InvokeRecord } from "../record.ts";
 import type { Target } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
+import { cachedDigest } from "../rules/input-digest.ts";
 import { isStrict } from "../rules/restate.ts";
 import { isRefusal, resolveTarget, submit } from "../rules/submit.ts";
 
@@ -23,7 +24,11 @@ export function invoke(fold: Fold, record: InvokeRecord): Outcome {
     row.inputHash !== record.inputHash &&
     record.idempotencyKey !== undefined &&
     isStrict(fold, target) &&
-    !isHashOf(row.inputHash, (decodeMessage(MessageType.Input, record.input) as InputCommand).value);
+    !isHashOf(
+      row.inputHash,
+      (decodeMessage(MessageType.Input, record.input) as InputCommand).value,
+      cachedDigest(record.input)?.acceptedHashes,
+    );
   if (isOther) {
     return {
       ok: false,

@@ -61,8 +61,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
     };
   }
   const changed = editObject(fold.tables, record);
-  changed.state.clear();
-  for (const [name, value] of state) changed.state.set(name, value);
+  changed.state = state;
   changed.stateBytes = total;
   changed.stateVersion += 1;
   return { ok: true, detail: { version: changed.stateVersion } };

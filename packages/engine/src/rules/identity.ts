@@ -20,6 +20,7 @@ import { hashBytes, hashText } from "../hash.ts";
 import { isFifthEdition } from "../limits.ts";
 import type { InheritedCall, Invocation, Target } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
+import { cachedDigest } from "./input-digest.ts";
 
 const SUFFIX_MARK = ".";
 /**
@@ -72,7 +73,7 @@ export function fingerprintOf(
   const { type, scope = "", service, key, handler, parameter } = command;
   return {
     target: hashText(JSON.stringify([type, scope, service, key, handler])),
-    input: hashBytes(parameter),
+    input: cachedDigest(parameter)?.bytesHash ?? hashBytes(parameter),
   };
 }
 

@@ -18,7 +18,7 @@ import {
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
 import { setExtras } from "./fold.ts";
-import { pickJson } from "./json-pick.ts";
+import { cachedDigest, pickWithDigest } from "./input-digest.ts";
 
 type Tag = readonly [name: string, value: string];
 
@@ -31,7 +31,7 @@ export function pickTags(tables: Tables, row: Invocation, input: Uint8Array, kep
   if (sources === undefined && kept === undefined) return;
   const value = valueOf(input);
   const picked = [...(sources?.paths ?? [])].flatMap(([name, path]): Tag[] => {
-    const found = pickJson(value, path);
+    const found = pickWithDigest(value, path, cachedDigest(input));
     return found === undefined ? [] : [[name, found]];
   });
   setTags(row, [...Object.entries(kept ?? {}), ...picked]);

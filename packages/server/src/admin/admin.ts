@@ -35,7 +35,7 @@ import {
 } from "./deployments/deployments.ts";
 import { listReleases } from "./deployments/releases.ts";
 import { getService, listServices } from "./deployments/services.ts";
-import type { AdminExchange, AdminRoute, AdminScope } from "./exchange.ts";
+import { withInspection, type AdminExchange, type AdminRoute, type AdminScope } from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
 import { acknowledgeIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
 import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
@@ -148,6 +148,15 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/services/:service/promises/:key/:name", getPromise)
   .on("POST", "/services/:service/promises/:key/:name/:verb", completePromise);
 
+/** The routes that run their own body task, and therefore need no inspection. */
+const PAYLOAD_ROUTES = new Set<AdminRoute>([
+  sendToHandler,
+  settleAwakeable,
+  completePromise,
+  putState,
+  patchState,
+]);
+
 /** The default retention limits of the audit log. */
 const KEPT: AuditLimits = { keptMs: 365 * 86_400_000, entriesMax: 10_000 };
 
@@ -253,7 +262,8 @@ function unknownVersion(version: string | undefined): RestateRefusal {
 }
 
 async function answer(route: AdminRoute, exchange: AdminExchange): Promise<void> {
-  const answered = await route(exchange);
+  const needsInspection = exchange.engine.bodies.isLarge(exchange.body.length) && !PAYLOAD_ROUTES.has(route);
+  const answered = await route(needsInspection ? await withInspection(exchange) : exchange);
   // The route has written the response itself.
   if (answered === undefined) return;
   const { status = 200, body, headers = [] } = answered;

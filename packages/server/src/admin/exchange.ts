@@ -1,10 +1,11 @@
 /** A request to the admin API, with the dependencies that its route needs to respond. */
 
-import { closestName, HoldfastError, roundedInteger, roundedIntegerMessage } from "@holdfast/protocol";
+import { closestName, HoldfastError, roundedInteger } from "@holdfast/protocol";
 
+import { parseInspected, type JsonInspection } from "../bodies/json-inspection.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { invalid, parseBody } from "../http/json-request.ts";
+import { invalid, parseBody, rejectRounded } from "../http/json-request.ts";
 import type { Params } from "../http/router.ts";
 import type { BulkActions } from "./actions/bulk-actions.ts";
 import type { AdminSettings } from "./admin-settings.ts";
@@ -33,6 +34,8 @@ export type AdminExchange = AdminScope & {
   readonly params: Params;
   readonly query: string;
   readonly body: Uint8Array;
+  /** The result of checking a large body in another thread. Absent for a small body. */
+  readonly inspection?: JsonInspection | HoldfastError;
 };
 
 export type AdminAnswer = {
@@ -47,19 +50,37 @@ export type AdminRoute = (
 ) => AdminAnswer | undefined | Promise<AdminAnswer | undefined>;
 
 /** Returns the parsed body, or undefined if there is none. */
-export function jsonOf(exchange: AdminExchange): unknown {
-  return parseBody(exchange.body, exchange.req.headers["content-type"]);
+export function jsonOf({ body, req, inspection }: AdminExchange, valuesMax?: number): unknown {
+  return inspection === undefined
+    ? parseBody(body, req.headers["content-type"])
+    : parseInspected(body, inspection, valuesMax);
 }
 
 /**
  * Like `jsonOf`, but for a body that contains user values. Rejects an integer that JSON parsing would round, because the
  * parsed value is used rather than the original text.
  */
-export function exactJsonOf(exchange: AdminExchange): unknown {
-  const value = jsonOf(exchange);
-  const rounded = roundedInteger(exchange.body);
-  if (rounded === undefined) return value;
-  throw invalid(roundedIntegerMessage("the body", rounded).replace(/\.$/, ""));
+export function exactJsonOf(exchange: AdminExchange, valuesMax?: number): unknown {
+  const { body, inspection } = exchange;
+  const value = jsonOf(exchange, valuesMax);
+  rejectRounded(
+    inspection !== undefined && "rounded" in inspection ? inspection.rounded : roundedInteger(body),
+  );
+  return value;
+}
+
+/** Adds the inspection of a large body. `jsonOf` reports an invalid body, so that each route chooses the error format. */
+export async function withInspection(exchange: AdminExchange): Promise<AdminExchange> {
+  const { engine, body, req } = exchange;
+  try {
+    return {
+      ...exchange,
+      inspection: await engine.bodies.runOrReject("inspectJson", body, req.headers["content-type"]),
+    };
+  } catch (error) {
+    if (!(error instanceof HoldfastError) || error.code === "shutting-down") throw error;
+    return { ...exchange, inspection: error };
+  }
 }
 
 export function param(exchange: AdminExchange, name: string): string {

@@ -54,7 +54,7 @@ export function getPromise(exchange: AdminExchange): AdminAnswer {
   return { body: shownTo(exchange.operator, promiseInfo(exchange.engine.tables, address)) };
 }
 
-export function completePromise(exchange: AdminExchange): undefined {
+export async function completePromise(exchange: AdminExchange): Promise<undefined> {
   const verb = param(exchange, "verb");
   const address = addressOf(exchange);
   if (verb !== "resolve" && verb !== "reject") {
@@ -62,7 +62,7 @@ export function completePromise(exchange: AdminExchange): undefined {
   }
   const context = contextOf(exchange);
   const certain = requirePromise(context, address, "all");
-  settlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
+  await settlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
 }
 
 /** `isBrief` shortens the value, because the response is already large. */

@@ -8,33 +8,24 @@ import {
   type StateKeyInfo,
 } from "@holdfast/protocol";
 
-import { isJson } from "../base/json-syntax.ts";
-import { count, invalid, list, readFields, record, storable, text } from "../http/json-request.ts";
+import { eachEdit, RAW_FIELD, STATE_VERSION_MAX, type StateChange } from "../bodies/state-change.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
 import { sendBytes } from "../http/response.ts";
 import { findService, requireKey } from "../ingress/addressing.ts";
 import { refusalOf } from "../ingress/outcome.ts";
 import { requireScope } from "../ingress/scopes.ts";
-import {
-  exactJsonOf,
-  param,
-  queryCount,
-  readQuery,
-  type AdminAnswer,
-  type AdminExchange,
-} from "./exchange.ts";
+import { param, queryCount, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 import { hiddenValue, seesPayloads } from "./payloads.ts";
 
-type Entries = ReadonlyMap<string, Uint8Array>;
+type Entry = readonly [name: string, value: Uint8Array];
 type Address = { readonly service: string; readonly key: string; readonly scope?: string };
 
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
 /** The maximum number of attempts to apply a change if the state keeps changing concurrently. */
 const TRIES_MAX = 5;
-/** The log stores version + 1, which must still be a safe integer. */
-const STATE_VERSION_MAX = Number.MAX_SAFE_INTEGER - 1;
-/** The field that carries non-JSON bytes in requests and responses. */
-const RAW_FIELD = "$raw";
+/** The number of entries that are processed between two pauses. */
+const ENTRIES_PER_STEP = 1_000;
 
 export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
   const { engine } = exchange;
@@ -65,11 +56,11 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
     ...(row?.holder === undefined ? {} : { lockedBy: row.holder }),
     queued: row?.inboxLength ?? 0,
   };
-  const show = seesPayloads(exchange.operator) ? shown : hidden;
   const pieces: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
   // Iterate over a copy, because the state may change while the loop yields to other work.
   for (const [index, [name, value]] of Array.from(row?.state ?? []).entries()) {
-    pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), show(value));
+    const json = seesPayloads(exchange.operator) ? await shown(exchange.engine, value) : hidden(value);
+    pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(name)}:`), json);
     await exchange.engine.pause();
   }
   pieces.push(Buffer.from("}}"));
@@ -77,32 +68,37 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
 }
 
 export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
-  const address = requireAddress(exchange, readQuery(exchange, "scope"));
-  const given = readFields(exactJsonOf(exchange), {
-    expectedVersion: stateVersion,
-    entries: record(storable),
-  });
-  if (given.entries === undefined) throw invalid('"entries" is missing');
-  const entries = encodeEntries(given.entries);
-  return change(exchange, address, given.expectedVersion, () => entries);
+  return changeFromBody(exchange, false);
 }
 
 export function patchState(exchange: AdminExchange): Promise<AdminAnswer> {
+  return changeFromBody(exchange, true);
+}
+
+async function changeFromBody(exchange: AdminExchange, isPatch: boolean): Promise<AdminAnswer> {
+  const { engine, body, req } = exchange;
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
-  const given = readFields(exactJsonOf(exchange), {
-    expectedVersion: stateVersion,
-    entries: record(storable),
-    remove: list(text),
-  });
-  const entries = encodeEntries(given.entries ?? new Map());
-  const remove = new Set(given.remove);
-  if (entries.size + remove.size === 0)
-    throw invalid('specify at least one state key in "entries" or "remove"');
-  return change(exchange, address, given.expectedVersion, (present) => {
-    const next = new Map([...present].filter(([name]) => !remove.has(name)));
-    for (const [name, value] of entries) next.set(name, value);
-    return next;
-  });
+  const contentType = req.headers["content-type"];
+  const given = await engine.bodies.runOrReject("readStateChange", body, { contentType, isPatch });
+  return change(exchange, address, given, isPatch);
+}
+
+/** Returns the entries that result from applying the edits to `base`. Pauses regularly if there are many. */
+export async function editedEntries(
+  engine: EngineAccess,
+  edits: Uint8Array,
+  base: Iterable<Entry> = [],
+): Promise<Entry[]> {
+  const entries = new Map<string, Entry>();
+  let steps = 0;
+  for (const source of [base, eachEdit(edits)]) {
+    for (const [name, value] of source) {
+      if (value === undefined) entries.delete(name);
+      else entries.set(name, [name, value]);
+      if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
+    }
+  }
+  return [...entries.values()];
 }
 
 export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -112,28 +108,22 @@ export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
     expectedVersion === undefined
       ? undefined
       : queryCount(expectedVersion, "expectedVersion", 0, STATE_VERSION_MAX);
-  return change(exchange, address, version, () => new Map());
-}
-
-function stateVersion(value: unknown, path: string): number {
-  const version = count(value, path);
-  if (version > STATE_VERSION_MAX)
-    throw invalid(`"${path}" exceeds the maximum version number`, { field: path });
-  return version;
+  return change(exchange, address, { expectedVersion: version, edits: new Uint8Array(0) }, false);
 }
 
 /** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
 async function change(
   exchange: AdminExchange,
   address: Address,
-  expectedVersion: number | undefined,
-  next: (present: Entries) => Entries,
+  { expectedVersion, edits }: StateChange,
+  isPatch: boolean,
 ): Promise<AdminAnswer> {
   const { engine } = exchange;
   for (let tries = 1; ; tries++) {
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
-    const entries = [...next(row?.state ?? new Map())];
+    // If the state changes while this pauses, its version changes too, and the record is rejected.
+    const entries = await editedEntries(engine, edits, isPatch ? row?.state : undefined);
     const outcome = await engine.propose({
       kind: "patch-state",
       ...address,
@@ -182,23 +172,12 @@ export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
 }
 
 /** Wraps a non-JSON value as base64. Such a value was written by an SDK that uses another encoding. */
-function shown(value: Uint8Array): Uint8Array {
-  if (isJson(value)) return value;
+async function shown({ bodies }: EngineAccess, value: Uint8Array): Promise<Uint8Array> {
+  if (await bodies.runOrReject("isJson", value, undefined)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
   return Buffer.from(`{"${RAW_FIELD}":"${base64}"}`);
 }
 
 function hidden(value: Uint8Array): Uint8Array {
   return Buffer.from(JSON.stringify(hiddenValue(value)));
-}
-
-function encodeEntries(entries: ReadonlyMap<string, unknown>): Entries {
-  return new Map([...entries].map(([name, value]) => [name, encode(value)]));
-}
-
-function encode(value: unknown): Uint8Array {
-  if (typeof value === "object" && value !== null && Object.keys(value).length === 1 && RAW_FIELD in value) {
-    return Buffer.from(text(value[RAW_FIELD], RAW_FIELD), "base64");
-  }
-  return Buffer.from(JSON.stringify(value));
 }

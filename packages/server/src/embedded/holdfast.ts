@@ -144,6 +144,7 @@ export class Holdfast extends LocalClient {
     const openedAt = systemClock.now();
     return Engine.open({
       clock: systemClock,
+      usesBodyThreads: true,
       log: directory.log,
       store: directory.store,
       endpoints: endpointsOf(options.services, options.log === undefined ? {} : { log: options.log }),

@@ -45,6 +45,7 @@ import {
 import { readAction } from "../admin/actions/action-request.ts";
 import { actOn } from "../admin/actions/judge-moves.ts";
 import { TIME_MAX } from "../base/clock.ts";
+import { checkEncoded } from "../bodies/input-check.ts";
 import { outcomeError, type Engine } from "../engine/engine.ts";
 import {
   changeRules,
@@ -55,7 +56,6 @@ import {
 } from "../engine/limit-rule-changes.ts";
 import { newRuleWarning } from "../engine/limit-rule-warning.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
-import { checkEncoded } from "../ingress/input-check.ts";
 import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";

@@ -11,6 +11,7 @@ import type {
 import type { EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
+import type { BodyProcessor } from "../bodies/body-processor.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import type { Trials } from "../invoker/trials.ts";
@@ -28,6 +29,7 @@ export interface EngineAccess {
    * response on it.
    */
   readonly tables: Tables;
+  readonly bodies: BodyProcessor;
   readonly meters: Pick<HandlerMeters, "rejected">;
   /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;

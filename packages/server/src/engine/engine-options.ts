@@ -49,6 +49,8 @@ export type EngineOptions = {
   readonly wasCrash?: boolean;
   /** How long `close` waits for running steps, in ms. Default: `close` aborts them immediately. */
   readonly drainMs?: number;
+  /** True if large bodies are processed in worker threads, which requires a real clock. Default: false. */
+  readonly usesBodyThreads?: boolean;
   /** The interval between retention sweeps, in ms. */
   readonly retentionIntervalMs?: number;
   /**

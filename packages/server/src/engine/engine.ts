@@ -23,6 +23,7 @@ import {
 import type { CheckpointStore, LogBatch } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
+import { BodyProcessor } from "../bodies/body-processor.ts";
 import { incompatible } from "../invoker/discovery-errors.ts";
 import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
 import { EndpointAddresses } from "../invoker/endpoint-address.ts";
@@ -72,6 +73,7 @@ export { defaultEngineLimits, type EngineLimits, type EngineOptions, type Engine
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
+  readonly bodies: BodyProcessor;
   readonly #options: EngineOptions;
   readonly #limits: EngineLimits;
   readonly #processor: PartitionProcessor;
@@ -93,6 +95,7 @@ export class Engine implements EngineAccess {
     this.#limits = limits;
     this.#processor = processor;
     this.store = options.store;
+    this.bodies = new BodyProcessor(options.usesBodyThreads === true);
     this.#endpoints = options.endpoints ?? new Map();
     const now = (): number => options.clock.now();
     this.#addresses = new EndpointAddresses(networkRules(options.networks ?? { allowed: [], denied: [] }));
@@ -108,6 +111,7 @@ export class Engine implements EngineAccess {
       clock: processor.clock,
       tables: processor.tables,
       ids: this.#ids,
+      bodies: this.bodies,
       meters: processor.meters,
       attemptsMax: limits.attemptsMax,
       submit: (body, done) => processor.submit(body, done),
@@ -532,6 +536,7 @@ export class Engine implements EngineAccess {
    */
   async close(): Promise<void> {
     this.#retention.close();
+    this.bodies.close();
     const { drainMs = 0 } = this.#options;
     if (drainMs > 0 && this.#invoker.runningCount > 0) await this.#drain(drainMs);
     this.#invoker.close();
@@ -551,6 +556,7 @@ export class Engine implements EngineAccess {
   /** Stops immediately, as if the process had crashed. Recovery tests use this to simulate a crash. */
   abandon(): void {
     this.#retention.close();
+    this.bodies.close();
     this.#invoker.close();
     for (const { wire } of this.#wires.values()) wire.close();
     this.#processor.abandon();

@@ -3,7 +3,7 @@
  * and the expected value.
  */
 
-import { closestName, HoldfastError, parseInstant } from "@holdfast/protocol";
+import { closestName, HoldfastError, parseInstant, roundedIntegerMessage } from "@holdfast/protocol";
 
 import { decodeUtf8, excessReason, suspiciousKey } from "../base/strict-json.ts";
 
@@ -41,6 +41,11 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
   return value;
 }
 
+/** Rejects a body for which `roundedInteger` has returned an integer. */
+export function rejectRounded(rounded: string | undefined): void {
+  if (rounded !== undefined) throw invalid(roundedIntegerMessage("the body", rounded).replace(/\.$/, ""));
+}
+
 /** Returns the parser's message, without the excerpt of the body that the parser appends. */
 export function parseReason(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
@@ -60,6 +65,12 @@ export function readFields<S extends Shape>(value: unknown, shape: S, path = "")
 
 export function fields<S extends Shape>(shape: S): Field<FieldsOf<S>> {
   return (value, path) => readFields(value, shape, path);
+}
+
+/** Removes the fields that are not in `shape` from an object. */
+export function onlyKnown(value: unknown, shape: object): unknown {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).filter(([name]) => Object.hasOwn(shape, name)));
 }
 
 export function required<T>(value: T | undefined, path: string): T {
@@ -121,12 +132,13 @@ export function anything(value: unknown): unknown {
 
 /** Accepts any value that can be stored as JSON again. JSON parses 1e999 as Infinity, which would be serialized as null. */
 export function storable(value: unknown, path: string): unknown {
-  JSON.stringify(value, (_key, part: unknown) => {
-    if (part === Infinity || part === -Infinity)
-      throw invalid(`"${path}" contains a number that is too large`, { field: path });
-    return part;
-  });
+  if (hasInfinity(value)) throw invalid(`"${path}" contains a number that is too large`, { field: path });
   return value;
+}
+
+function hasInfinity(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return value === Infinity || value === -Infinity;
+  return (Array.isArray(value) ? value : Object.values(value)).some(hasInfinity);
 }
 
 function object(value: unknown, path: string): object {

@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 
 import { HoldfastError } from "@holdfast/protocol";
 
+import { COPY_SLICE_BYTES, copyInSlices } from "../base/sliced-copy.ts";
 import type { HttpRequest } from "./exchange.ts";
 import { memoryOf, type ReceiveBudget } from "./receive-budget.ts";
 
@@ -21,7 +22,7 @@ const LINGER_MS = 2_000;
 
 /**
  * Reads the body, and calls either `done` or `failed` once, possibly synchronously. Calls neither if the client disconnects
- * first. The body is valid only until `done` returns.
+ * first. The body may share its buffer with other requests.
  */
 export function readBody(
   req: HttpRequest,
@@ -84,8 +85,20 @@ function collect(
       else (rest ??= [first]).push(chunk);
     }
   });
+  const joinLarge = async (chunks: readonly Uint8Array[], reserved: number): Promise<void> => {
+    const body = await copyInSlices(chunks);
+    limit.budget.giveBack(reserved);
+    done(body);
+  };
   req.on("end", () => {
     if (isRefused) return;
+    if (rest !== undefined && size > COPY_SLICE_BYTES) {
+      // The chunks count against the budget until they have been copied, even if the request closes first.
+      void joinLarge(rest, kept);
+      kept = 0;
+      giveUp();
+      return;
+    }
     const body = rest === undefined ? (first ?? EMPTY) : Buffer.concat(rest, size);
     giveUp();
     done(body);

@@ -30,7 +30,7 @@ const LATER = new Set([
 ]);
 
 export function sendJson(res: HttpResponse, status: number, value: unknown, headers: RawHeaders = []): void {
-  sendText(res, status, JSON.stringify(value), headers);
+  sendJsonText(res, status, JSON.stringify(value), headers);
 }
 
 /**
@@ -88,7 +88,13 @@ export function sendError(
   sendProblem(res, problemJson(new HoldfastError("internal-error"), source), headers);
 }
 
-export function sendProblem(res: HttpResponse, problem: ProblemJson, headers: RawHeaders = []): void {
+/** `problem` determines the status and the headers. Pass `json` if the body has already been serialized. */
+export function sendProblem(
+  res: HttpResponse,
+  problem: Pick<ProblemJson, "code" | "error" | "source">,
+  headers: RawHeaders = [],
+  json: string | Uint8Array = JSON.stringify(problem),
+): void {
   // A handler failure has its own error code and is not counted as a rejected request.
   if (problem.source !== "invocation") res.refusal = problem.error;
   if (problem.source !== "admin") headers.push(IngressHeader.errorSource, problem.source);
@@ -96,7 +102,7 @@ export function sendProblem(res: HttpResponse, problem: ProblemJson, headers: Ra
     headers.push("retry-after", RETRY_AFTER_S);
   }
   if (problem.error === "unauthorized") headers.push("www-authenticate", "Bearer");
-  sendText(res, problem.code, JSON.stringify(problem), headers);
+  sendJsonText(res, problem.code, json, headers);
 }
 
 /** Returns the problem document as a complete HTTP/1.1 response, for a connection without a parsed request. */
@@ -136,7 +142,12 @@ export function failureProblem(
   };
 }
 
-function sendText(res: HttpResponse, status: number, text: string, headers: RawHeaders): void {
+export function sendJsonText(
+  res: HttpResponse,
+  status: number,
+  text: string | Uint8Array,
+  headers: RawHeaders,
+): void {
   if (isGone(res)) return;
   headers.push("content-type", JSON_TYPE, "x-content-type-options", "nosniff");
   headers.push("content-length", String(Buffer.byteLength(text)));

@@ -12,11 +12,11 @@ import {
 
 import { legOf } from "../admin/versions/roll-back-legs.ts";
 import { lastHealthyBefore, verifyServed } from "../admin/versions/roll-back-target.ts";
+import { checkInput } from "../bodies/input-check.ts";
 import type { Engine } from "../engine/engine.ts";
 import { breakingChangeOf, handlerOn } from "../history/contracts.ts";
 import { totalOf, type HandlerHealth } from "../history/handler-health.ts";
 import { releasesOf, type JudgedRelease, type ServiceReleases } from "../history/releases.ts";
-import { checkInput } from "../ingress/input-check.ts";
 import type { RejectedBody } from "../metrics/rejected-requests.ts";
 import { openAction } from "./actions.ts";
 import { command, pageOf, type AlertCause, type Handler } from "./finding.ts";

@@ -14,12 +14,12 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
+import { andThen, type MaybePromise } from "../bodies/body-processor.ts";
+import type { CheckedInput } from "../bodies/input-check.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError, sendJson } from "../http/response.ts";
-import { checkInput, type CheckedInput } from "./input-check.ts";
 import { refusalOf } from "./outcome.ts";
-import type { PromiseContext, Verb } from "./promises.ts";
-import { readRejection } from "./rejection.ts";
+import { readResult, type PromiseContext, type Verb } from "./promises.ts";
 
 /** The content type of a body that only the handler's codec can read. */
 const BYTES = "application/octet-stream";
@@ -37,9 +37,19 @@ export function completeAwakeable(
   res: HttpResponse,
   awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: Verb },
   body: Uint8Array,
+): MaybePromise<void> {
+  return andThen(resultOf(context, req, awakeable, body), (result) =>
+    sendSignal(context, res, awakeable, result),
+  );
+}
+
+function sendSignal(
+  context: PromiseContext,
+  res: HttpResponse,
+  awakeable: { readonly text: string; readonly id: AwakeableId },
+  result: Result,
 ): void {
   const { invocationId, signalIndex } = awakeable.id;
-  const result = readResult(context, req, awakeable, body);
   context.engine.submit(
     { kind: "signal", id: invocationId, index: signalIndex, name: undefined, result, cause: context.source },
     (outcome) => {
@@ -55,25 +65,23 @@ export function completeAwakeable(
   );
 }
 
-function readResult(
+function resultOf(
   context: PromiseContext,
   req: HttpRequest,
   awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: Verb },
   body: Uint8Array,
-): Result {
+): MaybePromise<Result> {
   const contentType = req.headers["content-type"];
   const isAsItIs = isReadByHandler(context, awakeable.id);
-  if (awakeable.verb === "reject") {
-    return { kind: "failure", failure: readRejection(body, isAsItIs ? undefined : contentType) };
-  }
-  if (isAsItIs) return { kind: "value", value: body };
-  // Require JSON regardless of the declared content type, which may just be curl's default. The handler cannot read any
-  // other format.
-  if (contentType !== BYTES) {
-    const input = awakeableInput(context.engine.tables, awakeable.text, awakeable.id);
-    checkInput(body, undefined, input, context.settings.jsonDepthMax);
-  }
-  return { kind: "value", value: body };
+  const isValue = awakeable.verb === "resolve";
+  if (isValue && (isAsItIs || contentType === BYTES)) return { kind: "value", value: body };
+  return readResult(context, awakeable.verb, body, {
+    ...awakeableInput(context.engine.tables, awakeable.text, awakeable.id),
+    // A value must be JSON regardless of the declared content type, which may just be curl's default. The handler cannot
+    // read any other format.
+    contentType: isValue || isAsItIs ? undefined : contentType,
+    depthMax: context.settings.jsonDepthMax,
+  });
 }
 
 /**

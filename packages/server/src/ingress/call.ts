@@ -3,12 +3,17 @@
  * durable, and a call once the invocation has completed.
  */
 
-import { hashBytes, hashJson, type Outcome, type OutcomeDetail, type RecordBody } from "@holdfast/engine";
 import {
-  encodeMessage,
+  cacheDigest,
+  hashBytes,
+  hashJson,
+  type Outcome,
+  type OutcomeDetail,
+  type RecordBody,
+} from "@holdfast/engine";
+import {
   HoldfastError,
   IngressHeader,
-  MessageType,
   parseDuration,
   readQueueText,
   type FlowControl,
@@ -19,6 +24,8 @@ import {
 
 import { TIME_MAX } from "../base/clock.ts";
 import { decodeUtf8 } from "../base/strict-json.ts";
+import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
+import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
@@ -28,7 +35,6 @@ import { sendError, sendJson } from "../http/response.ts";
 import type { HeaderFilter } from "../http/stored-headers.ts";
 import { requireKey, requirePublic, type CallAddress } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { checkInput } from "./input-check.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest, requireQueueing } from "./scopes.ts";
@@ -74,54 +80,73 @@ export function handleCall(
     sendError(res, error, "ingress", context.onDefect);
   };
   const limit = { bytesMax: settings.bodyBytesMax, name: "ingress.bodyBytesMax", budget: settings.budget };
-  const accept = (body: Uint8Array): void => {
-    try {
-      checkBody(body, req.headers["content-type"], address, settings.jsonDepthMax);
-      const record = invokeRecord(context, req, address, { idempotencyKey, startAt, body, flow });
-      const isRepeated = req.forwarded?.isRepeated === true;
-      refuseIfPaused(engine.tables, record, isRepeated);
-      if (mode === "call")
-        call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
-      else send(context, res, record);
-    } catch (error) {
-      engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
-      refuse(error);
-    }
+  const propose = (record: InvokeRecord): void => {
+    const isRepeated = req.forwarded?.isRepeated === true;
+    refuseIfPaused(engine.tables, record, isRepeated);
+    if (mode === "call")
+      call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
+    else send(context, res, record);
   };
+  const accept = (body: Uint8Array): void =>
+    catchErrors(
+      () => {
+        const request = { idempotencyKey, startAt, body, flow, depthMax: settings.jsonDepthMax };
+        return andThen(prepareCall(context, req, address, request), (prepared) =>
+          propose(invokeRecord(context, req, address, request, prepared)),
+        );
+      },
+      (error) => {
+        engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
+        refuse(error);
+      },
+    );
   readBody(req, limit, accept, refuse);
 }
 
-export function checkBody(
-  body: Uint8Array,
-  contentType: string | undefined,
+type CallRequest = {
+  readonly idempotencyKey: string | undefined;
+  readonly startAt: number;
+  readonly body: Uint8Array;
+  readonly flow: FlowControl;
+  readonly depthMax: number;
+};
+
+/** Validates and encodes the input of a call. */
+export function prepareCall(
+  { engine, principal, storedHeaders }: Pick<IngressContext, "engine" | "principal" | "storedHeaders">,
+  req: Pick<HttpRequest, "headers" | "url">,
   { row, service, handler }: CallAddress,
-  jsonDepthMax: number,
-): void {
+  { body, idempotencyKey, depthMax }: CallRequest,
+): MaybePromise<PreparedInput> {
   const what = { service, handler: handler.name };
-  if (row.usesRestateSdk) checkRule(body, contentType, { what, rule: handler.inputRule });
-  else checkInput(body, contentType, { what, certain: handler.certain?.input }, jsonDepthMax);
+  const contentType = req.headers["content-type"];
+  const headers = storedHeaders(req.headers);
+  if (row.usesRestateSdk) {
+    checkRule(body, contentType, { what, rule: handler.inputRule });
+    headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
+  }
+  if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
+  const check = row.usesRestateSdk
+    ? undefined
+    : { what, certain: handler.certain?.input, contentType, depthMax };
+  const cost = costOfCheck(body, check);
+  const digest = engine.bodies.isLarge(cost) ? digestRequest(engine.tables, what, idempotencyKey) : undefined;
+  return engine.bodies.runOrReject("prepareInput", body, { check, headers, digest }, cost);
 }
 
+/** Propose the record in the same tick, because its ID can depend on the tables. */
 export function invokeRecord(
-  context: Pick<IngressContext, "engine" | "principal" | "storedHeaders">,
-  req: Pick<HttpRequest, "headers" | "url" | "forwarded">,
+  context: Pick<IngressContext, "engine" | "principal">,
+  req: Pick<HttpRequest, "headers" | "forwarded">,
   address: CallAddress,
-  rest: {
-    readonly idempotencyKey: string | undefined;
-    readonly startAt: number;
-    readonly body: Uint8Array;
-    readonly flow: FlowControl;
-  },
+  { idempotencyKey, startAt, body, flow }: CallRequest,
+  { input, digest }: PreparedInput,
 ): InvokeRecord {
   const { principal } = context;
   const { service, handler, key } = address;
-  const { idempotencyKey, startAt, body, flow } = rest;
   const target = { service, handler: handler.name, key, kind: handler.kind, ...flow };
   const isRun = handler.kind === "run";
-  const headers = context.storedHeaders(req.headers);
-  if (address.row.usesRestateSdk)
-    headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
-  if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
+  if (digest !== undefined) cacheDigest(input, digest);
   const queue = req.headers[IngressHeader.queue];
   const record: InvokeRecord = {
     kind: "invoke",
@@ -136,10 +161,14 @@ export function invokeRecord(
       request: req.forwarded?.requestId,
     }),
     target,
-    input: encodeMessage({ type: MessageType.Input, headers, value: body }),
+    input,
     // Also hash the body of a request that another server forwarded, because it may arrive again with the same ID.
     inputHash:
-      idempotencyKey !== undefined ? hashJson(body) : req.forwarded === undefined ? 0 : hashBytes(body),
+      idempotencyKey !== undefined
+        ? (digest?.jsonHash ?? hashJson(body))
+        : req.forwarded === undefined
+          ? 0
+          : (digest?.bytesHash ?? hashBytes(body)),
     idempotencyKey,
     startAt,
     source: { kind: "ingress", id: principal ?? "" },

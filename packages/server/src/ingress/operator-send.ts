@@ -10,8 +10,8 @@ import { IngressHeader, type FlowControl, type SendResponse } from "@holdfast/pr
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
 import {
-  checkBody,
   invokeRecord,
+  prepareCall,
   refusalFor,
   refuseKeyOfRun,
   requireIdempotencyKey,
@@ -49,13 +49,18 @@ export async function operatorSend(
   }
   const address = { service, row, handler, key: isKeyed ? (key ?? "") : "", mode: "send" as const };
   const startAt = delay === undefined ? 0 : startAfter(delay, engine.now());
-  checkBody(body, contentType, address, settings.jsonDepthMax);
   const segments = [service, ...(isKeyed ? [address.key] : []), name, "send"];
+  const context = { engine, principal: undefined, storedHeaders: () => [] };
+  const headers = { [IngressHeader.queue]: queue, "content-type": contentType };
+  const req = { headers, url: `/${segments.map(encodeURIComponent).join("/")}` };
+  const request = { idempotencyKey, startAt, body, flow: requireFlow(flow), depthMax: settings.jsonDepthMax };
+  const prepared = prepareCall(context, req, address, request);
   const record = invokeRecord(
-    { engine, principal: undefined, storedHeaders: () => [] },
-    { headers: { [IngressHeader.queue]: queue }, url: `/${segments.map(encodeURIComponent).join("/")}` },
+    context,
+    req,
     address,
-    { idempotencyKey, startAt, body, flow: requireFlow(flow) },
+    request,
+    prepared instanceof Promise ? await prepared : prepared,
   );
   const outcome = await engine.propose(
     { ...record, source: ofRow?.source ?? record.source },

@@ -11,9 +11,9 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
+import type { SchemaProblem } from "../bodies/input-check.ts";
 import type { HttpResponse } from "../http/exchange.ts";
 import { failureProblem, sendProblem, type FailureKind, type RawHeaders } from "../http/response.ts";
-import type { SchemaProblem } from "./input-check.ts";
 import type { OutputType } from "./restate-rules.ts";
 
 /** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */

@@ -1,7 +1,5 @@
 /** The HTTP operations on the durable promises of workflows: peek, resolve and reject. */
 
-import { isDeepStrictEqual } from "node:util";
-
 import {
   declaredPromises,
   objectKeyOf,
@@ -12,22 +10,21 @@ import {
 import {
   closestName,
   HoldfastError,
+  problemJson,
   type CertainSchema,
   type ErrorSource,
   type HandlerManifest,
-  type PromiseState,
   type Result,
-  type SettlePromiseResponse,
 } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../base/strict-json.ts";
+import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
+import { costOfCheck, type ValueCheck } from "../bodies/call-input.ts";
+import type { PromiseReport } from "../bodies/promise-response.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { sendError, sendJson } from "../http/response.ts";
+import { sendError, sendJsonText, sendProblem } from "../http/response.ts";
 import { findHandler, findService, requireKey, requirePublic } from "./addressing.ts";
-import { checkInput } from "./input-check.ts";
 import { refusalOf } from "./outcome.ts";
-import { readRejection } from "./rejection.ts";
 
 export type Verb = "resolve" | "reject";
 
@@ -89,7 +86,7 @@ export function peekPromise(context: PromiseContext, res: HttpResponse, address:
   const result = object?.promises.get(address.name)?.result;
   context.engine.whenDurable(
     () => {
-      sendJson(res, 200, promiseState(result));
+      respond(context, res, result, { kind: "state" });
     },
     (error) => {
       sendError(res, error, context.source, context.onDefect);
@@ -107,63 +104,70 @@ export function settlePromise(
     readonly verb: Verb;
   },
   body: Uint8Array,
-): void {
+): MaybePromise<void> {
   const { address, certain, verb } = promise;
   const contentType = req.headers["content-type"];
   const what = { service: address.service, handler: address.name, promise: address.name };
-  if (verb === "resolve") checkInput(body, contentType, { what, certain }, context.settings.jsonDepthMax);
-  const result: Result =
-    verb === "resolve"
-      ? { kind: "value", value: body }
-      : { kind: "failure", failure: readRejection(body, contentType) };
-  context.engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
-    const present = outcome.ok ? (outcome.detail?.result ?? result) : undefined;
-    if (present === undefined || !outcome.ok) {
-      const error = refusalOf(outcome as typeof outcome & { ok: false }, { ...address });
-      sendError(res, error, context.source, context.onDefect);
-      return;
-    }
-    if (outcome.detail?.existed === true && !isSameResult(present, result)) {
-      const error = alreadyCompleted(address, present);
-      sendError(res, error, context.source, context.onDefect);
-      return;
-    }
-    const settled = outcome.detail?.existed === true ? "already" : "now";
-    const response: SettlePromiseResponse = { settled, ...promiseState(present) };
-    sendJson(res, 200, response);
+  const check = { what, certain, contentType, depthMax: context.settings.jsonDepthMax };
+  return andThen(readResult(context, verb, body, check), (result) => {
+    const { engine, source, onDefect } = context;
+    engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
+      if (!outcome.ok) {
+        sendError(res, refusalOf(outcome, { ...address }), source, onDefect);
+        return;
+      }
+      const { existed = false, result: stored = result } = outcome.detail ?? {};
+      const names = { service: address.service, key: address.key, promise: address.name };
+      respond(
+        context,
+        res,
+        stored,
+        existed ? { kind: "already", given: result, names, source } : { kind: "now" },
+      );
+    });
   });
 }
 
-export function promiseState(result: Result | undefined): PromiseState {
-  if (result === undefined) return { status: "pending" };
-  if (result.kind === "failure") {
-    const { code, message } = result.failure;
-    return { status: "rejected", failure: { code, message } };
+/** Reads the result of a promise or awakeable from the body of a request. */
+export function readResult(
+  { engine: { bodies } }: PromiseContext,
+  verb: Verb,
+  body: Uint8Array,
+  check: ValueCheck,
+): MaybePromise<Result> {
+  if (verb === "reject") {
+    const read = bodies.runOrReject("readRejection", body, check.contentType);
+    return andThen(read, (failure): Result => ({ kind: "failure", failure }));
   }
-  const value = result.kind === "value" ? jsonOf(result.value) : undefined;
-  return { status: "resolved", ...(value === undefined ? {} : { value }) };
+  const checked = bodies.runOrReject("checkValue", body, check, costOfCheck(body, check));
+  return andThen(checked, (): Result => ({ kind: "value", value: body }));
 }
 
-function alreadyCompleted(address: PromiseAddress, present: Result): HoldfastError {
-  return new HoldfastError("promise-already-completed", {
-    service: address.service,
-    key: address.key,
-    promise: address.name,
-    existing: promiseState(present),
-  });
+function respond(
+  { engine, source, onDefect }: PromiseContext,
+  res: HttpResponse,
+  result: Result | undefined,
+  report: PromiseReport,
+): void {
+  const value = valueOf(result);
+  const stored = result?.kind === "value" ? "value" : result;
+  const cost = value.length + (report.kind === "already" ? valueOf(report.given).length : 0);
+  // A request that has settled the promise must not be rejected any more.
+  const run = report.kind === "now" ? "run" : "runOrReject";
+  catchErrors(
+    () =>
+      andThen(
+        engine.bodies[run]("promiseResponse", value, { stored, report }, cost),
+        ({ isConflict, json }) => {
+          if (isConflict)
+            sendProblem(res, problemJson(new HoldfastError("promise-already-completed"), source), [], json);
+          else sendJsonText(res, 200, json, []);
+        },
+      ),
+    (error) => sendError(res, error, source, onDefect),
+  );
 }
 
-function isSameResult(a: Result, b: Result): boolean {
-  return isDeepStrictEqual(promiseState(a), promiseState(b));
-}
-
-/** Parses the value as JSON, or returns it as a string if it is not JSON. */
-function jsonOf(bytes: Uint8Array): unknown {
-  const text = decodeUtf8(bytes) ?? "";
-  if (text === "") return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
+function valueOf(result: Result | undefined): Uint8Array {
+  return result?.kind === "value" ? result.value : new Uint8Array(0);
 }

@@ -2,6 +2,8 @@
 
 import { HoldfastError, IngressHeader, type IngressHealth, type LookupResponse } from "@holdfast/protocol";
 
+import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
+import { parseInspected } from "../bodies/json-inspection.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { readBody } from "../http/request-body.ts";
 import { pathNotFound } from "../http/request-path.ts";
@@ -110,8 +112,8 @@ function handleResult(
   }
   if (path.length !== 1) throw notFound(path);
   requireMethod(req, "POST");
-  withBody(exchange, (body) => {
-    const sought = soughtByJson(context, body, req.headers["content-type"]);
+  withJson(exchange, (value) => {
+    const sought = soughtByJson(context, value);
     if (area !== "lookup") {
       ANSWERS[area](context, res, sought);
       return;
@@ -170,9 +172,9 @@ function handleAwakeable(exchange: Exchange, text: string, verb: Verb): void {
   const { context, req, res } = exchange;
   requireMethod(req, "POST");
   const id = requireAwakeable(text);
-  withBody(exchange, (body) => {
-    completeAwakeable({ ...context, source: "ingress" }, req, res, { text, id, verb }, body);
-  });
+  withBody(exchange, (body) =>
+    completeAwakeable({ ...context, source: "ingress" }, req, res, { text, id, verb }, body),
+  );
 }
 
 /** `/promises/{workflow}/{key}/{name}`, optionally followed by `/resolve` or `/reject`. */
@@ -192,9 +194,7 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   const settling = requireVerb(verb, path);
   requireMethod(req, "POST");
   const certain = requirePromise(context, address, access);
-  withBody(exchange, (body) => {
-    settlePromise(context, req, res, { address, certain, verb: settling }, body);
-  });
+  withBody(exchange, (body) => settlePromise(context, req, res, { address, certain, verb: settling }, body));
 }
 
 function handleHealth(context: IngressContext, res: HttpResponse): void {
@@ -214,25 +214,23 @@ function handleHealth(context: IngressContext, res: HttpResponse): void {
   sendJson(res, 200, response);
 }
 
+function withJson(exchange: Exchange, then: (value: unknown) => void): void {
+  const contentType = exchange.req.headers["content-type"] ?? "application/json";
+  withBody(exchange, (body) =>
+    andThen(exchange.context.engine.bodies.runOrReject("inspectJson", body, contentType), (inspection) =>
+      then(parseInspected(body, inspection)),
+    ),
+  );
+}
+
 /** Reads the body and calls `then`. Errors that `then` throws are sent as the response. */
-function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => void): void {
+function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => MaybePromise<void>): void {
   const refuse = (error: unknown): void => {
     sendError(res, error, "ingress", context.onDefect);
   };
   const { bodyBytesMax: bytesMax, budget } = context.settings;
   const limit = { bytesMax, name: "ingress.bodyBytesMax", budget };
-  readBody(
-    req,
-    limit,
-    (body) => {
-      try {
-        then(body);
-      } catch (error) {
-        refuse(error);
-      }
-    },
-    refuse,
-  );
+  readBody(req, limit, (body) => catchErrors(() => then(body), refuse), refuse);
 }
 
 function requireVerb(verb: string | undefined, path: readonly string[]): Verb {

@@ -3,7 +3,7 @@
 import { NEXT_RUN_PROMISE, runOf, type ObjectName } from "@holdfast/engine";
 import { encodeValue, HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
-import { invalid, oneOf, parseBody, readFields, required, text } from "../http/json-request.ts";
+import { invalid, oneOf, readFields, required, text } from "../http/json-request.ts";
 import { findHandler, findService, requireKey } from "./addressing.ts";
 import { hidesPrivate, requireIdempotencyKey, type IngressContext } from "./call.ts";
 import { refusalOf } from "./outcome.ts";
@@ -91,12 +91,7 @@ export function soughtByWorkflow(context: IngressContext, workflow: ObjectName):
 }
 
 /** Reads the body of `POST /restate/attach`, `/output` and `/lookup`. */
-export function soughtByJson(
-  context: IngressContext,
-  body: Uint8Array,
-  contentType: string | undefined,
-): Sought {
-  const value = parseBody(body, contentType ?? "application/json");
+export function soughtByJson(context: IngressContext, value: unknown): Sought {
   const given = readFields(value, {
     target: oneOf("invocation", "idempotentInvocation", "workflow"),
     invocationId: text,

@@ -17,9 +17,10 @@ import {
   MessageType,
   type ErrorMessage,
   type RunAttemptFailedMessage,
+  type SdkMessage,
 } from "@holdfast/protocol";
 
-import type { HandlerMeter } from "../metrics/handler-meters.ts";
+import type { AttemptOutcome, HandlerMeter } from "../metrics/handler-meters.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { Sent } from "./bounded-failure.ts";
 import type { Session } from "./wire.ts";
@@ -172,4 +173,9 @@ export class AttemptSession {
   get timeouts(): AttemptTimeouts {
     return this.#timeouts;
   }
+}
+
+export function outcomeOf({ type }: SdkMessage): AttemptOutcome {
+  if (type === MessageType.Error) return "failed";
+  return type === MessageType.Suspension ? "suspended" : "completed";
 }

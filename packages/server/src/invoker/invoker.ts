@@ -29,9 +29,9 @@ import {
   KILLED,
   MessageType,
   type AwaitingSet,
-  type SdkMessage,
 } from "@holdfast/protocol";
 
+import type { BodyProcessor } from "../bodies/body-processor.ts";
 import type { AttemptOutcome, HandlerMeters } from "../metrics/handler-meters.ts";
 import type { EngineClock } from "../partition/engine-clock.ts";
 import type { InvocationIds } from "../partition/invocation-ids.ts";
@@ -39,11 +39,12 @@ import type { AttemptEffects } from "../partition/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { TraceContexts } from "../tracing/trace-contexts.ts";
 import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
-import { AttemptSession, type FailureMessage } from "./attempt-session.ts";
+import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
 import { silenceAllowedMs, WAITERS_SEEN_MAX, AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
 import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
 import { childIdOf } from "./child-id.ts";
+import { DigestingListener } from "./digesting-listener.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
@@ -79,6 +80,7 @@ export type DrainTimes = {
 export type InvokerOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
+  readonly bodies: BodyProcessor;
   readonly ids: InvocationIds;
   readonly meters: HandlerMeters;
   /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
@@ -268,7 +270,8 @@ export class Invoker implements AttemptEffects {
       tellOfPassed(effect.start, row, journal);
     const span = this.#options.tracer?.attempt(row, journal[0]);
     attempt.span = span;
-    attempt.session = wire.open(effect.start, journal, this.#listener(attempt), {
+    const listener = new DigestingListener(this.#options, this.#listener(attempt));
+    attempt.session = wire.open(effect.start, journal, listener, {
       version: row.restateVersion,
       trace: () => span?.headers() ?? this.#traces.of(row, journal[0]),
     });
@@ -591,9 +594,4 @@ export class Invoker implements AttemptEffects {
     }
     this.#attempts.clear();
   }
-}
-
-function outcomeOf({ type }: SdkMessage): AttemptOutcome {
-  if (type === MessageType.Error) return "failed";
-  return type === MessageType.Suspension ? "suspended" : "completed";
 }

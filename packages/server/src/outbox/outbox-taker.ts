@@ -35,7 +35,7 @@ import {
   type RowName,
 } from "./outbox-table.ts";
 import { errorOf, keyOwner, missingHandler, type Rejection } from "./rejection.ts";
-import { startRow, type RowLimits } from "./row-start.ts";
+import { startInOrder, startRow, type RowLimits } from "./row-start.ts";
 
 /** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
@@ -234,7 +234,7 @@ export class OutboxTaker {
     // A copy of this engine may have claimed some of them first.
     const rows = claimed.filter(({ claim }) => this.claims.isOwn(claim));
     // A row can still have a receipt if its table was unavailable during the last recovery, for example after a rename.
-    const starts = rows.map((row) =>
+    const starts = await startInOrder(this.#engine, rows, (row) =>
       documentText(this.#engine.tables, receiptOf(STARTED, row)) === undefined
         ? startRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row))
         : Promise.resolve(undefined),

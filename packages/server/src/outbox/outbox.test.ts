@@ -8,6 +8,7 @@ import { service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
+import { BodyProcessor } from "../bodies/body-processor.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { documentsUnder, documentText } from "../engine/documents.ts";
 import { defaultCallLimits } from "../ingress/ingress-settings.ts";
@@ -345,4 +346,16 @@ it("rejects an invalid address without revealing its password", async () => {
       assert.match(message, words);
       return code === "config-invalid" && !message.includes("hunter2");
     });
+});
+
+it("a small row does not overtake a large one that is validated in another thread", async (t) => {
+  const { calls, mail } = shop();
+  const { db, tested, taker } = await manualOutbox(t, [mail]);
+  tested.engine.bodies = new BodyProcessor(true);
+  db.exec(
+    `INSERT INTO jobs (handler, input) VALUES ('mail/send', '1${" ".repeat(200_000)}'), ('mail/send', '2')`,
+  );
+  await drain(taker);
+  await until(() => calls.length === 2);
+  assert.deepEqual(calls, [1, 2]);
 });

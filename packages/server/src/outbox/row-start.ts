@@ -9,6 +9,8 @@ import {
   roundedIntegerMessage,
 } from "@holdfast/protocol";
 
+import { BODY_QUEUE_LIMIT } from "../bodies/body-processor.ts";
+import { SCHEMA_COST } from "../bodies/call-input.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { operatorSend } from "../ingress/operator-send.ts";
@@ -77,6 +79,27 @@ export async function startRow(
 }
 
 /**
+ * Starts the rows in order, and returns the promise of each start. A large input is validated in another thread, so the
+ * following rows wait for it. If that start fails, they are not started.
+ */
+export async function startInOrder<T>(
+  { bodies }: EngineAccess,
+  rows: readonly OutboxRow[],
+  start: (row: OutboxRow) => Promise<T>,
+): Promise<Array<Promise<T>>> {
+  const starts: Array<Promise<T>> = [];
+  let settled = 0;
+  for (const row of rows) {
+    starts.push(start(row));
+    if (!bodies.isLarge(SCHEMA_COST * row.inputBytes)) continue;
+    const outcomes = await Promise.allSettled(starts.slice(settled));
+    if (outcomes.some(({ status }) => status === "rejected")) break;
+    settled = starts.length;
+  }
+  return starts;
+}
+
+/**
  * Returns the remaining delay. A row's delay is measured from the time of its insert. An unparsable delay is passed on and
  * rejected later.
  */
@@ -89,10 +112,10 @@ function restOfDelay({ delay, ageMs }: OutboxRow): string | undefined {
  * Returns true if the error affects the whole engine. The code "overloaded" alone is not enough, because it is also used
  * when a single object's queue is full, and that must not block other rows.
  */
-function isEnginesFault(engine: EngineAccess, { code }: HoldfastError): boolean {
+function isEnginesFault(engine: EngineAccess, { code, details }: HoldfastError): boolean {
   return (
     code === "shutting-down" ||
     code === "disk-full" ||
-    (code === "overloaded" && engine.health().refusal !== undefined)
+    (code === "overloaded" && (details["name"] === BODY_QUEUE_LIMIT || engine.health().refusal !== undefined))
   );
 }

@@ -132,7 +132,10 @@ function bytesOf(body: RecordBody): number {
     const part = parts.pop();
     if (typeof part === "string") bytes += part.length;
     else if (part instanceof Uint8Array) bytes += part.byteLength;
-    else if (typeof part === "object" && part !== null) {
+    else if (Array.isArray(part)) {
+      bytes += part.length;
+      for (const item of part) parts.push(item);
+    } else if (typeof part === "object" && part !== null) {
       for (const [name, inner] of Object.entries(part)) {
         bytes += name.length;
         parts.push(inner);

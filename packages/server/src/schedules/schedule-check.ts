@@ -93,9 +93,14 @@ const zone: Field<string> = (value, path) => {
   throw rejection(objectionTo("zone", name) ?? { field: "zone", reason: "its time zone is unknown" }, path);
 };
 
+export function checkInputSize(bytes: number, path: string): void {
+  if (bytes > INPUT_BYTES_MAX)
+    throw scheduleInvalid(`its input is larger than ${INPUT_BYTES_MAX} bytes`, path);
+}
+
 const input: Field<unknown> = (value, path) => {
-  if (Buffer.byteLength(JSON.stringify(storable(value, path))) <= INPUT_BYTES_MAX) return value;
-  throw scheduleInvalid(`its input is larger than ${INPUT_BYTES_MAX} bytes`, path);
+  checkInputSize(Buffer.byteLength(JSON.stringify(storable(value, path))), path);
+  return value;
 };
 
 export const SCHEDULE_FIELDS = {

@@ -32,6 +32,7 @@ export function engineOptions(
   const { values } = options.config;
   return {
     clock: systemClock,
+    usesBodyThreads: true,
     ...parts,
     settings: foldSettings(values),
     limits: {

@@ -16,6 +16,7 @@ import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { inheritedCallOf } from "../../rules/identity.ts";
+import { cachedDigest, cacheDigest } from "../../rules/input-digest.ts";
 import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
 import { keyTooLongMessage } from "../../rules/stored-messages.ts";
@@ -61,13 +62,17 @@ function submitCallee(
     return { kind: "inherited", row: joined };
   }
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
+  const digest = cachedDigest(callee.parameter);
+  if (digest !== undefined) cacheDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const submitted = submit(fold, {
     id,
     target,
     input,
-    inputHash: isCompared ? hashJson(callee.parameter) : hashBytes(callee.parameter),
+    inputHash: isCompared
+      ? (digest?.jsonHash ?? hashJson(callee.parameter))
+      : (digest?.bytesHash ?? hashBytes(callee.parameter)),
     idempotencyKey: callee.idempotencyKey,
     startAt,
     source: { kind: "invocation", id: row.id },
@@ -166,7 +171,11 @@ function refuseExisting(
   if (target.kind === "run" && !repeatsCall(context, child)) {
     return { code: 409, message: `The workflow ${target.service}/${target.key} was already started` };
   }
-  if (target.kind !== "run" && !isHashOf(child.inputHash, input) && isStrict(context.fold, target)) {
+  if (
+    target.kind !== "run" &&
+    !isHashOf(child.inputHash, input, cachedDigest(input)?.acceptedHashes) &&
+    isStrict(context.fold, target)
+  ) {
     return { code: 409, message: `The idempotency key was used for ${child.id} with a different input` };
   }
   return child.result === undefined

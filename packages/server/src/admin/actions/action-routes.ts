@@ -40,7 +40,11 @@ export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAns
   const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
   const response = await actOn(exchange.engine, id, {
     ...query,
-    ...readAction(action, exactJsonOf(exchange)),
+    // A step result or a new input can be as large as any other payload.
+    ...readAction(
+      action,
+      exactJsonOf(exchange, action === "complete-step" || action === "restart" ? Infinity : undefined),
+    ),
   });
   return { status: response.outcome === "requested" ? 202 : 200, body: response };
 }

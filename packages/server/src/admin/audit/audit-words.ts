@@ -30,6 +30,7 @@ type Part = string | false | undefined;
 
 /** The number of bytes of a value that are kept. The limit is low, because the audit log outlives the data that it describes. */
 const VALUE_BYTES_MAX = 200;
+const STATE_NAMES_MAX = 250;
 const MESSAGE_LENGTH_MAX = 200;
 
 const EDITED_INPUT = "with an edited input";
@@ -155,15 +156,17 @@ function ofRestart(tables: Tables, body: Of<"restart">): AuditEntryText {
 /** Describes a state edit. The record contains the whole state, so it is compared with the current state to find the changes. */
 function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
-  const after = new Map(body.entries);
-  const changed = body.entries.filter(([name, value]) => {
+  // An audit entry has room for only the first names, so the rest of a large state is not compared.
+  const changed: Array<readonly [string, Uint8Array]> = [];
+  for (const [name, value] of body.entries) {
     const old = before.get(name);
-    return old === undefined || Buffer.compare(old, value) !== 0;
-  });
-  const removed = [...before.keys()].filter((name) => !after.has(name));
+    const isSame = old === value || (old !== undefined && Buffer.compare(old, value) === 0);
+    if (!isSame && changed.push([name, value]) === STATE_NAMES_MAX) break;
+  }
+  const removed = changed.length < STATE_NAMES_MAX ? removedNames(before, body.entries) : [];
   const values = changed.map(([name, value]) => `${name}=${beginningOf(value)}`);
   return {
-    action: after.size === 0 ? "clear state" : "set state",
+    action: body.entries.length === 0 ? "clear state" : "set state",
     target: `${body.service}/${body.key}`,
     ...detail(
       inScope(body),
@@ -172,6 +175,21 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
     ),
     ...(values.length === 0 ? {} : { value: values.join(", ") }),
   };
+}
+
+function removedNames(
+  before: ReadonlyMap<string, Uint8Array>,
+  after: Of<"patch-state">["entries"],
+): string[] {
+  // A patch keeps the order of the names, so most of them match without a lookup.
+  let matched = 0;
+  const unmatched: string[] = [];
+  for (const name of before.keys()) {
+    if (after[matched]?.[0] === name) matched += 1;
+    else unmatched.push(name);
+  }
+  const others = new Map(after.slice(matched));
+  return unmatched.filter((name) => !others.has(name)).slice(0, STATE_NAMES_MAX);
 }
 
 /** Omits header values, which are secrets. */

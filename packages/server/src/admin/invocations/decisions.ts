@@ -86,12 +86,18 @@ function promisesOf(
   return promises === undefined ? undefined : new Map(Object.entries(promises));
 }
 
-export function settleAwakeable(exchange: AdminExchange): undefined {
+export async function settleAwakeable(exchange: AdminExchange): Promise<undefined> {
   const { engine, settings, onDefect, req, res, body } = exchange;
   const [text, verb] = [param(exchange, "id"), param(exchange, "verb")];
   if (verb !== "resolve" && verb !== "reject") throw pathNotFound(["awakeables", text, verb]);
   const id = requireAwakeable(text);
   if (engine.tables.invocations.get(id.invocationId) === undefined)
     throw new HoldfastError("invocation-not-found", { invocationId: id.invocationId });
-  completeAwakeable({ engine, settings, source: "admin", onDefect }, req, res, { text, id, verb }, body);
+  await completeAwakeable(
+    { engine, settings, source: "admin", onDefect },
+    req,
+    res,
+    { text, id, verb },
+    body,
+  );
 }

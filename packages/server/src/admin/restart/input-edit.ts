@@ -16,8 +16,8 @@ import {
   type InputCommand,
 } from "@holdfast/protocol";
 
+import { checkEncoded } from "../../bodies/input-check.ts";
 import { invalid } from "../../http/json-request.ts";
-import { checkEncoded } from "../../ingress/input-check.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { hasEffect, nameOf, type Step } from "./history.ts";
 

@@ -2,7 +2,15 @@
 
 import { HoldfastError, parseDuration } from "@holdfast/protocol";
 
-import { invalid, list, readFields, text, type Field, type FieldsOf } from "../../http/json-request.ts";
+import {
+  invalid,
+  list,
+  onlyKnown,
+  readFields,
+  text,
+  type Field,
+  type FieldsOf,
+} from "../../http/json-request.ts";
 import { jsonOf } from "../exchange.ts";
 import type { RestateExchange } from "./exchange.ts";
 import { messageOf, RestateRefusal } from "./refusal.ts";
@@ -42,16 +50,16 @@ function orUnprocessable<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    const isUnreadable =
-      error instanceof HoldfastError &&
-      (error.code === "request-invalid" || error.code === "body-invalid-json");
-    throw isUnreadable ? new RestateRefusal(UNPROCESSABLE, messageOf(error)) : error;
+    throw asUnprocessable(error);
   }
 }
 
-function onlyKnown(value: unknown, shape: object): unknown {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
-  return Object.fromEntries(Object.entries(value).filter(([name]) => Object.hasOwn(shape, name)));
+/** Gives a validation error status 422, and returns any other error unchanged. */
+export function asUnprocessable(error: unknown): unknown {
+  const isUnreadable =
+    error instanceof HoldfastError &&
+    (error.code === "request-invalid" || error.code === "body-invalid-json");
+  return isUnreadable ? new RestateRefusal(UNPROCESSABLE, messageOf(error)) : error;
 }
 
 /** Parses a duration such as "1h 30m", "90s" or "PT1H30M" into milliseconds. */

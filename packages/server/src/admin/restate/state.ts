@@ -2,17 +2,18 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { invalid, list, record, required, text, type Field } from "../../http/json-request.ts";
+import type { RestateStateChange } from "../../bodies/state-change.ts";
+import { invalid } from "../../http/json-request.ts";
 import { findService, requireKey } from "../../ingress/addressing.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { requireScope } from "../../ingress/scopes.ts";
 import { param } from "../exchange.ts";
+import { editedEntries } from "../state.ts";
 import type { RestateAnswer, RestateExchange } from "./exchange.ts";
-import { readRequest } from "./request.ts";
+import { asUnprocessable } from "./request.ts";
 
 /** The `expectedVersion` value that matches any version of the state. */
 const ANY_VERSION = -1;
-const BYTE_MAX = 255;
 
 /** Replaces the state. Unlike Restate, this route applies the change before it responds, so that it can report a rejection. */
 export async function modifyState(exchange: RestateExchange): Promise<RestateAnswer> {
@@ -20,16 +21,8 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateAns
   const service = param(exchange, "service");
   if (findService(engine.tables, service).manifest.kind === "service")
     throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
-  const given = readRequest(
-    exchange,
-    { object_key: text, scope: text, version: text, new_state: record(bytes) },
-    (fields) => ({
-      ...fields,
-      key: required(fields.object_key, "object_key"),
-      entries: required(fields.new_state, "new_state"),
-    }),
-  );
-  const { key, entries } = given;
+  const given = await readChange(exchange);
+  const { key } = given;
   const scope = requireScope(given.scope);
   requireKey(service, key, settings.keyBytesMax);
   const outcome = await engine.propose({
@@ -38,7 +31,7 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateAns
     key,
     ...scope,
     expectedVersion: given.version === undefined ? ANY_VERSION : versionOf(given.version),
-    entries: [...entries],
+    entries: await editedEntries(engine, given.edits),
   });
   if (!outcome.ok) throw refusalOf(outcome, { service, key, ...scope });
   return { status: 202 };
@@ -59,11 +52,10 @@ function versionOf(given: string): number {
   return version;
 }
 
-/** Parses bytes given as a list of numbers or as a string. */
-const bytes: Field<Uint8Array> = (value, path) =>
-  typeof value === "string" ? Buffer.from(value) : Uint8Array.from(list(byte)(value, path));
-
-const byte: Field<number> = (value, path) => {
-  if (typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= BYTE_MAX) return value;
-  throw invalid(`"${path}" must be an integer between 0 and ${BYTE_MAX}`, { field: path });
-};
+async function readChange({ engine, body, req }: RestateExchange): Promise<RestateStateChange> {
+  try {
+    return await engine.bodies.runOrReject("readRestateState", body, req.headers["content-type"]);
+  } catch (error) {
+    throw asUnprocessable(error);
+  }
+}

@@ -21,10 +21,10 @@ import {
 } from "@holdfast/protocol";
 
 import { iso } from "../../base/shown-time.ts";
+import { checkEncoded } from "../../bodies/input-check.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { boolean, count, oneOf, readFields, required, text } from "../../http/json-request.ts";
 import { findHandler, findService } from "../../ingress/addressing.ts";
-import { checkEncoded } from "../../ingress/input-check.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { Calendar } from "../../schedules/calendar.ts";
 import { dateWarnings } from "../../schedules/date-bounds.ts";

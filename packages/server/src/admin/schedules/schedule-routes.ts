@@ -2,6 +2,7 @@
 
 import type { ScheduleInfo } from "@holdfast/protocol";
 
+import { checkInputSize } from "../../schedules/schedule-check.ts";
 import {
   exactJsonOf,
   param,
@@ -29,11 +30,18 @@ function ofOne(
       body: await act(
         new ScheduleOperations(exchange.engine),
         param(exchange, "name"),
-        exactJsonOf(exchange),
+        bodyOf(exchange),
         exchange,
       ),
     };
   };
+}
+
+/** Parses the body, unless its input is already known to be too large. */
+function bodyOf(exchange: AdminExchange): unknown {
+  const { inspection } = exchange;
+  if (inspection !== undefined && "inputBytes" in inspection) checkInputSize(inspection.inputBytes, "input");
+  return exactJsonOf(exchange);
 }
 
 function shown({ operator }: AdminExchange, info: ScheduleInfo): ScheduleInfo {
@@ -53,7 +61,7 @@ export const scheduleRoutes = {
   },
   create: async (exchange) => {
     readQuery(exchange);
-    return { body: await new ScheduleOperations(exchange.engine).create(exactJsonOf(exchange)) };
+    return { body: await new ScheduleOperations(exchange.engine).create(bodyOf(exchange)) };
   },
   get: ofOne(async (operations, name, _body, exchange) => shown(exchange, await operations.get(name))),
   update: ofOne((operations, name, body) => operations.update(name, body)),

@@ -26,6 +26,7 @@ import {
 } from "@holdfast/protocol";
 import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage";
 
+import { BodyProcessor } from "../../bodies/body-processor.ts";
 import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
 import { Trials } from "../../invoker/trials.ts";
 import { HandlerMeters } from "../../metrics/handler-meters.ts";
@@ -48,6 +49,7 @@ type Asked = Parameters<EngineAccess["askDeployment"]>;
 type StartEffect = Extract<Effect, { readonly kind: "start-attempt" }>;
 
 export class FakeEngine implements EngineAccess {
+  readonly bodies: BodyProcessor = new BodyProcessor(true);
   readonly tables: Tables;
   readonly store: CheckpointStore;
   /** The fake handlers, keyed by "Service/handler". Attempts of any other handler stay open. */

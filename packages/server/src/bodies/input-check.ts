@@ -26,6 +26,8 @@ export type CheckedInput = {
 export type SchemaProblem = { readonly at: string; readonly message: string };
 
 const PROBLEMS_MAX = 20;
+/** Validation of a longer text stops at the first mismatch, because a list of millions of mismatches would exhaust memory. */
+const FULL_REPORT_LENGTH_MAX = 128 * 1024;
 /**
  * Matches JSON text for which a failed schema check is not conclusive. A `$` key may encode a non-JSON value
  * (docs/reference/http-api.md, Values). A character beyond U+FFFF counts as one character in some libraries and patterns,
@@ -77,7 +79,7 @@ export function checkInput(
 }
 
 function refuseMisfit(text: string, value: unknown, input: CheckedInput): void {
-  const problems = schemaProblems(input.certain?.schema, value);
+  const problems = schemaProblems(input.certain?.schema, value, text.length > FULL_REPORT_LENGTH_MAX);
   if (problems.length > 0 && !MAY_MEAN_MORE.test(text)) throw inputInvalid(input, problems);
 }
 
@@ -102,10 +104,10 @@ function refuseExcess(text: string, depthMax: number): void {
   }
 }
 
-function schemaProblems(schema: unknown, value: unknown): readonly SchemaProblem[] {
+function schemaProblems(schema: unknown, value: unknown, stopsEarly: boolean): readonly SchemaProblem[] {
   if (typeof schema !== "object" || schema === null) return [];
-  if (!validators.has(schema)) validators.set(schema, createValidator(schema));
-  const validator = validators.get(schema);
+  if (!validators.has(schema)) validators.set(schema, createValidator(schema, false));
+  const validator = stopsEarly ? createValidator(schema, true) : validators.get(schema);
   if (validator === undefined) return [];
   let outcome: ReturnType<Validator["validate"]>;
   try {
@@ -119,11 +121,11 @@ function schemaProblems(schema: unknown, value: unknown): readonly SchemaProblem
   return outcome.valid ? [] : describe(outcome.errors);
 }
 
-function createValidator(schema: object): Validator | undefined {
+function createValidator(schema: object, stopsEarly: boolean): Validator | undefined {
   const dialect = "$schema" in schema && typeof schema.$schema === "string" ? schema.$schema : "";
   const draft = DRAFTS.find(([pattern]) => pattern.test(dialect))?.[1] ?? "2020-12";
   try {
-    return new Validator(schema as Schema, draft, false);
+    return new Validator(schema as Schema, draft, stopsEarly);
   } catch {
     return undefined;
   }

@@ -1,0 +1,64 @@
+/**
+ * The work whose cost grows with the size of a body. Each task is a pure function of the body and one argument, so it gives
+ * the same result in any thread. A result must be cheap to pass between threads: bytes and a few values, never parsed JSON.
+ */
+
+import { digestInput } from "@holdfast/engine";
+import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
+
+import { isJson } from "../base/json-syntax.ts";
+import { prepareInput, checkValue } from "./call-input.ts";
+import { inspectJson } from "./json-inspection.ts";
+import { promiseResponse } from "./promise-response.ts";
+import { readRejection } from "./rejection.ts";
+import { readRestateState, readStateChange } from "./state-change.ts";
+
+type Tasks = {
+  readonly checkValue: typeof checkValue;
+  readonly digestInput: typeof digestInput;
+  readonly inspectJson: typeof inspectJson;
+  readonly isJson: typeof isJson;
+  readonly prepareInput: typeof prepareInput;
+  readonly promiseResponse: typeof promiseResponse;
+  readonly readRejection: typeof readRejection;
+  readonly readRestateState: typeof readRestateState;
+  readonly readStateChange: typeof readStateChange;
+};
+
+export type TaskName = keyof Tasks;
+export type TaskArgument<Name extends TaskName> = Parameters<Tasks[Name]>[1];
+export type TaskResult<Name extends TaskName> = ReturnType<Tasks[Name]>;
+
+const TASKS: {
+  readonly [Name in TaskName]: (body: Uint8Array, argument: TaskArgument<Name>) => TaskResult<Name>;
+} = {
+  checkValue,
+  digestInput,
+  inspectJson,
+  isJson,
+  prepareInput,
+  promiseResponse,
+  readRejection,
+  readRestateState,
+  readStateChange,
+};
+
+export type TaskRequest<Name extends TaskName = TaskName> = {
+  readonly name: Name;
+  readonly body: Uint8Array;
+  readonly argument: TaskArgument<Name>;
+};
+
+export type TaskReply =
+  | { readonly result: unknown }
+  | {
+      readonly rejection: { readonly code: ErrorCode } & Pick<HoldfastError, "message" | "hint" | "details">;
+    };
+
+export function runTask<Name extends TaskName>({
+  name,
+  body,
+  argument,
+}: TaskRequest<Name>): TaskResult<Name> {
+  return TASKS[name](body, argument);
+}

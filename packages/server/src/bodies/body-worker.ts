@@ -1,0 +1,27 @@
+/** The program of a `BodyThread`. An unexpected error ends the thread, which fails only the current task. */
+
+import { parentPort } from "node:worker_threads";
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import { runTask, type TaskReply, type TaskRequest } from "./body-tasks.ts";
+
+/** Smaller arrays are copied, because they may share their buffer with other arrays. */
+const TRANSFERRED_BYTES_MIN = 128 * 1024;
+
+parentPort?.on("message", (request: TaskRequest) => {
+  try {
+    const result = runTask(request);
+    parentPort?.postMessage({ result } satisfies TaskReply, largeBuffersOf(result));
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    const { code, message, hint, details } = error;
+    parentPort?.postMessage({ rejection: { code, message, hint, details } } satisfies TaskReply, []);
+  }
+});
+
+function largeBuffersOf(result: unknown): ArrayBuffer[] {
+  return Object.values(result ?? {}).flatMap((field) =>
+    field instanceof Uint8Array && field.length >= TRANSFERRED_BYTES_MIN ? [field.buffer as ArrayBuffer] : [],
+  );
+}

@@ -1,0 +1,50 @@
+/** Converts the body of a call to the input of its record. */
+
+import { digestInput, type DigestRequest, type InputDigest, type Tables } from "@holdfast/engine";
+import { encodeMessage, MessageType, type InputCommand } from "@holdfast/protocol";
+
+import { checkInput, type CheckedInput } from "./input-check.ts";
+
+export type ValueCheck = CheckedInput & {
+  readonly contentType: string | undefined;
+  readonly depthMax: number;
+};
+
+export type InputRequest = {
+  /** Undefined if the handler validates the body itself. */
+  readonly check: ValueCheck | undefined;
+  readonly headers: InputCommand["headers"];
+  /** Undefined for a small body, from which the state machine derives only what it needs. */
+  readonly digest: DigestRequest | undefined;
+};
+
+export type PreparedInput = { readonly input: Uint8Array; readonly digest: InputDigest | undefined };
+
+/** Validation against a schema takes about this many times as long as parsing. */
+export const SCHEMA_COST = 8;
+
+/** Returns the cost of a check, for `BodyProcessor.run`. */
+export function costOfCheck({ length }: Uint8Array, check: ValueCheck | undefined): number {
+  return check?.certain?.schema === undefined ? length : SCHEMA_COST * length;
+}
+
+export function checkValue(body: Uint8Array, check: ValueCheck): void {
+  checkInput(body, check.contentType, check, check.depthMax);
+}
+
+export function prepareInput(body: Uint8Array, { check, headers, digest }: InputRequest): PreparedInput {
+  if (check !== undefined) checkValue(body, check);
+  return {
+    input: encodeMessage({ type: MessageType.Input, headers, value: body }),
+    digest: digest === undefined ? undefined : digestInput(body, digest),
+  };
+}
+
+export function digestRequest(
+  tables: Tables,
+  { service, handler }: { readonly service: string; readonly handler: string },
+  idempotencyKey: string | undefined,
+): DigestRequest {
+  const paths = tables.service(service)?.tagSources.get(handler)?.paths;
+  return { hasIdempotencyKey: idempotencyKey !== undefined, tagPaths: [...(paths?.values() ?? [])] };
+}

@@ -1,0 +1,52 @@
+/**
+ * Checks a large request to one of the server's own APIs before the main thread parses it. The time that parsing takes
+ * depends on the number of values, so the main thread does not parse a request that has too many.
+ */
+
+import { HoldfastError, roundedInteger } from "@holdfast/protocol";
+
+import { decodeUtf8 } from "../base/strict-json.ts";
+import { invalid, parseBody } from "../http/json-request.ts";
+
+/** The maximum number of keys and values in a request. The largest input of a schedule has fewer. */
+export const REQUEST_VALUES_MAX = 200_000;
+
+export type JsonInspection = {
+  /** The number of keys and values at all levels. */
+  readonly values: number;
+  /** The first integer that parsing rounds. */
+  readonly rounded: string | undefined;
+  /** The serialized size of the field "input", in bytes. */
+  readonly inputBytes: number;
+};
+
+/** Throws the same errors as `parseBody`. */
+export function inspectJson(body: Uint8Array, contentType: string | undefined): JsonInspection {
+  const value = parseBody(body, contentType);
+  const hasInput = typeof value === "object" && value !== null && "input" in value;
+  return {
+    values: countValues(value),
+    rounded: roundedInteger(body),
+    inputBytes: hasInput ? Buffer.byteLength(JSON.stringify(value.input)) : 0,
+  };
+}
+
+/** Like `parseBody`, but does not repeat the checks of `inspectJson`. `inspection` is its result or its error. */
+export function parseInspected(
+  body: Uint8Array,
+  inspection: JsonInspection | HoldfastError,
+  valuesMax: number = REQUEST_VALUES_MAX,
+): unknown {
+  if (inspection instanceof HoldfastError) throw inspection;
+  if (inspection.values > valuesMax)
+    throw invalid(`it has more than ${valuesMax} keys and values`, { limit: valuesMax });
+  return body.length === 0 ? undefined : JSON.parse(decodeUtf8(body) ?? "");
+}
+
+function countValues(value: unknown): number {
+  if (typeof value !== "object" || value === null) return 1;
+  const members: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
+  let count = Array.isArray(value) ? 1 : 1 + members.length;
+  for (const member of members) count += countValues(member);
+  return count;
+}

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { hashJson } from "@holdfast/engine";
+
+import { AdminHarness } from "../admin/testing/admin-harness.ts";
+import { ReceiveBudget } from "../http/receive-budget.ts";
+import { assertProblem, IngressHarness } from "../ingress/testing/ingress-harness.ts";
+import { BodyProcessor } from "./body-processor.ts";
+import { REQUEST_VALUES_MAX } from "./json-inspection.ts";
+
+const MIB = 1024 * 1024;
+const LIMITS = { bodyBytesMax: 8 * MIB, budget: new ReceiveBudget(64 * MIB, "budget") };
+const NUMBERS = Array.from({ length: REQUEST_VALUES_MAX }, (_, index) => index);
+
+test("a large call is validated, hashed and tagged like a small one", async (t) => {
+  const harness = await IngressHarness.start(() => LIMITS);
+  t.after(() => harness.close());
+  await harness.engine.propose({
+    kind: "set-tag-paths",
+    service: "Greeter",
+    handler: "echo",
+    paths: { who: "$.name" },
+  });
+  const headers = { "idempotency-key": "k" };
+  const json = { numbers: NUMBERS, name: "Ada" };
+  const first = await harness.request("/Greeter/echo", { json, headers });
+  assert.equal(first.json.body, JSON.stringify(json));
+  const row = harness.engine.tables.invocations.get(harness.lastInvoked());
+  assert.equal(row?.inputHash, hashJson(Buffer.from(JSON.stringify(json))));
+  assert.deepEqual(row?.extras?.tags, { who: "Ada" });
+  const reordered = await harness.request("/Greeter/echo", {
+    json: { name: "Ada", numbers: NUMBERS },
+    headers,
+  });
+  assert.equal(reordered.text, first.text);
+  assert.equal(
+    (await harness.request("/Greeter/echo", { json: NUMBERS, headers })).json.error,
+    "idempotency-conflict",
+  );
+  assertProblem(await harness.request("/Greeter/greet", { json: NUMBERS }), 400, "input-invalid");
+  const body = Buffer.from(JSON.stringify(json).slice(0, -1));
+  assertProblem(await harness.request("/Greeter/echo", { body }), 400, "body-invalid-json");
+  assert.equal(LIMITS.budget.bytes, 0);
+});
+
+test("a promise with a large value is settled, compared and read", async (t) => {
+  const harness = await IngressHarness.start(() => LIMITS);
+  t.after(() => harness.close());
+  const path = "/restate/promises/Deploy/a/approval";
+  const json = { by: NUMBERS };
+  const state = { status: "resolved", value: json };
+  assertProblem(await harness.request(`${path}/resolve`, { json: NUMBERS }), 400, "input-invalid");
+  for (const settled of ["now", "already"])
+    assert.deepEqual((await harness.request(`${path}/resolve`, { json })).json, { settled, ...state });
+  const other = await harness.request(`${path}/resolve`, { json: { by: 1 } });
+  assert.deepEqual(assertProblem(other, 409, "promise-already-completed").details?.["existing"], state);
+  assert.deepEqual((await harness.get(path)).json, state);
+});
+
+test("the admin API does not parse a body with many values on the main thread", async (t) => {
+  const admin = await AdminHarness.start(LIMITS);
+  t.after(() => admin.close());
+  const parse = t.mock.method(JSON, "parse");
+  const schedule = { name: "n", service: "Greeter", handler: "echo", every: "1d", input: NUMBERS };
+  assertProblem(await admin.send("POST", "/schedules", schedule), 400, "schedule-invalid", "admin");
+  assertProblem(await admin.send("PUT", "/tags", { paths: NUMBERS }), 400, "request-invalid", "admin");
+  const path = "/services/Counter/state/a";
+  const entries = Object.fromEntries(NUMBERS.slice(0, 2_500).map((n) => [`k${n}`, n]));
+  await admin.send("PUT", path, { entries: { ...entries, old: NUMBERS } });
+  await admin.send("PATCH", path, { entries: { added: NUMBERS }, remove: ["old"] });
+  assert.ok(parse.mock.calls.every((call) => call.arguments[0].length < MIB));
+  assert.deepEqual((await admin.get(path)).json.entries, { ...entries, added: NUMBERS });
+});
+
+test("a full queue rejects large bodies until it has room, and never small ones", async () => {
+  const bodies = new BodyProcessor(true, MIB);
+  const body = Buffer.from(JSON.stringify(NUMBERS));
+  const first = bodies.runOrReject("isJson", body, undefined);
+  assert.throws(() => bodies.runOrReject("isJson", body, undefined), { code: "overloaded" });
+  assert.equal(bodies.runOrReject("isJson", Buffer.from("1"), undefined), true);
+  assert.equal(await first, true);
+  const last = bodies.runOrReject("isJson", body, undefined);
+  bodies.close();
+  await assert.rejects(Promise.resolve(last), { code: "shutting-down" });
+});
+
+test("a task that crashes the thread does not affect the next task", async () => {
+  const bodies = new BodyProcessor(true);
+  const body = Buffer.from(JSON.stringify(NUMBERS));
+  const crashing = bodies.run("digestInput", body, undefined as never);
+  const next = bodies.run("isJson", body, undefined);
+  await assert.rejects(Promise.resolve(crashing), TypeError);
+  assert.equal(await next, true);
+});

@@ -1,0 +1,112 @@
+/** Parses the requests that change the state of an object or workflow. */
+
+import { BinaryReader, BinaryWriter } from "@holdfast/engine";
+import { roundedInteger } from "@holdfast/protocol";
+
+import {
+  count,
+  invalid,
+  list,
+  onlyKnown,
+  parseBody,
+  readFields,
+  record,
+  rejectRounded,
+  required,
+  storable,
+  text,
+  type Field,
+} from "../http/json-request.ts";
+
+/** The log stores version + 1, which must still be a safe integer. */
+export const STATE_VERSION_MAX: number = Number.MAX_SAFE_INTEGER - 1;
+/** The field that carries non-JSON bytes in requests and responses. */
+export const RAW_FIELD = "$raw";
+const BYTE_MAX = 255;
+
+/** `edits` is one array of bytes, because passing many small values between threads is slow. Read it with `eachEdit`. */
+export type StateChange = { readonly expectedVersion: number | undefined; readonly edits: Uint8Array };
+
+export type RestateStateChange = {
+  readonly key: string;
+  readonly scope: string | undefined;
+  readonly version: string | undefined;
+  readonly edits: Uint8Array;
+};
+
+export function readStateChange(
+  body: Uint8Array,
+  { contentType, isPatch }: { readonly contentType: string | undefined; readonly isPatch: boolean },
+): StateChange {
+  const value = parseBody(body, contentType);
+  rejectRounded(roundedInteger(body));
+  const shape = {
+    expectedVersion: stateVersion,
+    entries: record((entry, path) => encode(storable(entry, path))),
+  };
+  if (!isPatch) {
+    const { expectedVersion, entries } = readFields(value, shape);
+    return { expectedVersion, edits: packEdits([], required(entries, "entries")) };
+  }
+  const { expectedVersion, entries = [], remove = [] } = readFields(value, { ...shape, remove: list(text) });
+  const edits = packEdits(new Set(remove), entries);
+  if (edits.length === 0) throw invalid('specify at least one state key in "entries" or "remove"');
+  return { expectedVersion, edits };
+}
+
+/** Parses the request of Restate's admin API, which ignores unknown fields. */
+export function readRestateState(body: Uint8Array, contentType: string | undefined): RestateStateChange {
+  const shape = { object_key: text, scope: text, version: text, new_state: record(bytes) };
+  const given = readFields(onlyKnown(parseBody(body, contentType), shape), shape);
+  return {
+    key: required(given.object_key, "object_key"),
+    scope: given.scope,
+    version: given.version,
+    edits: packEdits([], required(given.new_state, "new_state")),
+  };
+}
+
+/** Yields the names to remove, without a value, and then the entries to set. */
+export function* eachEdit(
+  edits: Uint8Array,
+): Generator<readonly [name: string, value: Uint8Array | undefined]> {
+  for (const reader = new BinaryReader(edits); !reader.done;)
+    yield [reader.string(), reader.bool() ? reader.bytes() : undefined];
+}
+
+function packEdits(removed: Iterable<string>, entries: Iterable<readonly [string, Uint8Array]>): Uint8Array {
+  const writer = new BinaryWriter();
+  for (const name of removed) {
+    writer.string(name);
+    writer.bool(false);
+  }
+  for (const [name, value] of entries) {
+    writer.string(name);
+    writer.bool(true);
+    writer.bytes(value);
+  }
+  return writer.take();
+}
+
+function stateVersion(value: unknown, path: string): number {
+  const version = count(value, path);
+  if (version > STATE_VERSION_MAX)
+    throw invalid(`"${path}" exceeds the maximum version number`, { field: path });
+  return version;
+}
+
+function encode(value: unknown): Uint8Array {
+  if (typeof value === "object" && value !== null && Object.keys(value).length === 1 && RAW_FIELD in value) {
+    return Buffer.from(text(value[RAW_FIELD], RAW_FIELD), "base64");
+  }
+  return Buffer.from(JSON.stringify(value));
+}
+
+/** Parses bytes given as a list of numbers or as a string. */
+const bytes: Field<Uint8Array> = (value, path) =>
+  typeof value === "string" ? Buffer.from(value) : Uint8Array.from(list(byte)(value, path));
+
+const byte: Field<number> = (value, path) => {
+  if (typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= BYTE_MAX) return value;
+  throw invalid(`"${path}" must be an integer between 0 and ${BYTE_MAX}`, { field: path });
+};

@@ -1,0 +1,56 @@
+/**
+ * Computes the digest of a large call input in another thread before the invoker receives the call. Later events of the
+ * session wait for it, so their order is preserved. To the invoker, this is indistinguishable from a slow network. The
+ * session's flow control limits the waiting messages, because they have not been consumed.
+ */
+
+import { cacheDigest, type Tables } from "@holdfast/engine";
+import { MessageType, type CallCommand, type OneWayCallCommand, type SdkMessage } from "@holdfast/protocol";
+
+import type { BodyProcessor } from "../bodies/body-processor.ts";
+import { digestRequest } from "../bodies/call-input.ts";
+import type { LossCode, NextTry, SessionListener } from "./wire.ts";
+
+type Deps = { readonly bodies: BodyProcessor; readonly tables: Tables };
+
+export class DigestingListener implements SessionListener {
+  readonly #deps: Deps;
+  readonly #next: SessionListener;
+  /** Resolves when all delayed events have been delivered. Undefined if there are none. */
+  #delayed: Promise<void> | undefined;
+
+  constructor(deps: Deps, next: SessionListener) {
+    this.#deps = deps;
+    this.#next = next;
+  }
+
+  onMessage(message: SdkMessage, body: Uint8Array, bytes?: number): void {
+    const isCall = message.type === MessageType.Call || message.type === MessageType.OneWayCall;
+    if (isCall && this.#deps.bodies.isLarge(message.parameter.length))
+      this.#enqueue(() => this.#digest(message));
+    if (this.#delayed === undefined) this.#next.onMessage(message, body, bytes);
+    else this.#enqueue(() => this.#next.onMessage(message, body, bytes));
+  }
+
+  onLost(code: LossCode, reason: string, reached: boolean, next?: NextTry): void {
+    if (this.#delayed === undefined) this.#next.onLost(code, reason, reached, next);
+    else this.#enqueue(() => this.#next.onLost(code, reason, reached, next));
+  }
+
+  #enqueue(event: () => void | Promise<void>): void {
+    const delayed = (this.#delayed ?? Promise.resolve()).then(event).finally(() => {
+      if (this.#delayed === delayed) this.#delayed = undefined;
+    });
+    this.#delayed = delayed;
+  }
+
+  async #digest(call: CallCommand | OneWayCallCommand): Promise<void> {
+    const { bodies, tables } = this.#deps;
+    try {
+      const request = digestRequest(tables, call, call.idempotencyKey);
+      cacheDigest(call.parameter, await bodies.run("digestInput", call.parameter, request));
+    } catch {
+      // The thread has failed. Without a digest, the state machine computes the same values itself.
+    }
+  }
+}
