@@ -151,6 +151,10 @@ export type InvocationExtras = CallExtras & {
   readonly claim?: Claim;
   /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
   readonly stalledOn?: number;
+  /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */
+  readonly cancelledAt?: number;
+  /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
+  readonly isAwaitedDelay?: true;
 };
 
 /**
@@ -397,7 +401,7 @@ export type TagPathsRow = { paths: readonly TagPath[] };
 export type DocumentRow = { text: string };
 
 /** The operations that proceed in slices (see `rules/slices.ts`). Positions in this list are stored, so only append to it. */
-export const SLICE_KINDS = ["limits", "limit-sweep"] as const;
+export const SLICE_KINDS = ["limits", "limit-sweep", "tasks", "deadlock"] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 
 export type TimerRow = {

@@ -51,6 +51,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["record.ts", "The input of the state machine"],
     ["rows.ts", "The stored rows"],
     ["schedule-rows.ts", "The rows and record payloads of schedules"],
+    ["task-rows.ts", "The remaining work of large cancellations, kills, completions and deadlock searches"],
     ["release-rows.ts", "The release history of a service"],
     ["limits.ts", "The settings and limits of the state machine"],
     ["json-hash.ts", "The hash that binds an idempotency key to its input"],

@@ -6,6 +6,7 @@
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
 import { isSlice } from "../rules/slices.ts";
+import { isDelivery } from "../rules/tasks.ts";
 import { isUnclaimed } from "../rules/unclaimed-promises.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
@@ -47,7 +48,11 @@ export function checkTables(tables: Tables): TableReport {
     buckets.add(row);
     report(id, checkJournal(tables, row));
     report(id, checkProgress(tables, row));
-    for (const operation of row.open.values()) report(id, checkOperation(tables, row, operation));
+    const settled = new Set(
+      tables.tasks.of(id).flatMap(({ task }) => (isDelivery(task) ? [task.number] : [])),
+    );
+    for (const [completionId, operation] of row.open)
+      if (!settled.has(completionId)) report(id, checkOperation(tables, row, operation));
   }
   let objects = 0;
   const unclaimed = new Set<string>();
@@ -57,11 +62,17 @@ export function checkTables(tables: Tables): TableReport {
     if (isUnclaimed(object) && isThirdEdition(tables.settings)) unclaimed.add(key);
   }
   let timers = 0;
+  const unscheduled = new Set(Array.from(tables.tasks.all(), ([key]) => key));
+  for (const [, { below }] of tables.tasks.all()) unscheduled.delete(below);
+  if (tables.deadlocks.hasSearches) unscheduled.add("deadlock search");
   for (const [key, timer] of tables.timers.all()) {
     timers += 1;
     report(`timer ${key}`, checkTimer(tables, key, timer));
     if (timer.kind === "promises") unclaimed.delete(timer.id);
+    if (timer.kind === "tasks") unscheduled.delete(timer.id);
+    if (timer.kind === "deadlock") unscheduled.delete("deadlock search");
   }
+  for (const key of unscheduled) report(key, "has no timer, so it would never finish");
   for (const row of tables.schedules.all()) report(`schedule ${row.name}`, checkSchedule(tables, row));
   for (const key of unclaimed)
     report(
@@ -192,6 +203,8 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
   if (timer.kind === "promises") return undefined;
   // A slice does nothing if its work no longer exists.
   if (isSlice(timer.kind)) return undefined;
+  // A later slice removes this timer.
+  if (tables.tasks.of(key).length > 0) return undefined;
   if (timer.kind === "schedule")
     return tables.schedules.get(timer.id)?.timer === key
       ? undefined

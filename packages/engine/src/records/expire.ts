@@ -6,6 +6,7 @@ import type { Invocation } from "../rows.ts";
 import { forgetInvocation } from "../rules/completion.ts";
 import type { Fold } from "../rules/fold.ts";
 import { heirOf } from "../rules/identity.ts";
+import { removeJournal } from "../rules/restate-kill.ts";
 import { timeAfter } from "../rules/timers.ts";
 
 export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
@@ -34,7 +35,7 @@ function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boole
     return true;
   }
   if (row.journalLength === 0) return false;
-  fold.tables.removeJournal(row.id);
+  removeJournal(fold, row.id);
   fold.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
   return true;
 }

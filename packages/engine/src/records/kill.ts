@@ -1,12 +1,8 @@
 /** Kills invocations. */
-import { KILLED } from "@holdfast/protocol";
-
 import type { Outcome } from "../effect.ts";
-import { calleesOf, visitCallTree } from "../rules/call-tree.ts";
-import { completeInvocation } from "../rules/completion.ts";
 import type { Fold } from "../rules/fold.ts";
+import { killCallTree } from "../rules/kill-tree.ts";
 import { notFound, hasCompleted } from "../rules/refusals.ts";
-import { createdBy } from "../rules/restate.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /**
@@ -15,15 +11,7 @@ import type { Tables } from "../tables/tables.ts";
  */
 export function killInvocation(fold: Fold, id: string): Outcome {
   const outcome = previewKill(fold.tables, id);
-  if (!outcome.ok) return outcome;
-  visitCallTree(fold, id, (row) => {
-    const callees = [...calleesOf(row), ...createdBy(fold, row)];
-    if (row.status === "running") {
-      fold.effects.push({ kind: "abort-attempt", id: row.id, attempt: row.attempt, reason: KILLED });
-    }
-    completeInvocation(fold, row, { kind: "failure", failure: { code: 409, message: "killed" } });
-    return callees;
-  });
+  if (outcome.ok) killCallTree(fold, id);
   return outcome;
 }
 

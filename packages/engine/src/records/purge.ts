@@ -4,13 +4,14 @@ import type { ActionRecords } from "../record.ts";
 import { forgetInvocation } from "../rules/completion.ts";
 import type { Fold } from "../rules/fold.ts";
 import { notFound } from "../rules/refusals.ts";
+import { removeJournal } from "../rules/restate-kill.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function purgeInvocation(fold: Fold, record: ActionRecords["purge"]): Outcome {
   const outcome = previewPurge(fold.tables, record);
   const known = fold.tables.invocations.get(record.id);
   if (!outcome.ok || known === undefined) return outcome;
-  if (record.journalOnly) fold.tables.removeJournal(record.id);
+  if (record.journalOnly) removeJournal(fold, record.id);
   else forgetInvocation(fold, known);
   return outcome;
 }

@@ -140,6 +140,14 @@ function refuseRestart(
       message: `The invocation ${known.id} is ${known.status}: only completed invocations can be restarted`,
     };
   }
+  // The restart would adopt callees that are about to be stopped.
+  if (tables.tasks.isPropagating(known.id)) {
+    return {
+      ok: false,
+      code: "invocation-not-completed",
+      message: `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
+    };
+  }
   const replaced = known.target.kind === "run" ? refuseReplacedRun(tables, known) : undefined;
   if (replaced !== undefined) return replaced;
   if (known.journalLength === 0) {

@@ -4,6 +4,8 @@ import { MessageType } from "@holdfast/protocol";
 import { assert, unreachable } from "../assert.ts";
 import type { TimerRow } from "../rows.ts";
 import { becomeDue, expireWaiting } from "../rules/admission.ts";
+import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
+import { deliverPending } from "../rules/deliveries.ts";
 import type { Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
 import { dropEmptyBucket } from "../rules/limit-buckets.ts";
@@ -11,6 +13,7 @@ import { payOff, watchDebt } from "../rules/limit-rates.ts";
 import { continueDrain, continueSweep } from "../rules/limit-sweeps.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
+import { runTasks } from "../rules/run-tasks.ts";
 import { isSlice } from "../rules/slices.ts";
 import { forgetUnclaimed } from "../rules/unclaimed-promises.ts";
 import { timerDue } from "../tables/tables.ts";
@@ -39,6 +42,7 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
         result: { kind: "void" },
         cause: "timer",
       } as const;
+      deliverPending(fold, timer.id);
       completeOperation(fold, { ...timer, kind: "sleep", source: key }, completion);
       return;
     }
@@ -74,6 +78,12 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
       return;
     case "limit-sweep":
       continueSweep(fold, timer.id);
+      return;
+    case "tasks":
+      runTasks(fold, timer.id);
+      return;
+    case "deadlock":
+      continueDeadlockSearches(fold);
       return;
     case "schedule":
       return;

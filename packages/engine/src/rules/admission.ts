@@ -65,6 +65,8 @@ export function becomeDue(fold: Fold, row: Invocation): void {
   else enterGroup(fold, row, key, queueing);
   const { expireAfterMs } = queueing;
   if (expireAfterMs === undefined || !mayExpire || row.attempt > 0 || row.status === "completed") return;
+  // A postponed attempt has left the queues. See `postponeForStop`.
+  if (row.status === "backing-off") return;
   if (expireAfterMs === 0) {
     expireWaiting(fold, row);
     return;

@@ -7,6 +7,7 @@ import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
 import { tellOfPassed } from "./passed-entries.ts";
+import { postponeForStop } from "./pending-stops.ts";
 import { restateVersionOf } from "./restate.ts";
 import { schemasForOtherCode } from "./schema-stamp.ts";
 import { tellTags } from "./tags.ts";
@@ -15,6 +16,7 @@ import { clearExpiry } from "./timers.ts";
 /** Starts an attempt of an invocation that already holds its lock and its slots. */
 export function runAttempt(fold: Fold, row: Invocation): void {
   clearExpiry(fold, row);
+  if (postponeForStop(fold, row)) return;
   enterStatus(fold, row, "running");
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = fold.at;

@@ -1,6 +1,12 @@
-/** Traverses the tree of invocations that an invocation has called. */
+/**
+ * Traverses the tree of invocations that an invocation has called. A tree that fits in the record's budget is traversed in
+ * that record. A larger tree is traversed in the same order by tasks (see `tasks.ts`).
+ */
 import type { Invocation } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import type { Task } from "../task-rows.ts";
 import type { Fold } from "./fold.ts";
+import { awaitedBy } from "./waiters.ts";
 
 /**
  * Visits an invocation and then the invocations that `visit` returns, callers first. The traversal is iterative, because a
@@ -18,10 +24,41 @@ export function visitCallTree(fold: Fold, root: string, visit: (row: Invocation)
     const callees = visit(fold.tables.invocations.edit(id));
     for (const callee of callees.reverse()) ahead.push(callee);
   }
+  fold.budget -= visited.size - 1;
 }
 
-export function calleesOf(row: Readonly<Invocation>): string[] {
-  const callees: string[] = [];
-  for (const operation of row.open.values()) if (operation.kind === "call") callees.push(operation.detail);
-  return callees;
+/**
+ * Returns true if the descendants of `root` fit in the record's budget. `childrenOf` returns `undefined` if an invocation
+ * alone is too large. If they do not fit, the rows that were read to find that out are charged to the budget.
+ */
+export function fitsInRecord(
+  fold: Fold,
+  root: string,
+  childrenOf: (row: Readonly<Invocation>) => readonly string[] | undefined,
+): boolean {
+  if (fold.budget === Number.POSITIVE_INFINITY) return true;
+  const ids = new Set([root]);
+  for (const id of ids) {
+    const row = fold.tables.invocations.get(id);
+    if (row === undefined || row.status === "completed") continue;
+    const children = childrenOf(row);
+    if (children === undefined || ids.size - 1 + children.length > Math.max(0, fold.budget)) {
+      fold.budget -= ids.size - 1;
+      return false;
+    }
+    for (const child of children) ids.add(child);
+  }
+  return true;
+}
+
+export function calleesOf(tables: Tables, row: Readonly<Invocation>): string[] {
+  return awaitedBy(tables, row, false);
+}
+
+export function stopTasks(
+  kind: "cancel" | "kill" | "kill-created",
+  source: string,
+  ids: readonly string[],
+): Task[] {
+  return ids.map((subject) => ({ kind, subject, source, number: 0 }));
 }

@@ -8,15 +8,16 @@
  */
 import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
-import { CLEAN_UP_MS } from "../limits.ts";
+import { CLEAN_UP_MS, isSeventhEdition } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
-import type { Fold } from "./fold.ts";
+import { setExtras, type Fold } from "./fold.ts";
 import { notify } from "./journal.ts";
 
 const CAUSE = "cancel";
 
 export function deliverCancel(fold: Fold, row: Invocation): void {
   row.cancelledInAttempt = row.attempt;
+  if (isSeventhEdition(fold.tables.settings)) setExtras(row, { cancelledAt: fold.at });
   notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, CAUSE);
 }
 
@@ -29,13 +30,19 @@ export function isCancel({ type, cause }: JournalEntry): boolean {
  * in flight that could be part of its cleanup.
  */
 export function hasGoneOn(fold: Fold, row: Invocation): boolean {
-  const { tables, at } = fold;
   if (row.status !== "suspended" && row.status !== "running") return false;
-  const cancel = tables.journal(row).findLast(isCancel);
-  if (cancel === undefined || at - cancel.at < CLEAN_UP_MS) return false;
+  const at = cancelTime(fold, row);
+  if (at === undefined || fold.at - at < CLEAN_UP_MS) return false;
   // Consider only operations started after the cancel, because the operations that it interrupted may remain open.
-  const begun = begunSinceCancel(fold, row);
-  return [...row.open].every(([id, { kind }]) => !begun.has(id) || (kind !== "run" && kind !== "call"));
+  const isNew = startedAfterCancel(fold, row);
+  for (const [id, { kind }] of row.open) if ((kind === "run" || kind === "call") && isNew(id)) return false;
+  return true;
+}
+
+function cancelTime({ tables }: Fold, row: Invocation): number | undefined {
+  if (row.extras?.cancelledAt !== undefined) return row.extras.cancelledAt;
+  for (const entry of tables.journalFromEnd(row)) if (isCancel(entry)) return entry.at;
+  return undefined;
 }
 
 export function holdCancel(fold: Fold, row: Invocation): void {
@@ -57,16 +64,27 @@ export function releaseCancel(fold: Fold, row: Invocation): void {
   // Keep holding back the cancellation if the handler is waiting for a signal, because the journal does not record when that
   // wait started.
   if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
-  const begun = begunSinceCancel(fold, row);
-  if (awaiting.completions.some((completionId) => begun.has(completionId))) return;
+  if (awaiting.completions.some(startedAfterCancel(fold, row))) return;
   row.settledSignals.delete(CANCEL_SIGNAL);
   deliverCancel(fold, row);
+}
+
+/** Returns a test of whether an operation started after the last cancel. It reads the journal only if the times cannot tell. */
+function startedAfterCancel(fold: Fold, row: Invocation): (completionId: number) => boolean {
+  const at = row.extras?.cancelledAt;
+  let begun: ReadonlySet<number | undefined> | undefined;
+  return (completionId) => {
+    const since = row.open.get(completionId)?.since;
+    if (at !== undefined && since !== undefined && since !== at) return since > at;
+    begun ??= begunSinceCancel(fold, row);
+    return begun.has(completionId);
+  };
 }
 
 /** Returns the completion ids of the commands issued after the last cancel. */
 function begunSinceCancel({ tables }: Fold, row: Invocation): ReadonlySet<number | undefined> {
   const begun = new Set<number | undefined>();
-  for (const { type, body } of tables.journal(row).toReversed()) {
+  for (const { type, body } of tables.journalFromEnd(row)) {
     if (type !== MessageType.Signal && !isCommandType(type)) continue;
     const message = decodeMessage(type, body);
     if (message.type !== MessageType.Signal) begun.add(completionIdOf(message));

@@ -2,14 +2,17 @@
 import type { Failure } from "@holdfast/protocol";
 
 import { isFifthEdition } from "../limits.ts";
-import { visitCallTree, calleesOf } from "./call-tree.ts";
+import type { Invocation } from "../rows.ts";
+import { calleesOf, fitsInRecord, stopTasks, visitCallTree } from "./call-tree.ts";
 import { deliverCancel, hasGoneOn, holdCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
+import { deliverPending } from "./deliveries.ts";
 import { addEvent, newEvent } from "./events.ts";
 import type { Fold } from "./fold.ts";
 import { startAttempt } from "./next-attempt.ts";
 import { cancelsCallees, usesRestateSdk } from "./restate.ts";
 import { cancelRepeatedMessage, cancelRequestedMessage } from "./stored-messages.ts";
+import { deferTasks, pushTasks, type TaskStack } from "./tasks.ts";
 
 const CANCELLED: Failure = { code: 409, message: "cancelled" };
 
@@ -24,22 +27,42 @@ const CANCELLED: Failure = { code: 409, message: "cancelled" };
  * invocation, if there is one.
  */
 export function cancelCallTree(fold: Fold, id: string, by: string): void {
-  visitCallTree(fold, id, (row) => {
-    if (row.attempt === 0) {
-      completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });
-      return [];
-    }
-    const isRepeated =
-      row.cancelledInAttempt > 0 &&
-      isFifthEdition(fold.tables.settings) &&
-      (row.id === by || !hasGoneOn(fold, row));
-    const { settings } = fold.tables;
-    const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
-    addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", message));
-    // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
-    if (!isRepeated) deliverCancel(fold, row);
-    else if (row.id === id && usesRestateSdk(row)) holdCancel(fold, row);
-    if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);
-    return isRepeated || cancelsCallees(fold, row) ? [] : calleesOf(row);
-  });
+  if (fitsInRecord(fold, id, (row) => calleesOf(fold.tables, row))) {
+    visitCallTree(fold, id, (row) => cancel(fold, row, by, row.id === id));
+    return;
+  }
+  const callees = cancel(fold, fold.tables.invocations.edit(id), by, true);
+  deferTasks(fold, stopTasks("cancel", id, callees), { stopped: id, by });
+}
+
+/** Runs a `cancel` task. */
+export function cancelCallee(fold: Fold, stack: TaskStack, id: string, by: string): void {
+  const known = fold.tables.invocations.get(id);
+  if (known === undefined || known.status === "completed") return;
+  const callees = cancel(fold, fold.tables.invocations.edit(id), by, false);
+  pushTasks(fold, stack, stopTasks("cancel", id, callees), { stopped: id, by });
+}
+
+/**
+ * Cancels one invocation, and returns the callees to cancel. They are listed in the record that delivers the signal, so they
+ * never include the calls of the handler's cleanup.
+ */
+function cancel(fold: Fold, row: Invocation, by: string, isRoot: boolean): string[] {
+  if (row.attempt === 0) {
+    completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });
+    return [];
+  }
+  deliverPending(fold, row.id);
+  const isRepeated =
+    row.cancelledInAttempt > 0 &&
+    isFifthEdition(fold.tables.settings) &&
+    (row.id === by || !hasGoneOn(fold, row));
+  const { settings } = fold.tables;
+  const message = isRepeated ? cancelRepeatedMessage(settings) : cancelRequestedMessage(settings);
+  addEvent(row, newEvent(fold, row, "cancel-requested", "cancelled", message));
+  // Deliver first, because delivery can start an attempt, and that attempt's SDK determines who cancels the callees.
+  if (!isRepeated) deliverCancel(fold, row);
+  else if (isRoot && usesRestateSdk(row)) holdCancel(fold, row);
+  if (row.status === "backing-off" || row.status === "paused") startAttempt(fold, row);
+  return isRepeated || cancelsCallees(fold, row) ? [] : calleesOf(fold.tables, row);
 }

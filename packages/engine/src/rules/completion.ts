@@ -1,33 +1,54 @@
 /** Completes an invocation: records its outcome, and notifies everything that is waiting for the invocation. */
-import { MessageType, type Result } from "@holdfast/protocol";
+import type { Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { objectKeyOf } from "../tables/tables.ts";
+import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
-import { enterStatus, type Fold } from "./fold.ts";
-import { completeOperation } from "./journal.ts";
+import { deliverToAll } from "./deliveries.ts";
+import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
+import { forwardPendingStop } from "./pending-stops.ts";
 import { closePromises } from "./promises.ts";
 import { countCompletion } from "./release-outcomes.ts";
+import { finishReading, removeJournal } from "./restate-kill.ts";
 import { endScheduledRun } from "./schedules.ts";
+import { spend } from "./slices.ts";
+import { deferTasks, isDelivery } from "./tasks.ts";
 import { clearExpiry, clearTimer, timeAfter } from "./timers.ts";
 import { forgetWorkflow } from "./unclaimed-promises.ts";
+import { currentWaiters, leaveWaiters, removeWaitersOf, takeWaiters } from "./waiters.ts";
 
 const NO_BYTES = new Uint8Array(0);
+/** The number of open operations that a completion closes without charging the budget: a call and its timeout. */
+const FREE_OPERATIONS = 2;
+
+export function completeInvocation(fold: Fold, row: Invocation, outcome: Result): void {
+  forwardPendingStop(fold, row);
+  recordOutcome(fold, row, outcome);
+}
 
 /**
- * Records the outcome, releases the lock and the concurrency slot, and completes the waiting operations. This happens in one
- * record, so a lock is free exactly when its holder has an outcome.
+ * Records the outcome, and releases the lock and the concurrency slot. This happens in one record, so a lock is free exactly
+ * when its holder has an outcome. Waiters and open operations that exceed the record's budget are handled in slices.
  */
-export function completeInvocation(fold: Fold, row: Invocation, outcome: Result): void {
+export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): void {
   assert(row.status !== "completed", `second outcome for ${row.id}`);
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
   releaseSlot(fold, row);
+  const deliveries = currentWaiters(fold.tables, row).map(({ kind, id, completionId }): Task => ({
+    kind,
+    subject: id,
+    source: row.id,
+    number: completionId,
+  }));
+  if (row.waiters.length > 0) takeWaiters(row.waiters);
   stopWaiting(fold, row);
+  if (row.extras?.cancelledAt !== undefined) setExtras(row, { cancelledAt: undefined });
   row.result = result;
   row.completedAt = fold.at;
   enterStatus(fold, row, "completed");
@@ -41,11 +62,7 @@ export function completeInvocation(fold: Fold, row: Invocation, outcome: Result)
   if (row.extras?.queueing !== undefined) leaveGroup(fold, row);
   if (row.target.kind === "run") closePromises(fold, row.target);
   fold.effects.push({ kind: "completed", id: row.id, result });
-  for (const waiter of row.waiters) {
-    const type = waiter.kind === "call" ? MessageType.CallCompletion : MessageType.AttachInvocationCompletion;
-    completeOperation(fold, { ...waiter, source: row.id }, { type, result, cause: row.id });
-  }
-  row.waiters.length = 0;
+  deliverToAll(fold, deliveries, result);
   if (row.source.kind === "schedule") endScheduledRun(fold, row);
   retain(fold, row);
 }
@@ -59,38 +76,56 @@ function stopWaiting(fold: Fold, row: Invocation): void {
   row.timer = "";
   row.nextRetryAt = 0;
   clearExpiry(fold, row);
-  for (const operation of row.open.values()) {
-    if (operation.timer !== "") clearTimer(fold, operation.timer);
-    if (operation.kind === "promise") leavePromise(fold, row, operation.detail);
-    if (operation.kind === "attach" || operation.kind === "call") leaveWaiters(fold, row, operation.detail);
-  }
-  row.open.clear();
+  // An operation whose result was about to be delivered is no longer in a waiter list.
+  for (const { task } of fold.tables.tasks.withdrawAll(row.id))
+    if (isDelivery(task)) row.open.delete(task.number);
+  if (row.open.size > 0) closeOperations(fold, row);
   row.awaiting = undefined;
   row.output = undefined;
 }
 
-function leavePromise(fold: Fold, row: Invocation, name: string): void {
+function closeOperations(fold: Fold, row: Invocation): void {
+  const deferred: Task[] = [];
+  const promises = new Map<string, number[]>();
+  let free = FREE_OPERATIONS;
+  row.open.forEach(({ kind, detail, timer }, number) => {
+    if (kind === "promise") {
+      if (!promises.has(detail)) promises.set(detail, []);
+      promises.get(detail)?.push(number);
+    }
+    if (kind === "promise" || kind === "run") return;
+    const task: Task =
+      kind === "sleep"
+        ? { kind: "clear-timer", subject: timer, source: row.id, number }
+        : { kind: "leave", subject: detail, source: row.id, number };
+    free -= 1;
+    if (free < 0 && !spend(fold)) deferred.push(task);
+    else if (kind === "sleep") clearTimer(fold, timer);
+    else leaveWaiters(fold.tables, task);
+  });
+  row.open.clear();
+  if (promises.size > 0) leavePromises(fold, row, promises);
+  deferTasks(fold, deferred);
+}
+
+/** `waits` has the completion ids for each promise name. All promises of a workflow are in one row. */
+function leavePromises(
+  { tables }: Fold,
+  row: Invocation,
+  waits: ReadonlyMap<string, readonly number[]>,
+): void {
   const key = objectKeyOf(row.target);
-  if (fold.tables.objects.get(key)?.promises.has(name) !== true) return;
-  const object = fold.tables.objects.edit(key);
-  const promise = object.promises.get(name);
-  if (promise === undefined) return;
-  removeWaiter(promise.waiters, row.id);
-  if (promise.result !== undefined || promise.waiters.length > 0 || !isThirdEdition(fold.tables.settings))
-    return;
-  object.promises.delete(name);
-  dropEmptyObject(fold.tables, key, object);
-}
-
-function leaveWaiters(fold: Fold, row: Invocation, target: string): void {
-  const known = fold.tables.invocations.get(target);
-  if (known === undefined || known.status === "completed") return;
-  removeWaiter(fold.tables.invocations.edit(target).waiters, row.id);
-}
-
-/** Removes all entries for the invocation `id` from a waiter list. */
-function removeWaiter(waiters: Array<{ readonly id: string }>, id: string): void {
-  for (let i = waiters.length - 1; i >= 0; i--) if (waiters[i]?.id === id) waiters.splice(i, 1);
+  if (tables.objects.get(key) === undefined) return;
+  const object = tables.objects.edit(key);
+  const { size } = object.promises;
+  for (const [name, completionIds] of waits) {
+    const promise = object.promises.get(name);
+    if (promise === undefined) continue;
+    removeWaitersOf(promise.waiters, row.id, completionIds);
+    if (promise.result === undefined && promise.waiters.length === 0 && isThirdEdition(tables.settings))
+      object.promises.delete(name);
+  }
+  if (object.promises.size < size) dropEmptyObject(tables, key, object);
 }
 
 /** Sets how long the journal and the outcome are retained. */
@@ -110,7 +145,7 @@ function retain(fold: Fold, row: Invocation): void {
   row.keptUntil = timeAfter(fold, keptMs);
   row.nextRemovalAt = timeAfter(fold, Math.min(keptMs, journalMs));
   if (journalMs === 0) {
-    fold.tables.removeJournal(row.id);
+    removeJournal(fold, row.id);
     row.nextRemovalAt = row.keptUntil;
   }
 }
@@ -126,6 +161,7 @@ export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
     if (isRun) forgetWorkflow(fold, next);
     fold.watcher?.removed(next);
+    finishReading(fold, id);
     fold.tables.removeInvocation(id);
     next = isRun && source.kind === "restart" ? fold.tables.invocations.get(source.id) : undefined;
   }

@@ -161,6 +161,7 @@ test("a long cycle is described by its two ends only", () => {
   let id = w.invoke("o/0/x");
   for (let key = 1; key < 3_000; key++) id = callAndWait(w.attempt(id), `o/${key}/x`).id;
   w.attempt(id).call("o/0/x");
+  w.finishSlices();
   const text = w.journal(id).at(-1);
   assert.match(text, /deadlock/);
   assert.ok(text.length < 3_000, `${text.length} characters`);

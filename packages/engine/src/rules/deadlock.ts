@@ -1,83 +1,59 @@
 /**
  * Detects deadlocks. A call or attach that would close a cycle fails with a message that lists the cycle, instead of
- * blocking every invocation in the cycle. An invocation counts as waiting for every in-flight invocation that it has called
- * or attached to, because the engine cannot know whether the handler awaits the result.
+ * blocking every invocation in the cycle.
  */
 import type { Failure } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { DEADLOCK_NAMES_MAX, DEADLOCK_SEARCH_MAX } from "../limits.ts";
-import { type Invocation } from "../rows.ts";
-import { objectKeyOf, type Tables } from "../tables/tables.ts";
-import { waitsForSlotOf } from "./limit-buckets.ts";
-import { usesRestateSdk } from "./restate.ts";
+import { DEADLOCK_NAMES_MAX } from "../limits.ts";
+import type { Invocation } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import type { NewWait } from "../task-rows.ts";
+import type { Fold } from "./fold.ts";
+import { isFull, slotsOf, waitsForSlotOf } from "./limit-buckets.ts";
+import { continueLater } from "./slices.ts";
+import { findChain, needsLock, searchForward, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
 
 /**
  * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
  * locks. A cycle that consists only of Restate SDK handlers is allowed, for two reasons. Restate itself lets such handlers
  * wait, and their code would mistake a failure with code 409 for a cancellation.
+ *
+ * A search that exceeds the record's budget returns no failure, and continues in `deadlock-slices.ts`.
  */
 export function findDeadlock(
-  tables: Tables,
+  fold: Fold,
   caller: Readonly<Invocation>,
   target: Readonly<Invocation>,
-  verb: "calls" | "attaches to",
+  wait: Omit<NewWait, "caller" | "target">,
 ): Failure | undefined {
-  const chain = findChain(tables, caller.id, target, !usesHoldfastSdk(caller));
-  if (chain === undefined) return undefined;
-  const message = `Deadlock: ${describeChain(tables, chain, target, verb)}`;
+  const { tables } = fold;
+  const chain = findChain(fold, { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) });
+  if (chain === "none") return undefined;
+  if (chain !== "unfinished") return deadlockFailure(tables, chain, wait.kind);
+  if (!tables.deadlocks.hasSearches) continueLater(fold, "deadlock", "");
+  tables.deadlocks.enqueue({ ...wait, caller: caller.id, target: target.id });
+  return undefined;
+}
+
+/** `chain` leads from the target to the caller. */
+export function deadlockFailure(tables: Tables, chain: readonly string[], kind: NewWait["kind"]): Failure {
+  const target = must(tables.invocations.get(chain[0] ?? ""), "deadlock target");
+  const message = `Deadlock: ${describeChain(tables, chain, target, kind === "call" ? "calls" : "attaches to")}`;
   return { code: 409, message, metadata: [["holdfast.code", "deadlock"]] };
 }
 
 /**
- * Returns true if the handler uses the Holdfast SDK. The SDK is unknown before the first attempt, but the handler cannot be
- * waiting for anything then, so false is safe.
+ * Returns true if the invocation `id` is `caller`, or is waiting for `caller` directly or indirectly. The answer cannot be
+ * deferred, so only `DEADLOCK_SEARCH_MAX` bounds a search that is large in both directions.
  */
-function usesHoldfastSdk(row: Readonly<Invocation>): boolean {
-  return row.attempt > 0 && !usesRestateSdk(row);
-}
-
-/** Returns true if the invocation `id` is `caller`, or is waiting for `caller` directly or indirectly. */
-export function isBlockedBy(tables: Tables, id: string, caller: string): boolean {
-  const row = tables.invocations.get(id);
-  return row !== undefined && findChain(tables, caller, row) !== undefined;
-}
-
-/** A search node. `isPastOurs` is true if the path to the node includes a Holdfast SDK invocation. */
-type Step = { readonly id: string; readonly isPastOurs: boolean; readonly from: Step | undefined };
-
-/**
- * Returns the chain of waits from the target to the caller, if there is one. With `mustPassOurs`, the chain must include a
- * Holdfast SDK invocation.
- */
-function findChain(
-  tables: Tables,
-  caller: string,
-  target: Readonly<Invocation>,
-  mustPassOurs = false,
-): string[] | undefined {
-  // Each invocation is visited at most twice: once on a path that includes a Holdfast SDK invocation, and once on a path
-  // that does not.
-  const seen = { any: new Set<string>(), pastOurs: new Set<string>() };
-  const frontier: Step[] = [];
-  const reach = (id: string, from: Step | undefined): void => {
-    const row = tables.invocations.get(id);
-    const isPastOurs =
-      from?.isPastOurs === true || !mustPassOurs || (row !== undefined && usesHoldfastSdk(row));
-    const known = isPastOurs ? seen.pastOurs : seen.any;
-    if (known.has(id)) return;
-    known.add(id);
-    frontier.push({ id, isPastOurs, from });
-  };
-  reach(target.id, undefined);
-  for (let step = frontier.pop(); step !== undefined; step = frontier.pop()) {
-    if (step.id === caller && step.isPastOurs) return chainTo(step);
-    if (Math.max(seen.any.size, seen.pastOurs.size) > DEADLOCK_SEARCH_MAX) return undefined;
-    const row = tables.invocations.get(step.id);
-    if (row === undefined || step.id === caller) continue;
-    for (const id of waitsFor(tables, row)) reach(id, step);
-  }
-  return undefined;
+export function isBlockedBy(fold: Fold, id: string, caller: string): boolean {
+  const from = fold.tables.invocations.get(id);
+  if (from === undefined) return false;
+  const question = { from, to: caller, mustPassOurs: false };
+  const chain = findChain(fold, question);
+  if (chain !== "unfinished") return chain !== "none";
+  return searchForward(fold.tables, question, { budget: Number.POSITIVE_INFINITY }) !== "none";
 }
 
 /** The number of invocations that searches may still visit. Each search decrements it. */
@@ -93,6 +69,7 @@ export function occupiesAwaitedSlot(
   row: Readonly<Invocation>,
   budget: SearchBudget,
 ): boolean {
+  if (budget.invocations <= 0 || !slotsOf(row).some((bucket) => isFull(tables, bucket))) return false;
   const seen = new Set<string>([row.id]);
   const frontier = waitsFor(tables, row);
   for (let id = frontier.pop(); id !== undefined && budget.invocations > 0; id = frontier.pop()) {
@@ -102,39 +79,9 @@ export function occupiesAwaitedSlot(
     const awaited = tables.invocations.get(id);
     if (awaited === undefined) continue;
     if (awaited.status === "ready" && waitsForSlotOf(tables, awaited, row)) return true;
-    for (const next of waitsFor(tables, awaited)) frontier.push(next);
+    for (const next of waitsFor(tables, awaited).slice(-budget.invocations - 1)) frontier.push(next);
   }
   return false;
-}
-
-/**
- * Returns the invocations that `row` is waiting for: the holder of the lock that it needs, or the invocations that it called
- * or attached to.
- */
-function waitsFor(tables: Tables, row: Readonly<Invocation>): string[] {
-  if (needsLock(row)) {
-    const holder = tables.objects.get(objectKeyOf(row.target))?.holder;
-    return holder === undefined ? [] : [holder];
-  }
-  const targets: string[] = [];
-  for (const operation of row.open.values()) {
-    if (operation.kind === "call" || operation.kind === "attach") targets.push(operation.detail);
-  }
-  return targets;
-}
-
-/**
- * Returns true if the invocation needs its object's lock. This includes a scheduled invocation. If the lock holder is
- * waiting for a scheduled invocation, the lock will still be held when that invocation becomes due.
- */
-function needsLock({ status, target }: Readonly<Invocation>): boolean {
-  return target.kind === "exclusive" && (status === "queued" || status === "scheduled");
-}
-
-function chainTo(last: Step): string[] {
-  const ids: string[] = [];
-  for (let step: Step | undefined = last; step !== undefined; step = step.from) ids.push(step.id);
-  return ids.reverse();
 }
 
 function describeChain(
@@ -143,15 +90,15 @@ function describeChain(
   target: Readonly<Invocation>,
   verb: string,
 ): string {
-  const names = chain.map((id) => describe(must(tables.invocations.get(id), "deadlock chain")));
-  const [first = "", second = ""] = names;
+  const nameOf = (id: string): string => describe(must(tables.invocations.get(id), "deadlock chain"));
+  const [first = "", second = ""] = chain.slice(0, 2).map(nameOf);
   if (chain.length === 1) return `${first} ${verb} itself`;
   const isLock = needsLock(target);
   const wanted = isLock ? `${target.target.service}/${target.target.key}` : first;
   if (isLock && chain.length === 2) {
     return `${second} ${verb} an exclusive handler of ${wanted}, whose lock it holds itself. Use ctx.send, a shared handler, or a plain function`;
   }
-  const links = shorten(names.slice(1)).join(", which waits for ");
+  const links = shorten(chain.slice(1), nameOf).join(", which waits for ");
   return `${wanted} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${wanted}. Use ctx.send for one of these calls`;
 }
 
@@ -161,9 +108,9 @@ function describe(row: Readonly<Invocation>): string {
 }
 
 /** Shortens a long chain to its two ends. */
-function shorten(names: readonly string[]): readonly string[] {
-  if (names.length <= DEADLOCK_NAMES_MAX) return names;
+function shorten(ids: readonly string[], nameOf: (id: string) => string): readonly string[] {
+  if (ids.length <= DEADLOCK_NAMES_MAX) return ids.map(nameOf);
   const half = Math.floor(DEADLOCK_NAMES_MAX / 2);
-  const left = names.length - 2 * half;
-  return [...names.slice(0, half), `${left} more`, ...names.slice(-half)];
+  const left = ids.length - 2 * half;
+  return [...ids.slice(0, half).map(nameOf), `${left} more`, ...ids.slice(-half).map(nameOf)];
 }

@@ -24,15 +24,16 @@ test("a cancel reaches the end of a very long call chain", () => {
   const w = world();
   const ids = chain(w);
   w.apply({ kind: "cancel", id: "c0" });
+  w.finishSlices();
   assert.equal(w.tables.invocations.get(ids.at(-1) ?? "")?.cancelledInAttempt, 1);
 });
 
 test("a kill terminates every invocation in a very long call chain", () => {
   const w = world();
   const ids = chain(w);
-  const { effects } = w.apply({ kind: "kill", id: "c0" });
-  assert.equal(effects.filter(({ kind }) => kind === "completed").length, DEPTH);
-  assert.equal(w.tables.invocations.get(ids.at(-1) ?? "")?.status, "completed");
+  w.apply({ kind: "kill", id: "c0" });
+  w.finishSlices();
+  assert.ok(ids.every((id) => w.tables.invocations.get(id)?.status === "completed"));
 });
 
 test("a lock is handed through a very long queue, and the inbox is empty afterward", () => {

@@ -1,7 +1,7 @@
 /** The context that is passed to every function of the state machine. */
 import type { Effect } from "../effect.ts";
 import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
-import type { Tables } from "../tables/tables.ts";
+import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { noteBreak } from "./breaks.ts";
 
 /**
@@ -28,6 +28,8 @@ export type Fold = {
   effects: Effect[];
   /** The units of work that the record being applied has left. See `slices.ts`. */
   budget: number;
+  /** Set while a handler's call is being submitted, at which point the caller is not yet a waiter of the callee. */
+  newCall?: { readonly caller: string; readonly callee: string } | undefined;
 };
 
 /** Changes the status of an invocation. All changes go through here, so that the watcher's counts are exact. */
@@ -35,6 +37,9 @@ export function enterStatus(fold: Fold, row: Invocation, status: InvocationStatu
   fold.watcher?.entering(row, status);
   if (row.startedAt !== 0) noteBreak(row, status, fold.at);
   row.status = status;
+  if (row.extras?.isAwaitedDelay !== true) return;
+  setExtras(row, { isAwaitedDelay: undefined });
+  fold.tables.deadlocks.countAwaitedDelay(objectKeyOf(row.target), -1);
 }
 
 /** Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record may share it. */

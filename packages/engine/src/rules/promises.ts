@@ -1,13 +1,15 @@
 /** Implements durable promises. Each workflow has its own set of named promises, and each promise can be settled only once. */
-import { MessageType, type Failure, type Result } from "@holdfast/protocol";
+import type { Failure, Result } from "@holdfast/protocol";
 
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation, PromiseRow, Target } from "../rows.ts";
 import { objectKeyOf, type ObjectName, type Tables } from "../tables/tables.ts";
+import type { Task } from "../task-rows.ts";
+import { deliverToAll } from "./deliveries.ts";
 import type { Fold } from "./fold.ts";
-import { completeOperation } from "./journal.ts";
 import { editObject } from "./locks.ts";
 import { hasBegun, limitUnclaimed } from "./unclaimed-promises.ts";
+import { takeWaiters } from "./waiters.ts";
 
 export type Settled =
   | { readonly kind: "settled" }
@@ -62,16 +64,18 @@ export function settlePromise(
   const row = editPromise(fold.tables, promise);
   row.result = result;
   row.settledAt = fold.at;
-  tellWaiters(fold, promise.name, row, result);
+  notifyWaiters(fold, [[promise.name, row]], result);
   if (isThirdEdition(fold.tables.settings)) limitUnclaimed(fold, promise);
   return { kind: "settled" };
 }
 
-function tellWaiters(fold: Fold, name: string, promise: PromiseRow, result: Result): void {
-  const completion = { type: MessageType.GetPromiseCompletion, result, cause: `promise ${name}` } as const;
-  for (const waiter of promise.waiters.splice(0)) {
-    completeOperation(fold, { ...waiter, kind: "promise", source: name }, completion);
+function notifyWaiters(fold: Fold, promises: Iterable<readonly [string, PromiseRow]>, result: Result): void {
+  const deliveries: Task[] = [];
+  for (const [source, { waiters }] of promises) {
+    for (const { id, completionId } of takeWaiters(waiters))
+      deliveries.push({ kind: "promise", subject: id, source, number: completionId });
   }
+  deliverToAll(fold, deliveries, result);
 }
 
 /** Returns the promise's result, if it has one. Otherwise registers the waiter and returns `undefined`. */
@@ -98,5 +102,5 @@ export function closePromises(fold: Fold, target: Target): void {
   if (known === undefined || known.promises.size === 0) return;
   const object = editObject(fold.tables, target);
   const result: Result = { kind: "failure", failure: closedFailure(target) };
-  for (const [name, promise] of object.promises) tellWaiters(fold, name, promise, result);
+  notifyWaiters(fold, object.promises, result);
 }

@@ -2,7 +2,7 @@
  * The state machine rules that differ for Restate SDK handlers. `usesRestateSdk` depends on the invocation rather than its
  * service, because another deployment may serve the service now.
  */
-import { decodeMessage, isRestateEndpoint, MessageType } from "@holdfast/protocol";
+import { isRestateEndpoint } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
 import { isThirdEdition, RESTATE_VERSION_FIRST_MAX, type FoldSettings, isSecondEdition } from "../limits.ts";
@@ -94,22 +94,4 @@ export function cancelsCallees({ tables }: Fold, row: Readonly<Invocation>): boo
   if (isThirdEdition(tables.settings)) return usesRestateSdk(row);
   const deployment = row.deployment === undefined ? undefined : tables.deployments.get(row.deployment);
   return deployment !== undefined && isRestateEndpoint(deployment.manifest);
-}
-
-/**
- * Returns the invocations that a Restate SDK handler created, excluding those that it only attached to through an
- * idempotency key. Killing the handler's invocation also terminates them.
- */
-export function createdBy({ tables }: Fold, row: Readonly<Invocation>): string[] {
-  if (!usesRestateSdk(row)) return [];
-  const begun: string[] = [];
-  for (const { type, body } of tables.journal(row)) {
-    if (type !== MessageType.CallInvocationIdCompletion) continue;
-    const message = decodeMessage(type, body);
-    if (!("result" in message) || message.result.kind !== "invocation-id") continue;
-    const { id } = message.result;
-    const source = tables.invocations.get(id)?.source;
-    if (source?.kind === "invocation" && source.id === row.id) begun.push(id);
-  }
-  return begun;
 }

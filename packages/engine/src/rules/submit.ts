@@ -5,13 +5,16 @@ import { isSecondEdition, isFifthEdition } from "../limits.ts";
 import type { CallExtras, Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
+import { cancelCallTree } from "./cancel-tree.ts";
 import { forgetInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
 import { seedIdOf } from "./identity.ts";
 import { appendEntry } from "./journal.ts";
+import { killCallTree } from "./kill-tree.ts";
 import { queueingOf } from "./limit-rules.ts";
 import { editObject } from "./locks.ts";
+import { directStop, pendingStop } from "./pending-stops.ts";
 import { newestSchemaStamp } from "./schema-stamp.ts";
 import { inboxFullMessage, invalidFlowMessage } from "./stored-messages.ts";
 import { pickTags } from "./tags.ts";
@@ -91,6 +94,7 @@ export function isRefusal(value: Target | Refusal): value is Refusal {
 
 export function submit(fold: Fold, submission: Submission): Submitted {
   const { tables } = fold;
+  if (tables.tasks.hasStops) stopUnstarted(fold, findExisting(tables, submission));
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
   const refusal = refuseFullInbox(fold, submission);
@@ -98,6 +102,7 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   if (existing !== undefined) forgetInvocation(fold, existing);
   const row = newInvocation(fold, submission);
   pickTags(tables, row, submission.input);
+  tables.tasks.withdrawAll(submission.id);
   tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
@@ -107,6 +112,16 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   if (queueing !== undefined) setExtras(row, { queueing });
   begin(fold, row, submission.startAt);
   return { kind: "created", row };
+}
+
+/**
+ * Applies a pending cancellation or kill to an invocation that has not started. That frees its key, so the new call does
+ * not join an invocation that is about to fail.
+ */
+function stopUnstarted(fold: Fold, row: Readonly<Invocation> | undefined): void {
+  if (row === undefined || row.status === "completed" || hasBegun(fold.tables, row)) return;
+  if (pendingStop(fold.tables, row) === "kill") killCallTree(fold, row.id);
+  else if (directStop(fold.tables, row) === "cancel") cancelCallTree(fold, row.id, "");
 }
 
 /**
@@ -144,14 +159,15 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
  * invocation is queued. A call from an exempt invocation fails as a deadlock, or is queued if the caller is a Restate
  * handler. The journal limits bound how many inbox entries exempt invocations can add.
  */
-function refuseFullInbox({ tables }: Fold, { target, source }: Submission): Refusal | undefined {
+function refuseFullInbox(fold: Fold, { target, source }: Submission): Refusal | undefined {
+  const { tables } = fold;
   if (target.kind !== "exclusive") return undefined;
   const object = tables.objects.get(objectKeyOf(target));
   const waiting = object?.inboxLength ?? 0;
   const { inboxMax } = tables.settings;
   if (waiting < inboxMax) return undefined;
   const holder = object?.holder;
-  if (source.kind === "invocation" && holder !== undefined && isBlockedBy(tables, holder, source.id))
+  if (source.kind === "invocation" && holder !== undefined && isBlockedBy(fold, holder, source.id))
     return undefined;
   return {
     code: "overloaded",

@@ -500,3 +500,20 @@ function exists<Row>(slot: Slot<Row>): boolean {
 function newSlot<Row>(row: Row | undefined, generation: number, stored: boolean): Slot<Row> {
   return { row, sealed: NOT_SEALED, generation, stored, broken: 0, brokenIn: 0 };
 }
+
+/** Creates a table that stores each row with one write. */
+export function simpleTable<Row>(
+  source: RowSource,
+  name: string,
+  encode: (row: Row) => Uint8Array,
+  decode: (value: Uint8Array) => Row,
+  isPinned: (row: Row) => boolean = () => false,
+): Table<Row> {
+  return new Table<Row>(source, {
+    name,
+    decode,
+    encode: (key, row, writes) => writes.push({ table: name, key, value: encode(row) }),
+    encodeDelete: (key, writes) => writes.push({ table: name, key, value: undefined }),
+    isPinned,
+  });
+}

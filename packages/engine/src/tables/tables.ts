@@ -55,12 +55,14 @@ import type {
   Target,
   TimerRow,
 } from "../rows.ts";
+import { DeadlockTables } from "./deadlock-tables.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
-import { Table, type RowSource } from "./table.ts";
+import { simpleTable, Table, type RowSource } from "./table.ts";
 import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
+import { TaskTable } from "./task-table.ts";
 
 /** The newest revision of a service, which serves new invocations. */
 export type ServiceRow = {
@@ -167,6 +169,8 @@ export class Tables {
   /** Keyed by `releaseHistoryKey`. */
   readonly releases: Table<ReleaseHistoryRow>;
   readonly schedules: ScheduleTables;
+  readonly tasks: TaskTable;
+  readonly deadlocks: DeadlockTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
   readonly #meta: Table<MetaRow>;
@@ -201,6 +205,8 @@ export class Tables {
       () => true,
     );
     this.schedules = new ScheduleTables(source);
+    this.tasks = new TaskTable(source);
+    this.deadlocks = new DeadlockTables(source);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
     this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
     this.#meta = simpleTable(source, "meta", encodeMeta, decodeMeta, () => true);
@@ -436,6 +442,9 @@ export class Tables {
       this.documents,
       this.releases,
       ...this.schedules.tables,
+      this.tasks.pages,
+      this.deadlocks.searches,
+      this.deadlocks.counters,
       this.#limitRules,
       this.#tagPaths,
       this.#meta,
@@ -508,22 +517,6 @@ function mapIn<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): Map
 function definedOptions<T extends object>(options: T): Partial<T> {
   const entries = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
   return Object.fromEntries(entries) as Partial<T>;
-}
-
-function simpleTable<Row>(
-  source: RowSource,
-  name: string,
-  encode: (row: Row) => Uint8Array,
-  decode: (value: Uint8Array) => Row,
-  isPinned: (row: Row) => boolean = () => false,
-): Table<Row> {
-  return new Table<Row>(source, {
-    name,
-    decode,
-    encode: (key, row, writes) => writes.push({ table: name, key, value: encode(row) }),
-    encodeDelete: (key, writes) => writes.push({ table: name, key, value: undefined }),
-    isPinned,
-  });
 }
 
 /** Creates a table that only tracks chunks to delete. The invocation table writes chunks, and `Tables.journal` reads them. */

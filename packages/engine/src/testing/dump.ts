@@ -3,6 +3,7 @@
  * whether a journal's entries are in memory or in the store.
  */
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
+import { DEADLOCK_COUNTERS, DEADLOCK_SEARCHES } from "../tables/deadlock-tables.ts";
 import {
   GROUPS,
   HANDLERS_BUCKET,
@@ -40,7 +41,17 @@ export function dumpTables(tables: Tables): Dump {
   for (const row of tables.schedules.all())
     dump.set(`schedule ${row.name}`, flatten({ ...row, history: tables.schedules.history(row) }));
   if (tables.schedules.totals.schedules > 0) dump.set("schedules", flatten(tables.schedules.totals));
+  for (const [key, row] of taskRows(tables)) dump.set(key, flatten(row));
   return dump;
+}
+
+/** Returns the pages of tasks and the rows of deadlock detection. */
+export function taskRows({ tasks, deadlocks }: Tables): Array<readonly [string, object]> {
+  return [
+    ...sorted(tasks.all()),
+    ...deadlocks.searches.scan(DEADLOCK_SEARCHES, `${DEADLOCK_SEARCHES}\uffff`, ROWS_MAX),
+    ...deadlocks.counters.scan(DEADLOCK_COUNTERS, `${DEADLOCK_COUNTERS}\uffff`, ROWS_MAX),
+  ];
 }
 
 /** Returns the document rows. They share a store table with other rows, so `all` cannot be used. */

@@ -130,6 +130,14 @@ function short(message: string): string {
 
 function retryWait(row: Readonly<Invocation>, now: number): Wait {
   const failure = newestFailure(row);
+  // A retry timer without a failure means that the state machine postponed the attempt.
+  if (failure === undefined && row.timer !== "") {
+    const sentence = "postponed while a cancellation or kill is in progress";
+    return {
+      info: { kind: "retry", detail: sentence, since: iso(row.modifiedAt), until: iso(row.nextRetryAt) },
+      sentence,
+    };
+  }
   const detail = failure?.message ?? "the attempt was lost";
   const step = failure?.relatedCommandName ?? "";
   // The SDK prefixes the error message with the step name.

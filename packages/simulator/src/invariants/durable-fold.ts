@@ -14,7 +14,14 @@ import {
   type RecordBody,
 } from "@holdfast/engine";
 import type { Invocation, InvocationSource, JournalEntry, SessionMessage, Target } from "@holdfast/engine";
-import { decodeMessage, isCommandType, MessageType, parseAwakeableId, type Result } from "@holdfast/protocol";
+import {
+  decodeMessage,
+  isCommandType,
+  KILLED,
+  MessageType,
+  parseAwakeableId,
+  type Result,
+} from "@holdfast/protocol";
 
 import { MemoryRows } from "../../../engine/src/testing/memory-rows.ts";
 
@@ -34,6 +41,8 @@ export type Account = {
 
 /** One durable record and the result of applying it. */
 export type Step = {
+  /** For a `kill` record, the ids in the call tree of its target. */
+  readonly killed: readonly string[];
   readonly position: number;
   readonly record: LogRecord;
   readonly outcome: Outcome;
@@ -104,18 +113,24 @@ export class DurableFold {
       const account = this.#follow(id, created, removed);
       if (account !== undefined) this.#readJournal(account, appended);
     }
+    // A record of messages kills only its own sender, whose ancestor was killed. The messages are then discarded.
+    const isDiscarded = effects.some((effect) => effect.kind === "abort-attempt" && effect.reason === KILLED);
     for (const effect of effects) {
       this.#followEffect(effect, position, now);
-      if (effect.kind === "completed") this.#readUnkept(record, effect.id, deployment ?? "", appended);
+      if (effect.kind === "completed" && !isDiscarded)
+        this.#readUnkept(record, effect.id, deployment ?? "", appended);
     }
-    return { position, record, outcome, effects, rowAccesses, created, removed, appended, isLive };
+    const killed = record.body.kind === "kill" ? before : [];
+    return { killed, position, record, outcome, effects, rowAccesses, created, removed, appended, isLive };
   }
 
   /** Returns the ids of the affected invocations that can be determined only before the record is applied. */
   #namedBefore({ body }: LogRecord): string[] {
     if (body.kind === "timers-fired") {
       const ids = body.keys.map((key) => this.tables.timers.get(key)?.id);
-      return ids.filter((id) => id !== undefined);
+      const tasks = [...this.tables.tasks.all()].flatMap(([, page]) => page.tasks);
+      const subjects = tasks.flatMap((task) => (task === undefined ? [] : this.#treeOf(task.subject)));
+      return [...ids.filter((id) => id !== undefined), ...subjects];
     }
     if (body.kind === "attempt-messages") {
       const ids = [...body.childIds];

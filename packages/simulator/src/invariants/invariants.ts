@@ -14,6 +14,7 @@ import { BoundedWorkMonitor } from "./bounded-work.ts";
 import { CancellationMonitor } from "./cancellations.ts";
 import { type Account, DurableFold } from "./durable-fold.ts";
 import { ExecutionMonitor } from "./executions.ts";
+import { KillMonitor } from "./kills.ts";
 import { LogMonitor } from "./log.ts";
 import { Tally, type Monitor, type RestFacts } from "./monitor.ts";
 import { OperatorMonitor } from "./operators.ts";
@@ -63,6 +64,7 @@ export class Invariants {
       new ActMonitor(judge, this.#fold, this.#log.shadow),
       new RecoveryMonitor(judge, this.#fold),
       new AgreementMonitor(judge, this.#fold, impossible, accidents),
+      new KillMonitor(judge, this.#fold),
       new CancellationMonitor(
         judge,
         this.#fold,

@@ -11,6 +11,7 @@ import {
   dumpTables,
   bucketRows,
   releaseRows,
+  taskRows,
 } from "../../../engine/src/testing/dump.ts";
 import type { DurableFold } from "./durable-fold.ts";
 import type { Judge, Monitor, RestFacts } from "./monitor.ts";
@@ -78,6 +79,7 @@ function isSame(a: Tables, b: Tables): boolean {
   if (!isSameValue(a.meta, b.meta) || !isSameRows(a.deployments, b.deployments)) return false;
   if (!isSameValue(a.limitRules, b.limitRules) || !isSameRows(bucketsOf(a), bucketsOf(b))) return false;
   if (!isSameValue(documentRows(a), documentRows(b))) return false;
+  if (!isSameValue(taskRows(a), taskRows(b))) return false;
   if (!isSameValue(releaseRows(a), releaseRows(b))) return false;
   if (!isSameRows(a.objects, b.objects) || !isSameRows(a.inbox, b.inbox)) return false;
   return isSameRows(a.timers, b.timers) && isSameRows(invocationsOf(a), invocationsOf(b));

@@ -133,8 +133,8 @@ export const foldMutants: readonly Mutant[] = [
     breaks:
       "A cancellation also propagates to other callers' invocations that the handler is only attached to.",
     file: `${RULES}call-tree.ts`,
-    find: 'if (operation.kind === "call") callees.push(operation.detail);',
-    replace: 'if (operation.kind === "call" || operation.kind === "attach") callees.push(operation.detail);',
+    find: "awaitedBy(tables, row, false)",
+    replace: "awaitedBy(tables, row, true)",
   },
   {
     name: "promise-settled-again",
@@ -218,15 +218,15 @@ export const foldMutants: readonly Mutant[] = [
     breaks:
       "An object's full queue rejects calls from the invocations that must complete before the queue can advance.",
     file: `${RULES}submit.ts`,
-    find: "holder !== undefined && isBlockedBy(tables, holder, source.id)",
-    replace: 'holder === "" && isBlockedBy(tables, holder, source.id)',
+    find: "holder !== undefined && isBlockedBy(fold, holder, source.id)",
+    replace: 'holder === "" && isBlockedBy(fold, holder, source.id)',
   },
   {
     name: "attached-not-told",
     breaks: "An attached caller does not get the invocation's outcome.",
     file: COMPLETION,
-    find: "for (const waiter of row.waiters) {",
-    replace: 'for (const waiter of row.waiters) {\n    if (waiter.kind === "attach") continue;',
+    find: "deliverToAll(fold, deliveries, result);",
+    replace: 'deliverToAll(fold, deliveries.filter(({ kind }) => kind !== "attach"), result);',
   },
   {
     name: "output-not-the-outcome",

@@ -10,6 +10,7 @@ import { rateMutants } from "./mutants-rates.ts";
 import { scheduleMutants } from "./mutants-schedules.ts";
 import { sdkMutants } from "./mutants-sdk.ts";
 import { serverMutants } from "./mutants-server.ts";
+import { TREE_MUTANTS } from "./mutants-trees.ts";
 
 export const mutants: readonly Mutant[] = [
   ...logMutants,
@@ -21,4 +22,5 @@ export const mutants: readonly Mutant[] = [
   ...scheduleMutants,
   ...sdkMutants,
   ...cancelMutants,
+  ...TREE_MUTANTS,
 ];

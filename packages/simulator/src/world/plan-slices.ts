@@ -27,7 +27,7 @@ export function withSlices(random: Random, base: Plan): Plan {
   } else {
     const program = plain([{ kind: "sleep", ms: 5_000, named: false }]);
     const call = { kind: "call", program, headers: false, askId: false, cancel: false } as const;
-    const branches = Array.from({ length: 5 }, () => [call]);
+    const branches = Array.from({ length: CROWD }, () => [call]);
     const of = add(at, { ...send, program: plain([{ kind: "branches", join: "all", branches }]) });
     add(at + 100 + random.below(1_000), { kind: random.pick(["cancel", "kill"] as const), of });
   }

@@ -12,6 +12,7 @@ import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
 import { answer } from "../../rules/journal.ts";
 import { runOf } from "../../rules/promises.ts";
+import { addWaiter } from "../../rules/waiters.ts";
 import { takeId } from "./call.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId } from "./steps.ts";
@@ -56,12 +57,12 @@ export function attachInvocation(
     answer(fold, row, MessageType.AttachInvocationCompletion, completionId, target.result);
     return undefined;
   }
-  const failure = findDeadlock(fold.tables, row, target, "attaches to");
+  const failure = findDeadlock(fold, row, target, { kind: "attach", completionId, isCreated: false });
   if (failure !== undefined) {
     answer(fold, row, MessageType.AttachInvocationCompletion, completionId, { kind: "failure", failure });
   } else {
     openOperation(row, completionId, { kind: "attach", detail: id, since: fold.at, timer: "" });
-    fold.tables.invocations.edit(id).waiters.push({ id: row.id, completionId, kind: "attach" });
+    addWaiter(fold.tables, id, { id: row.id, completionId, kind: "attach" });
   }
   return undefined;
 }

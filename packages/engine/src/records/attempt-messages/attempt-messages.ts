@@ -37,6 +37,8 @@ import {
   withMargin,
 } from "../../rules/journal-limits.ts";
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
+import { killCallTree } from "../../rules/kill-tree.ts";
+import { pendingStop } from "../../rules/pending-stops.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
@@ -59,6 +61,11 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
   const known = fold.tables.invocations.get(record.id);
   if (known === undefined || known.status !== "running" || known.attempt !== record.attempt) {
     return attemptIsOver(record.id, record.attempt);
+  }
+  // A descendant of a killed invocation must not record anything, even if no slice has reached it yet.
+  if (pendingStop(fold.tables, known) === "kill") {
+    killCallTree(fold, record.id);
+    return OK;
   }
   const row = fold.tables.invocations.edit(record.id);
   const { messages, childIds: ids } = record;

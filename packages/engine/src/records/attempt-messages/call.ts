@@ -21,6 +21,7 @@ import { answer } from "../../rules/journal.ts";
 import { isStrict } from "../../rules/restate.ts";
 import { keyTooLongMessage } from "../../rules/stored-messages.ts";
 import { isBadKey, isRefusal, resolveTarget, submit, type Submitted } from "../../rules/submit.ts";
+import { addWaiter } from "../../rules/waiters.ts";
 import type { CommandContext } from "./context.ts";
 import { openOperation, refuseReusedId, refuseReusedIds } from "./steps.ts";
 
@@ -66,6 +67,7 @@ function submitCallee(
   if (digest !== undefined) cacheDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && isFifthEdition(fold.tables.settings);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
+  if (callee.type === MessageType.Call) fold.newCall = { caller: row.id, callee: id };
   const submitted = submit(fold, {
     id,
     target,
@@ -80,6 +82,7 @@ function submitCallee(
     inherited: earlier?.call.inherited,
     extras: callee.queueing === undefined ? undefined : { queueing: callee.queueing },
   });
+  fold.newCall = undefined;
   if (submitted.kind === "refused") return submitted.refusal;
   useUp(row, earlier?.call);
   return submitted;
@@ -112,14 +115,13 @@ export function callHandler(
     kind: "invocation-id",
     id: child.id,
   });
-  const failure =
-    submitted.kind === "existed" ? refuseExisting(context, child, command.parameter) : undefined;
+  const failure = submitted.kind === "existed" ? refuseExisting(context, child, command) : undefined;
   if (failure !== undefined) {
     answer(fold, row, MessageType.CallCompletion, command.completionId, { kind: "failure", failure });
     return undefined;
   }
   waitForCallee(context, command.completionId, child);
-  if (submitted.kind === "created") breakDeadlock(context, submitted.row);
+  if (submitted.kind === "created") breakDeadlock(context, submitted.row, command.completionId);
   return undefined;
 }
 
@@ -155,7 +157,7 @@ export function waitForCallee(
     return;
   }
   openOperation(row, completionId, { kind: "call", detail: callee.id, since: fold.at, timer: "" });
-  fold.tables.invocations.edit(callee.id).waiters.push({ id: row.id, completionId, kind: "call" });
+  addWaiter(fold.tables, callee.id, { id: row.id, completionId, kind: "call" });
 }
 
 /**
@@ -165,7 +167,7 @@ export function waitForCallee(
 function refuseExisting(
   context: CommandContext,
   child: Readonly<Invocation>,
-  input: Uint8Array,
+  { parameter: input, completionId }: CallCommand,
 ): Failure | undefined {
   const { target } = child;
   if (target.kind === "run" && !repeatsCall(context, child)) {
@@ -179,7 +181,7 @@ function refuseExisting(
     return { code: 409, message: `The idempotency key was used for ${child.id} with a different input` };
   }
   return child.result === undefined
-    ? findDeadlock(context.fold.tables, context.row, child, "calls")
+    ? findDeadlock(context.fold, context.row, child, { kind: "call", completionId, isCreated: false })
     : undefined;
 }
 
@@ -203,9 +205,13 @@ function repeatsCall({ fold: { tables }, row }: CommandContext, run: Readonly<In
  * Fails a new invocation that would wait forever, because it needs a lock whose holder is waiting for the caller. The
  * failure names the chain of invocations and becomes the outcome of the call.
  */
-function breakDeadlock(context: CommandContext, child: Invocation): void {
+function breakDeadlock(context: CommandContext, child: Invocation, completionId: number): void {
   if (child.status !== "queued") return;
-  const failure = findDeadlock(context.fold.tables, context.row, child, "calls");
+  const failure = findDeadlock(context.fold, context.row, child, {
+    kind: "call",
+    completionId,
+    isCreated: true,
+  });
   if (failure !== undefined) completeInvocation(context.fold, child, { kind: "failure", failure });
 }
 

@@ -1,0 +1,52 @@
+/** Encodes pages of tasks. There is one format. */
+import { TASK_KINDS, type Task, type TaskPage } from "../task-rows.ts";
+import { BinaryReader, BinaryWriter } from "./binary.ts";
+import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
+import { checkVersion } from "./row-version.ts";
+import { readWord, writeWord } from "./target-codec.ts";
+
+const VERSION = 1;
+
+const writer = new BinaryWriter();
+
+export function encodeTaskPage(page: TaskPage): Uint8Array {
+  writer.truncate(0);
+  writer.byte(VERSION);
+  writer.string(page.below);
+  writer.optionalString(page.stopped);
+  writer.optionalString(page.by);
+  writeOptionalResult(writer, page.result);
+  writer.uint(page.tasks.length);
+  let source = "";
+  for (const task of page.tasks) {
+    writer.bool(task !== undefined);
+    if (task === undefined) continue;
+    writeWord(writer, TASK_KINDS, task.kind);
+    writer.string(task.subject);
+    writer.optionalString(task.source === source ? undefined : task.source);
+    writer.uint(task.number);
+    source = task.source;
+  }
+  return writer.takeShared();
+}
+
+export function decodeTaskPage(value: Uint8Array): TaskPage {
+  const reader = new BinaryReader(value);
+  checkVersion(reader, VERSION, "A page of tasks");
+  const page: TaskPage = {
+    below: reader.string(),
+    stopped: reader.optionalString(),
+    by: reader.optionalString(),
+    result: readOptionalResult(reader),
+    tasks: [],
+  };
+  let source = "";
+  const readTask = (): Task => {
+    const kind = readWord(reader, TASK_KINDS);
+    const subject = reader.string();
+    source = reader.optionalString() ?? source;
+    return { kind, subject, source, number: reader.uint() };
+  };
+  for (let left = reader.uint(); left > 0; left--) page.tasks.push(reader.bool() ? readTask() : undefined);
+  return page;
+}

@@ -1,0 +1,53 @@
+/**
+ * Finishes the deadlock searches that did not fit in the record of their call. The call waits normally in the meantime. A
+ * cycle persists until it is broken, so a later search still finds it. Searches run one at a time to bound their memory.
+ */
+import { must } from "../assert.ts";
+import type { Tables } from "../tables/tables.ts";
+import type { DeadlockSearchRow, NewWait } from "../task-rows.ts";
+import { completeInvocation } from "./completion.ts";
+import { deadlockFailure } from "./deadlock.ts";
+import { deliverResult } from "./deliveries.ts";
+import type { Fold } from "./fold.ts";
+import { continueLater, spend } from "./slices.ts";
+import { isDelivery } from "./tasks.ts";
+import { advance, isIntact, newSearch, usesHoldfastSdk, waitsFor } from "./wait-search.ts";
+import { removeWaiter } from "./waiters.ts";
+
+export function continueDeadlockSearches(fold: Fold): void {
+  const { deadlocks } = fold.tables;
+  while (deadlocks.hasSearches && fold.budget > 0) {
+    if (continueSearch(fold, deadlocks.editFirst())) deadlocks.removeFirst();
+    spend(fold);
+  }
+  if (deadlocks.hasSearches) continueLater(fold, "deadlock", "");
+}
+
+/** Returns true if the search has ended. */
+function continueSearch(fold: Fold, row: DeadlockSearchRow): boolean {
+  const { tables } = fold;
+  if (!isWaiting(tables, row)) return true;
+  row.search ??= newSearch(row.target, row.caller, !usesHoldfastSdk(tables.invocations.get(row.caller)));
+  const chain = advance(tables, row.search, fold, (each) => waitsFor(tables, each));
+  if (typeof chain === "string") return chain === "none";
+  if (!isIntact(tables, chain)) {
+    // A wait ended between slices. Start again, because there may be another chain.
+    delete row.search;
+    return false;
+  }
+  const { kind, caller, completionId } = row;
+  const result = { kind: "failure", failure: deadlockFailure(tables, chain, kind) } as const;
+  const target = tables.invocations.edit(must(chain[0], "target"));
+  if (row.isCreated && target.status === "queued") completeInvocation(fold, target, result);
+  else {
+    removeWaiter(target.waiters, caller, completionId);
+    deliverResult(fold, { kind, subject: caller, source: target.id, number: completionId }, result);
+  }
+  return true;
+}
+
+function isWaiting({ invocations, tasks }: Tables, { caller, completionId, kind, target }: NewWait): boolean {
+  const operation = invocations.get(caller)?.open.get(completionId);
+  if (operation?.kind !== kind || operation.detail !== target) return false;
+  return !tasks.of(caller).some(({ task }) => isDelivery(task) && task.number === completionId);
+}

@@ -1,0 +1,123 @@
+/**
+ * Handles invocations that a *stop*, which is a cancellation or a kill, will reach in a later slice. Such an invocation does
+ * not start an attempt, and it cannot protect its callees by completing first. Its new callees do not start either, so a
+ * runaway recursion cannot outpace the traversal.
+ */
+import type { Invocation } from "../rows.ts";
+import type { Tables } from "../tables/tables.ts";
+import type { Task } from "../task-rows.ts";
+import { calleesOf, stopTasks } from "./call-tree.ts";
+import { enterStatus, type Fold } from "./fold.ts";
+import { createdTasks, isCreatedBy, journalSubject } from "./restate-kill.ts";
+import { usesRestateSdk } from "./restate.ts";
+import { deferTasks } from "./tasks.ts";
+import { setTimer, timeAfter } from "./timers.ts";
+import { currentWaiters } from "./waiters.ts";
+
+/** The maximum number of ancestors that `pendingStop` reads. */
+const ANCESTORS_MAX = 32;
+/** The delay after which a postponed attempt is considered again, in milliseconds. */
+const POSTPONED_MS = 1_000;
+
+type Stop = "cancel" | "kill";
+/** `passesCancel` is true if a cancellation of the ancestor would reach the invocation at which the search started. */
+type Ancestor = { readonly row: Readonly<Invocation>; readonly passesCancel: boolean };
+
+/** Returns the stop for which the invocation itself has a task. A kill takes precedence. */
+export function directStop({ tasks }: Tables, row: Readonly<Invocation>): Stop | undefined {
+  let stop: Stop | undefined;
+  for (const { task } of tasks.of(row.id)) {
+    if (task.kind === "kill" || (task.kind === "kill-created" && isCreatedBy(row, task.source)))
+      return "kill";
+    if (task.kind === "cancel") stop = "cancel";
+  }
+  return stop;
+}
+
+/**
+ * Returns the stop that will reach an in-flight invocation, or "unknown" if it has too many ancestors to tell. `caller` is
+ * the invocation whose call is creating `start`, and which is not among its waiters yet.
+ */
+export function pendingStop(
+  tables: Tables,
+  start: Readonly<Invocation>,
+  caller?: string,
+): Stop | "unknown" | undefined {
+  if (!tables.tasks.hasStops) return undefined;
+  let stop: "cancel" | "unknown" | undefined;
+  const seen = new Set([start.id]);
+  const ancestors: Ancestor[] = [{ row: start, passesCancel: start.cancelledInAttempt === 0 }];
+  const add = (id: string, passesCancel: boolean): void => {
+    if (seen.has(id)) return;
+    if (seen.size > ANCESTORS_MAX) {
+      stop ??= "unknown";
+      return;
+    }
+    seen.add(id);
+    const row = tables.invocations.get(id);
+    if (row !== undefined) ancestors.push({ row, passesCancel: passesCancel && forwardsCancel(row) });
+  };
+  if (caller !== undefined) add(caller, true);
+  for (const { row, passesCancel } of ancestors) {
+    const direct = directStop(tables, row);
+    if (direct === "kill") return direct;
+    if (direct === "cancel" && passesCancel) stop = direct;
+    // Only the oldest waiters are considered. The caller that created an invocation is the first.
+    for (const { kind, id } of currentWaiters(tables, row).slice(0, ANCESTORS_MAX))
+      if (kind === "call") add(id, passesCancel);
+    const creator = seen.has(row.source.id) ? undefined : restateCreator(tables, row);
+    if (creator === undefined) continue;
+    if (creator.status !== "completed") add(creator.id, false);
+    else if (tables.tasks.of(journalSubject(creator.id)).length > 0) return "kill";
+  }
+  return stop;
+}
+
+function forwardsCancel(row: Readonly<Invocation>): boolean {
+  return row.attempt > 0 && row.cancelledInAttempt === 0 && !usesRestateSdk(row);
+}
+
+/** Returns the Restate handler that created an invocation. The times exclude a later invocation that reuses its id. */
+function restateCreator(
+  tables: Tables,
+  { source, createdAt }: Readonly<Invocation>,
+): Readonly<Invocation> | undefined {
+  const creator = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
+  return creator !== undefined && usesRestateSdk(creator) && creator.createdAt < createdAt
+    ? creator
+    : undefined;
+}
+
+/**
+ * Postpones the attempt of an invocation that is about to be stopped, and returns true if it did. The invocation keeps its
+ * lock and its slots, because releasing them would pass them along the whole queue in one record.
+ */
+export function postponeForStop(fold: Fold, row: Invocation): boolean {
+  const stop = pendingStop(
+    fold.tables,
+    row,
+    fold.newCall?.callee === row.id ? fold.newCall.caller : undefined,
+  );
+  // If the answer is unknown, postpone only a call that was queued or delayed, so that unrelated deep recursion continues.
+  if (stop === undefined || (stop === "unknown" && (row.attempt > 0 || row.createdAt === fold.at)))
+    return false;
+  enterStatus(fold, row, "backing-off");
+  row.nextRetryAt = timeAfter(fold, POSTPONED_MS);
+  row.timer = setTimer(fold, row.nextRetryAt, { kind: "retry", id: row.id, completionId: 0 });
+  return true;
+}
+
+/** Passes a pending stop to the callees of an invocation that is completing before the stop has reached it. */
+export function forwardPendingStop(fold: Fold, row: Readonly<Invocation>): void {
+  const { tables } = fold;
+  if (row.open.size === 0 && !usesRestateSdk(row)) return;
+  const stop = pendingStop(tables, row);
+  if (stop === "kill") deferTasks(fold, killTasks(tables, row), { stopped: row.id });
+  else if (stop === "cancel" && forwardsCancel(row))
+    deferTasks(fold, stopTasks("cancel", row.id, calleesOf(tables, row)), { stopped: row.id });
+}
+
+/** Returns the tasks that propagate the kill of an invocation. */
+export function killTasks(tables: Tables, row: Readonly<Invocation>): Task[] {
+  return stopTasks("kill", row.id, calleesOf(tables, row)).concat(createdTasks(tables, row));
+}

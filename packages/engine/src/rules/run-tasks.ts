@@ -1,0 +1,48 @@
+/** Runs one slice of a stack of tasks. */
+import { must, unreachable } from "../assert.ts";
+import type { Task, TaskContext } from "../task-rows.ts";
+import { cancelCallee } from "./cancel-tree.ts";
+import { deliverResult } from "./deliveries.ts";
+import type { Fold } from "./fold.ts";
+import { killCallee } from "./kill-tree.ts";
+import { readCreated } from "./restate-kill.ts";
+import { spend } from "./slices.ts";
+import { pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
+import { clearTimer } from "./timers.ts";
+import { leaveWaiters } from "./waiters.ts";
+
+/** A page is deleted only after the pages above it, so `isPropagating` is true until the whole subtree has been visited. */
+export function runTasks(fold: Fold, top: string): void {
+  const { tasks } = fold.tables;
+  const stack: TaskStack = { top };
+  while (stack.top !== "" && spend(fold)) {
+    const page = tasks.page(stack.top);
+    const task = tasks.pop(stack.top);
+    if (task === undefined) stack.top = page.below;
+    else runTask(fold, stack, task, page);
+  }
+  scheduleStack(fold, stack);
+}
+
+function runTask(fold: Fold, stack: TaskStack, task: Task, context: TaskContext): void {
+  switch (task.kind) {
+    case "cancel":
+      return cancelCallee(fold, stack, task.subject, context.by ?? "");
+    case "kill":
+    case "kill-created":
+      return killCallee(fold, stack, task);
+    case "read-journal":
+      fold.budget = 0;
+      return pushTasks(fold, stack, readCreated(fold.tables, task), context);
+    case "call":
+    case "attach":
+    case "promise":
+      return deliverResult(fold, task, must(context.result, "result of a delivery"));
+    case "leave":
+      return leaveWaiters(fold.tables, task);
+    case "clear-timer":
+      return clearTimer(fold, task.subject);
+    default:
+      return unreachable(task.kind, "task kind");
+  }
+}

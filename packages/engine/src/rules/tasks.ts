@@ -1,0 +1,46 @@
+/**
+ * Defers the work that exceeds a record's budget. `run-tasks.ts` runs it in slices.
+ *
+ * Invariant: a task never affects a later invocation that reuses its subject's id. The tasks of an id are withdrawn when the
+ * invocation completes, and again when an invocation with that id is created.
+ */
+import type { Task, TaskContext } from "../task-rows.ts";
+import type { Fold } from "./fold.ts";
+import { continueLater } from "./slices.ts";
+
+/** Stored logs depend on this value. */
+const PAGE_TASKS = 500;
+
+/** The key of the top page of a stack, or "" if the stack is empty. */
+export type TaskStack = { top: string };
+
+/** Adds tasks that run in the given order, before the tasks that are already on the stack. */
+export function pushTasks(
+  { tables }: Fold,
+  stack: TaskStack,
+  tasks: readonly Task[],
+  { stopped, by, result }: TaskContext,
+): void {
+  for (let end = tasks.length; end > 0; end -= PAGE_TASKS) {
+    const part = tasks.slice(Math.max(0, end - PAGE_TASKS), end).reverse();
+    const meta = tables.editMeta();
+    stack.top = tables.tasks.add(meta.nextTimerSeq, { below: stack.top, stopped, by, result, tasks: part });
+    meta.nextTimerSeq += 1;
+  }
+}
+
+/** Schedules the next slice, unless the stack is empty. */
+export function scheduleStack(fold: Fold, { top }: TaskStack): void {
+  if (top !== "") continueLater(fold, "tasks", top);
+}
+
+export function deferTasks(fold: Fold, tasks: readonly Task[], context: TaskContext = {}): void {
+  const stack: TaskStack = { top: "" };
+  pushTasks(fold, stack, tasks, context);
+  scheduleStack(fold, stack);
+}
+
+/** Returns true if the task delivers a result to an operation. */
+export function isDelivery({ kind }: Task): boolean {
+  return kind === "call" || kind === "attach" || kind === "promise";
+}
