@@ -4,6 +4,7 @@
  * codec in `protocol`.
  */
 import { AssertionFailedError } from "../assert.ts";
+import { latin1Text } from "./latin1.ts";
 
 /** The bytes cannot be decoded: they are corrupt, or were written by a version that this program does not support. */
 export class DecodeError extends Error {
@@ -44,7 +45,8 @@ export class BinaryWriter {
   #reserve(extra: number): void {
     const needed = this.#length + extra;
     if (needed <= this.#bytes.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
+    // Leave room for the fields that follow a large value. Otherwise the next byte would cause the value to be copied again.
+    const grown = new Uint8Array(Math.max(needed + INITIAL_BYTES, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
     this.#view = new DataView(grown.buffer);
@@ -64,16 +66,16 @@ export class BinaryWriter {
     if (!(value >= 0 && Number.isSafeInteger(value)))
       throw new AssertionFailedError(`uint out of range: ${value}`);
     this.#reserve(8);
+    const bytes = this.#bytes;
+    let at = this.#length;
     let rest = value;
-    while (rest > 0x7fffffff) {
-      this.#bytes[this.#length++] = (rest % 128) | 0x80;
+    while (rest > 0x7f) {
+      // `&` keeps the low bits of any safe integer, and is much faster than a floating-point remainder.
+      bytes[at++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 128);
     }
-    while (rest > 0x7f) {
-      this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
-      rest >>>= 7;
-    }
-    this.#bytes[this.#length++] = rest;
+    bytes[at++] = rest;
+    this.#length = at;
   }
 
   float(value: number): void {
@@ -137,9 +139,10 @@ export class BinaryWriter {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Returns a copy of the written bytes, and empties the writer. */
+  /** Returns the written bytes, which the caller then owns, and empties the writer. */
   take(): Uint8Array {
-    const taken = this.#bytes.slice(0, this.#length);
+    // `clear` replaces a buffer of this size, so no copy is needed.
+    const taken = this.#length > KEPT_BYTES_MAX ? this.written() : this.#bytes.slice(0, this.#length);
     this.clear();
     return taken;
   }
@@ -271,7 +274,10 @@ export class BinaryReader {
     this.#need(length);
     const end = this.#at + length;
     if (length > SHORT_TEXT_BYTES) return this.#longText(end);
-    let text = "";
+    let asciiEnd = this.#at;
+    while (asciiEnd < end && (this.#bytes[asciiEnd] as number) < 0x80) asciiEnd++;
+    let text = latin1Text(this.#bytes, this.#at, asciiEnd);
+    this.#at = asciiEnd;
     while (this.#at < end) text += this.#character(end);
     return text;
   }

@@ -91,10 +91,10 @@ function startMessage(fold: Pick<Fold, "tables" | "at">, row: Readonly<Invocatio
     handler: row.target.handler,
     attempt: row.attempt,
     stepFailures,
-    ...(stepDelays.length === 0 ? {} : { stepDelays }),
-    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: row.idempotencyKey }),
     recordedOn: row.recordedOn === row.deployment ? "" : row.recordedOn,
     deployment: row.deployment ?? "",
+    ...(stepDelays.length === 0 ? {} : { stepDelays }),
+    ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: row.idempotencyKey }),
     ...flowOf(row.target),
   };
 }

@@ -80,3 +80,12 @@ test("joining preserves the order of the parts", () => {
   assert.deepEqual([...joined], writes);
   assert.equal(joined.length, 3);
 });
+
+test("large rows leave little unused memory, even between small rows", () => {
+  const sizes = Array.from({ length: 40 }, (_, index) => (index % 2 === 0 ? 132_000 : 100));
+  const packed = PackedWrites.of(
+    sizes.map((size) => ({ table: "objects", key: "k", value: new Uint8Array(size) })),
+  );
+  const allocated = [...packed.blocks()].reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0);
+  assert.ok(allocated < 1.2 * 20 * 132_000, `${allocated} bytes`);
+});

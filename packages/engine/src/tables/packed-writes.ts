@@ -10,6 +10,7 @@
  * code.
  */
 import { must } from "../assert.ts";
+import { latin1Text } from "../codec/latin1.ts";
 
 /**
  * Columns for searching invocations without decoding their rows. Times are milliseconds since the Unix epoch; `undefined` is
@@ -106,6 +107,7 @@ class Block {
 export class PackedWrites implements Iterable<CheckpointWrite> {
   readonly #blocks: Block[] = [];
   #count = 0;
+  #nextBlockBytes = FIRST_BLOCK_BYTES;
 
   /** Concatenates several sets of writes, in order. */
   static joined(parts: Iterable<PackedWrites>): PackedWrites {
@@ -148,8 +150,10 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     const last = this.#blocks.at(-1);
     // An oversized block holds only one row.
     if (last !== undefined && last.length + size <= Math.min(last.bytes.length, BLOCK_BYTES)) return last;
-    const usual = last === undefined ? FIRST_BLOCK_BYTES : BLOCK_BYTES;
-    const block = new Block(Math.max(size, usual));
+    // A large row gets a block of its own size, because it would leave up to half of a standard block unused.
+    const isLarge = size > BLOCK_BYTES / 4;
+    const block = new Block(isLarge ? size : Math.max(size, this.#nextBlockBytes));
+    this.#nextBlockBytes = isLarge ? FIRST_BLOCK_BYTES : BLOCK_BYTES;
     this.#blocks.push(block);
     return block;
   }
@@ -345,10 +349,9 @@ function writeWideText(bytes: Uint8Array, start: number, text: string): number {
 }
 
 function readText(bytes: Uint8Array, start: number, end: number, isWide: boolean): string {
+  if (!isWide) return latin1Text(bytes, start, end);
   let text = "";
-  if (isWide) {
-    for (let at = start; at < end; at += 2)
-      text += String.fromCharCode(((bytes[at] as number) << 8) | (bytes[at + 1] as number));
-  } else for (let at = start; at < end; at++) text += String.fromCharCode(bytes[at] as number);
+  for (let at = start; at < end; at += 2)
+    text += String.fromCharCode(((bytes[at] as number) << 8) | (bytes[at + 1] as number));
   return text;
 }

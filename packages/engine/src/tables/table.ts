@@ -105,9 +105,7 @@ export class Table<Row> {
   #readRows = 0;
   #readBytes = 0;
   /** The keys of the rows that the current record has changed, in tables that seal rows. May contain duplicates. */
-  readonly #touched: string[] = [];
-  /** A scratch buffer for the writes being encoded. Empty between uses. */
-  readonly #scratch: CheckpointWrite[] = [];
+  #touched: string[] = [];
   #generation = 1;
   /** The sealed rows of this generation. */
   #writes = new PackedWrites();
@@ -260,12 +258,12 @@ export class Table<Row> {
       const slot = this.#slots.get(key);
       if (slot?.row === undefined || !sealing.isAtRest(slot.row)) continue;
       if (slot.brokenIn === this.#generation && slot.broken >= SEALS_BROKEN_MAX) continue;
-      this.#options.encode(key, slot.row, this.#scratch);
-      slot.sealed = this.#writes.addRow(this.#scratch);
+      const writes: CheckpointWrite[] = [];
+      this.#options.encode(key, slot.row, writes);
+      slot.sealed = this.#writes.addRow(writes);
       slot.row = undefined;
-      this.#scratch.length = 0;
     }
-    this.#touched.length = 0;
+    this.#touched = [];
   }
 
   /**
@@ -440,14 +438,14 @@ export class Table<Row> {
     slot.generation = 0;
     slot.stored = true;
     if (slot.sealed !== NOT_SEALED) return 0;
-    if (slot.row === undefined) this.#options.encodeDelete(key, this.#scratch);
-    else this.#options.encode(key, slot.row, this.#scratch);
+    const writes: CheckpointWrite[] = [];
+    if (slot.row === undefined) this.#options.encodeDelete(key, writes);
+    else this.#options.encode(key, slot.row, writes);
     let bytes = 0;
-    for (const write of this.#scratch) {
+    for (const write of writes) {
       this.#frozenWrites.add(write);
       bytes += write.value?.length ?? 0;
     }
-    this.#scratch.length = 0;
     return bytes;
   }
 

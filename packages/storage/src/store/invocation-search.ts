@@ -28,6 +28,8 @@ import type { StoredGroup } from "./store-state.ts";
 import type { GroupOrder, InvocationHit, InvocationOrder, InvocationPlace, SearchQuery } from "./store.ts";
 import { IS_COMPRESSED } from "./stored-value.ts";
 
+const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
+
 /** The minimum prefix length for using the id index. Shorter prefixes, such as "inv_", match too many ids. */
 const PREFIX_LENGTH_MIN = 8;
 
@@ -81,7 +83,7 @@ export class InvocationSearch {
   }
 
   get(id: string): Uint8Array | undefined {
-    const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.id = ?`).get(id);
+    const row = this.#options.prepare(SELECT_BY_ID).get(id);
     return row === undefined ? undefined : this.#checked(id, row).value;
   }
 

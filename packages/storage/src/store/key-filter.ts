@@ -36,7 +36,7 @@ export class KeyFilter {
     const [first, step] = hashesOf(key);
     let isNew = false;
     for (let probe = 0; probe < PROBES; probe++) {
-      const bit = (first + probe * step) % bits;
+      const bit = ((first + probe * step) >>> 0) % bits;
       const word = Math.floor(bit / WORD_BITS);
       const mask = 1 << (bit % WORD_BITS);
       const before = words[word] ?? 0;
@@ -68,7 +68,7 @@ function newLayer(capacity: number): Layer {
 
 function hasAllBits({ words, bits }: Layer, first: number, step: number): boolean {
   for (let probe = 0; probe < PROBES; probe++) {
-    const bit = (first + probe * step) % bits;
+    const bit = ((first + probe * step) >>> 0) % bits;
     if (((words[Math.floor(bit / WORD_BITS)] ?? 0) & (1 << (bit % WORD_BITS))) === 0) return false;
   }
   return true;

@@ -41,6 +41,11 @@ const DIRECTORY_MODE = 0o700;
 /** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
 const COPY_PATIENCE_MS = 60_000;
 const COPY_RETRY_MS = 50;
+/**
+ * The number of bytes that a commit sends to the store's thread per event-loop tick. A busy tick adds about this much data.
+ * With smaller slices, checkpoints would fall behind while the store's thread is idle.
+ */
+const SLICE_BYTES = 1024 * 1024;
 
 export type SqliteStoreOptions = {
   readonly dir: string;
@@ -319,11 +324,15 @@ export class SqliteStore implements CheckpointStore {
     this.#reader.exec("BEGIN");
     this.#statement("SELECT applied_position FROM store").get();
     try {
-      // 3. Send the rows block by block, so that this thread can serve callers in between.
+      // 3. Send the rows in slices, so that this thread can serve callers in between.
+      let sentBytes = 0;
       for (const block of PackedWrites.of(writes).blocks()) {
         for (const table of FILTERED_TABLES)
           for (const key of keysIn(block, table)) this.#known.add(table, key);
         thread.write(block);
+        sentBytes += block.bytes.length;
+        if (sentBytes < SLICE_BYTES) continue;
+        sentBytes = 0;
         await nextTurn();
       }
 

@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { BinaryWriter } from "./binary.ts";
+
+test("taken bytes do not change when the writer is reused, and retain little extra memory", () => {
+  for (const size of [100, 4 * 1024 * 1024 - 1, 4 * 1024 * 1024, 5_000_000]) {
+    const writer = new BinaryWriter();
+    writer.raw(new Uint8Array(size).fill(1));
+    writer.byte(1);
+    const taken = writer.take();
+    writer.raw(new Uint8Array(size).fill(2));
+    assert.ok(Buffer.alloc(size + 1, 1).equals(taken), `${size} bytes`);
+    assert.ok(taken.buffer.byteLength < size * 1.1, `${size} bytes`);
+  }
+});
