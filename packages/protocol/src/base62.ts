@@ -28,7 +28,7 @@ export function writeBase62(
   raw: Uint8Array,
   start: number,
   length: number,
-  output: Uint8Array,
+  output: number[],
   at: number,
   width: number,
 ): void {
@@ -41,7 +41,8 @@ export function writeBase62(
       const dividend = remainder * TWO_32 + (limbs[index] ?? 0);
       const quotient = Math.floor(dividend / CUBE);
       limbs[index] = quotient;
-      remainder = dividend - quotient * CUBE;
+      // `| 0` makes V8 use integer arithmetic for the digits.
+      remainder = (dividend - quotient * CUBE) | 0;
     }
     if (count > 1 && limbs[count - 1] === 0) count--;
     const groupStart = Math.max(at, position - 3);

@@ -29,21 +29,20 @@ const AWAKEABLE_LENGTH = AWAKEABLE_PREFIX.length + 38;
 /** Restate's Java SDK appends this padding to awakeable ids, and programs may pass it on. */
 const AWAKEABLE_PADDING = "==";
 
-const invocationText = new Uint8Array(WIDTH_64 + WIDTH_128);
-const deploymentText = new Uint8Array(WIDTH_128);
+const invocationText = codesOf(INVOCATION_PREFIX, WIDTH_64 + WIDTH_128);
+const deploymentText = codesOf(DEPLOYMENT_PREFIX, WIDTH_128);
 /** A shared buffer for hashing keys, because allocating one for every key would take longer than the hashing. */
 const keyBuffer = new Uint8Array(1024);
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
 
 export type AwakeableId = { readonly invocationId: string; readonly signalIndex: number };
 
 /** Formats a raw invocation id of 24 bytes. */
 export function formatInvocationId(raw: Uint8Array): string {
   requireLength(raw, RAW_INVOCATION_ID_BYTES, "invocation id");
-  writeBase62(raw, 0, 8, invocationText, 0, WIDTH_64);
-  writeBase62(raw, 8, 16, invocationText, WIDTH_64, WIDTH_128);
-  return INVOCATION_PREFIX + decoder.decode(invocationText);
+  writeBase62(raw, 0, 8, invocationText, INVOCATION_PREFIX.length, WIDTH_64);
+  writeBase62(raw, 8, 16, invocationText, INVOCATION_PREFIX.length + WIDTH_64, WIDTH_128);
+  return String.fromCharCode(...invocationText);
 }
 
 /** Returns the 24 raw bytes of an invocation id, or undefined if the string is not one. */
@@ -112,8 +111,8 @@ export function parseAwakeableId(padded: string): AwakeableId | undefined {
 /** Formats a deployment's ULID as its id. */
 export function formatDeploymentId(ulid: Uint8Array): string {
   requireLength(ulid, 16, "deployment id");
-  writeBase62(ulid, 0, 16, deploymentText, 0, WIDTH_128);
-  return DEPLOYMENT_PREFIX + decoder.decode(deploymentText);
+  writeBase62(ulid, 0, 16, deploymentText, DEPLOYMENT_PREFIX.length, WIDTH_128);
+  return String.fromCharCode(...deploymentText);
 }
 
 /** Returns the ULID of a deployment id, or undefined if the string is not one. */
@@ -142,6 +141,14 @@ export function deterministicUuid(
   sha256: (bytes: Uint8Array) => Uint8Array,
 ): Uint8Array {
   return sha256(encoder.encode(parts.join(","))).slice(0, 16);
+}
+
+/**
+ * Returns scratch space for the character codes of an id, starting with its prefix. An id is created in one piece because V8
+ * stores a concatenation as a pair of references, which slows down every later comparison and encoding.
+ */
+function codesOf(prefix: string, digits: number): number[] {
+  return Array.from(prefix + "0".repeat(digits), (character) => character.charCodeAt(0));
 }
 
 function writeUlid(bytes: Uint8Array, at: number, timeMs: number, random: Uint8Array): void {

@@ -8,6 +8,8 @@ import { BUFFER_MARK, BYTES } from "./value-marks.ts";
 import { isValueTag, type ValueTag } from "./value-tags.ts";
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
+/** Up to this length, a loop is faster than a call to `TextDecoder`. */
+const SHORT_BYTES_MAX = 12;
 
 /**
  * Decodes a stored value. Empty input decodes to `undefined`. Throws ValueDecodeError. If an object has a tag's key but not
@@ -19,7 +21,7 @@ export function decodeValue(bytes: Uint8Array): unknown {
   let parsed: unknown;
   let isTagged: boolean;
   try {
-    const text = textDecoder.decode(bytes);
+    const text = decodeText(bytes);
     // Search for "$" first. A one-character search is several times faster than a two-character one, and usually finds
     // nothing.
     isTagged = text.includes("$") && text.includes('"$');
@@ -28,6 +30,16 @@ export function decodeValue(bytes: Uint8Array): unknown {
     throw new ValueDecodeError("The stored value is not JSON in UTF-8", { cause });
   }
   return isTagged ? revive(parsed, 0) : parsed;
+}
+
+function decodeText(bytes: Uint8Array): string {
+  if (bytes.length > SHORT_BYTES_MAX) return textDecoder.decode(bytes);
+  let text = "";
+  for (const byte of bytes) {
+    if (byte > 0x7f) return textDecoder.decode(bytes);
+    text += String.fromCharCode(byte);
+  }
+  return text;
 }
 
 /** Distinguishes a Buffer from other bytes after parsing. It is not a base64 character. */

@@ -15,6 +15,8 @@ const sharedWriter = new ProtobufWriter();
 const textEncoder = new TextEncoder();
 /** Longer strings get their own buffer, because the shared one would have to reserve three bytes per character. */
 const SHARED_TEXT_MAX = 2048;
+/** Up to this length, a loop is faster than a call to `TextEncoder`. */
+const SHORT_TEXT_MAX = 64;
 
 /**
  * Encodes a value. `undefined` encodes to no bytes. Properties that are undefined are omitted, as in JSON. Throws
@@ -28,9 +30,22 @@ export function encodeValue(value: unknown, root = "value"): Uint8Array {
 
 function utf8(text: string): Uint8Array {
   if (text.length > SHARED_TEXT_MAX) return textEncoder.encode(text);
+  const ascii = text.length <= SHORT_TEXT_MAX ? asciiBytes(text) : undefined;
+  if (ascii !== undefined) return ascii;
   sharedWriter.truncate(0);
   sharedWriter.rawText(text);
   return sharedWriter.finish();
+}
+
+/** Returns undefined if the text contains a character that is not ASCII. */
+function asciiBytes(text: string): Uint8Array | undefined {
+  const bytes = new Uint8Array(text.length);
+  for (let index = 0; index < text.length; index++) {
+    const code = text.charCodeAt(index);
+    if (code > 0x7f) return undefined;
+    bytes[index] = code;
+  }
+  return bytes;
 }
 
 /**
@@ -59,8 +74,9 @@ function isPlainObject(value: object, depth: number): boolean {
     return true;
   }
   if (prototype !== Object.prototype && prototype !== null) return false;
-  for (const key of Object.keys(value)) {
-    if (key.startsWith("$") && isValueTag(key)) return false;
+  // `for…in` allocates no key list. An inherited key can at most select the slower encoder, which ignores such keys.
+  for (const key in value) {
+    if (key[0] === "$" && isValueTag(key)) return false;
     const item = (value as Record<string, unknown>)[key];
     if (item !== undefined && !isPlain(item, depth + 1)) return false;
   }

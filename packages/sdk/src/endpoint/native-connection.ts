@@ -294,8 +294,11 @@ export class NativeConnection {
     if (this.#isDraining && message.type === MessageType.Error && this.#holdBack(session, message)) return;
     if (endsAttempt(message)) session.hasEnded = true;
     if (message.type === MessageType.Error) this.#tellIfAtWork(session.invocationId);
-    session.waiting.push(message);
-    this.#sendWaiting(session);
+    if (session.waiting.length === 0 && session.credit > 0) {
+      this.#write(session, message);
+      this.#scheduleWrite();
+    } else session.waiting.push(message);
+    if (session.hasEnded || session.waiting.length > 0) this.#sendWaiting(session);
   }
 
   /**

@@ -236,7 +236,7 @@ export class Session implements SdkEnd {
   // -- 2. notifications -------------------------------------------------------------------------------------------------
 
   /** The notification queue. Delivered entries are cleared immediately, because a journal can contain a million of them. */
-  readonly #queue: Array<Incoming | undefined> = [];
+  #queue: Array<Incoming | undefined> = [];
   #next = 0;
   /** The number of notifications from the stored journal that have not been delivered. */
   #known = 0;
@@ -324,7 +324,7 @@ export class Session implements SdkEnd {
     this.#next += 1;
     this.#delivered += 1;
     if (this.#next === this.#queue.length) {
-      this.#queue.length = 0;
+      this.#queue = [];
       this.#next = 0;
     }
     this.#beginRound();

@@ -44,7 +44,7 @@ type HeaderBlock = {
   readonly bodyBytes: number;
 };
 
-const HEAD_END = "\r\n\r\n";
+const HEAD_END = Buffer.from("\r\n\r\n");
 const CR = 0x0d;
 const VERSION = " HTTP/1.1";
 const URL = /^\/[\x21-\x7e]*$/;
@@ -80,7 +80,7 @@ export class PlainRequestReader {
 
   /** Reads the head of the request that starts at the beginning of `bytes`. */
   read(bytes: Buffer): PlainHead | "unusual" {
-    const end = bytes.indexOf(HEAD_END, 0, "latin1");
+    const end = bytes.indexOf(HEAD_END);
     // A head that arrives in several pieces is rare. Leave it to Node's parser, which enforces timeouts while it waits.
     if (end < 0 || end > this.#limits.headBytesMax) return "unusual";
     const lineEnd = bytes.indexOf(CR);

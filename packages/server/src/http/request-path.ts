@@ -22,7 +22,8 @@ export function splitTarget(target: string): {
   readonly authority: string | undefined;
   readonly url: string;
 } {
-  const whole = target.charCodeAt(0) === SLASH ? null : /^https?:\/\/([^/?#]*)(.*)$/i.exec(target);
+  if (target.charCodeAt(0) === SLASH) return { authority: undefined, url: target };
+  const whole = /^https?:\/\/([^/?#]*)(.*)$/i.exec(target);
   const [, authority, url = target] = whole ?? [];
   return { authority, url };
 }
