@@ -112,6 +112,7 @@ const SIXTH_EDITION = 6;
  * Changes in the seventh edition:
  * - a large cancellation, kill, completion or deadlock search continues in slices;
  * - an invocation stores the time of its cancellation, and the awaited delayed calls of each object are counted;
+ * - a provisional suspension sets a timer that resumes the invocation;
  * - each record has a budget of `sliceSize`, and larger operations continue in later records;
  * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts.
  */

@@ -40,6 +40,10 @@ const NATIVE_RESTATE_VERSION = 6;
 
 /** The Start field that holds the number of entries in a replay check. */
 const TRIAL_ENTRIES = 140;
+/** The Suspension field that holds `isProvisional`. */
+const IS_PROVISIONAL = 101;
+/** The values of `SuspendRequest.early`, by their number in the encoding. */
+const EARLY_SUSPENSIONS = [undefined, "if-blocked", "provisional"] as const;
 
 type StartFlag = "takesSchemaNotes" | "isCodeReplaced" | "isMetered";
 const START_FLAGS = new Map<number, StartFlag>([
@@ -63,6 +67,8 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
     case MessageType.Start:
       return writeStart(writer, message);
     case MessageType.Suspension:
+      writeAwaiting(writer, message);
+      return writer.bool(IS_PROVISIONAL, message.isProvisional === true);
     case MessageType.Awaiting:
       return writeAwaiting(writer, message);
     case MessageType.Error:
@@ -73,7 +79,8 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
       writer.uint32(3, message.failures);
       return writer.uint64(4, message.nextDelayMs);
     case MessageType.SuspendRequest:
-      return writer.bool(1, message.drains === true);
+      writer.bool(1, message.drains === true);
+      return writer.uint32(2, EARLY_SUSPENSIONS.indexOf(message.early));
     case MessageType.End:
     case MessageType.AwaitingRequest:
       return;
@@ -344,7 +351,8 @@ function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
   return awaiting;
 }
 
-function readAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
+function readAwaiting(reader: ProtobufReader, what: string): Omit<SuspensionMessage, "type"> {
+  let isProvisional = false;
   const completions: number[] = [];
   const signals: number[] = [];
   const names: string[] = [];
@@ -354,6 +362,7 @@ function readAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
     else if (field === 2) reader.uint32List(signals);
     else if (field === 3) names.push(reader.string());
     else if (field === 100) reader.uint32List(consumed);
+    else if (field === IS_PROVISIONAL && what === "Suspension") isProvisional = reader.bool();
     else reader.skip();
   }
   if (completions.length + signals.length + names.length === 0) {
@@ -363,7 +372,7 @@ function readAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
     );
   }
   const namedSignals = names.map((name, index) => [name, consumed[index] ?? 0] as const);
-  return { completions, signals, namedSignals };
+  return { completions, signals, namedSignals, ...(isProvisional ? { isProvisional } : {}) };
 }
 
 function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
@@ -437,11 +446,17 @@ function readProposal(reader: ProtobufReader): ProposeRunCompletionMessage {
 
 function readSuspendRequest(reader: ProtobufReader): SuspendRequestMessage {
   let drains = false;
+  let early: SuspendRequestMessage["early"];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) drains = reader.bool();
+    else if (field === 2) early = EARLY_SUSPENSIONS[reader.uint32()];
     else reader.skip();
   }
-  return { type: MessageType.SuspendRequest, ...(drains ? { drains } : {}) };
+  return {
+    type: MessageType.SuspendRequest,
+    ...(drains ? { drains } : {}),
+    ...(early === undefined ? {} : { early }),
+  };
 }
 
 function readRunAck(reader: ProtobufReader): RunAckMessage {

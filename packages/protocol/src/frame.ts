@@ -47,8 +47,9 @@ export const FrameType = {
   /**
    * Session 0, from the SDK. Lists the invocations whose step functions the SDK's process is executing, because a step
    * function can outlive its attempt. Body `{1: raw invocation id, repeated; 2: true if the list continues in the next
-   * frame}`. Sent only if the engine requested the instance id (`INSTANCE_HEADER`). The first list, which may be empty,
-   * precedes all other frames. Later lists are sent when necessary.
+   * frame; 3: the maximum number of concurrent sessions}`. Sent only if the engine requested the instance id
+   * (`INSTANCE_HEADER`). The first list, which may be empty, precedes all other frames and announces the session limit. Later
+   * lists are sent when necessary.
    */
   AtWork: 0xfc05,
 } as const;
@@ -308,7 +309,7 @@ export class FrameWriter {
   }
 
   /** Appends the list in as many frames as it needs, at least one. */
-  appendAtWork(invocationIds: readonly string[]): void {
+  appendAtWork(invocationIds: readonly string[], sessionsMax = 0): void {
     let at = 0;
     do {
       const start = this.#begin();
@@ -318,6 +319,7 @@ export class FrameWriter {
       }
       at += AT_WORK_IDS_MAX;
       this.#writer.bool(2, at < invocationIds.length);
+      this.#writer.uint32(3, Math.min(sessionsMax, 2 ** 32 - 1));
       this.#end(start, FrameType.AtWork, 0);
     } while (at < invocationIds.length);
   }
@@ -409,17 +411,20 @@ export function decodeCredit(body: Uint8Array): number {
 export function decodeAtWork(body: Uint8Array): {
   readonly invocationIds: readonly string[];
   readonly goesOn: boolean;
+  readonly sessionsMax?: number;
 } {
   const reader = new ProtobufReader();
   reader.open(body);
   const invocationIds: string[] = [];
   let goesOn = false;
+  let sessionsMax = 0;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) invocationIds.push(invocationIdOf(reader.bytes()));
     else if (field === 2) goesOn = reader.bool();
+    else if (field === 3) sessionsMax = reader.uint32();
     else reader.skip();
   }
-  return { invocationIds, goesOn };
+  return { invocationIds, goesOn, ...(sessionsMax > 0 ? { sessionsMax } : {}) };
 }
 
 function invocationIdOf(raw: Uint8Array): string {

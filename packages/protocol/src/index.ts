@@ -70,6 +70,7 @@ export {
   type AwaitingMessage,
   type AwaitingSet,
 } from "./message.ts";
+export type { EarlySuspension } from "./suspend-options.ts";
 export type {
   AnyHandlerRef,
   ArgsOf,

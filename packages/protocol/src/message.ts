@@ -10,6 +10,7 @@
  */
 import type { Queueing } from "./queue-options.ts";
 import type { KeptKeys } from "./step-keys.ts";
+import type { SuspendOptions } from "./suspend-options.ts";
 import type { Tags } from "./tags.ts";
 
 /** Numeric type code of every message. Commands are 0x0400-0x7fff, notifications 0x8000-0xfbff, the rest is control. */
@@ -275,7 +276,11 @@ export type AwaitingSet = {
 };
 
 /** Ends an attempt without a result. The invocation resumes when any listed notification arrives. */
-export type SuspensionMessage = AwaitingSet & { readonly type: typeof MessageType.Suspension };
+export type SuspensionMessage = AwaitingSet & {
+  readonly type: typeof MessageType.Suspension;
+  /** Holdfast extension: the handler may not need any listed notification, so the invocation also resumes after a delay. */
+  readonly isProvisional?: true;
+};
 
 /** What the engine does after an attempt that ended with an error. */
 export const ErrorBehavior = { Retry: 0, Pause: 1, Fail: 2 } as const;
@@ -329,11 +334,7 @@ export type RunAttemptFailedMessage = {
   readonly nextDelayMs: number;
 };
 
-export type SuspendRequestMessage = {
-  readonly type: typeof MessageType.SuspendRequest;
-  /** If set, the attempt must not start any more steps. Older SDKs ignore this, and suspend only when the handler waits. */
-  readonly drains?: true;
-};
+export type SuspendRequestMessage = SuspendOptions & { readonly type: typeof MessageType.SuspendRequest };
 export type AwaitingRequestMessage = { readonly type: typeof MessageType.AwaitingRequest };
 export type AwaitingMessage = AwaitingSet & { readonly type: typeof MessageType.Awaiting };
 

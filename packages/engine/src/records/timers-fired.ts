@@ -56,7 +56,10 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
     }
     case "retry": {
       const row = fold.tables.invocations.edit(timer.id);
-      assert(row.status === "backing-off", `retry timer of ${row.id}, which is ${row.status}`);
+      assert(
+        row.status === "backing-off" || row.status === "suspended",
+        `retry timer of ${row.id}, which is ${row.status}`,
+      );
       row.timer = "";
       startAttempt(fold, row);
       return;

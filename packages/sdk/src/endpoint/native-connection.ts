@@ -123,10 +123,10 @@ export class NativeConnection {
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.frameBytesMax });
     this.#writer = new FrameWriter({ maxBodyBytes: options.frameBytesMax });
     if (options.saysAtWork !== true) return;
-    this.#writer.appendAtWork([
-      ...options.environment.left.invocationIds(),
-      ...(options.openElsewhere ?? []),
-    ]);
+    this.#writer.appendAtWork(
+      [...options.environment.left.invocationIds(), ...(options.openElsewhere ?? [])],
+      options.sessionsMax,
+    );
     this.#scheduleWrite();
   }
 

@@ -286,6 +286,14 @@ export class OperationTable {
     return this.#live.filter((operation) => !operation.isSettled && operation.promise.awaited);
   }
 
+  /**
+   * Returns true if the handler has awaited one of these operations since it last received a result. Such an operation cannot
+   * have lost a race.
+   */
+  isBlockedOn(awaited: readonly Operation[]): boolean {
+    return awaited.some(({ exposed }) => exposed.awaited && exposed.receiptsBefore === this.receipts.count);
+  }
+
   /** Returns the notifications that wake a handler that is waiting for these operations. A cancellation always wakes it. */
   awaitingSet(operations: readonly Operation[]): AwaitingSet {
     const completions: number[] = [];

@@ -52,6 +52,7 @@ import type { StandardSchema } from "../standard-schema.ts";
 import { guardedController } from "./abort-listeners.ts";
 import { Cancellations, storableFailureOf } from "./cancellations.ts";
 import { Commands, runCommand, type CallSites, type Entry, type IssuedCommand } from "./commands.ts";
+import { EndTriggers } from "./end-triggers.ts";
 import type { Environment } from "./environment.ts";
 import { groupOf } from "./executions.ts";
 import {
@@ -82,6 +83,7 @@ import {
 import { Positions } from "./positions.ts";
 import { checkResult } from "./result-check.ts";
 import { isNote, SchemaNotes } from "./schema-notes.ts";
+import { valueFor } from "./start-values.ts";
 import type { StepOptions } from "./step-options.ts";
 import { RunStep, Steps } from "./steps.ts";
 import { StoredValues } from "./stored-values.ts";
@@ -172,7 +174,7 @@ export class Session implements SdkEnd {
     if (this.#isOver) return;
     if (message.type === MessageType.SuspendRequest) {
       this.#steps.isDraining ||= message.drains === true;
-      this.#isSuspendRequested = true;
+      this.#triggers.request(message.early);
       this.#decideWhenQuiet();
     } else if (message.type === MessageType.AwaitingRequest) {
       this.environment.turns.whenQuiet(() => this.#tellAwaited());
@@ -283,6 +285,7 @@ export class Session implements SdkEnd {
 
   /** Appends a live notification. The engine is the caller, so this must not call back into the engine. */
   #push(message: Incoming): void {
+    this.#triggers.notified();
     this.#enqueue(message);
     if (!this.#hasHandlerStarted || this.#isDeliveryScheduled || this.#holds > 0) return;
     if (!this.#isInMotion && !mayAnswer(message)) this.#deliverNext();
@@ -518,7 +521,7 @@ export class Session implements SdkEnd {
       mayNeedUndo: options?.undo !== undefined && this.start.retryCount > 0 && this.#commands.remaining > 0,
       // Ignore the remaining backoff if the engine acknowledges results within the attempt. In that mode, an attempt rarely
       // starts before the backoff is over.
-      delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays ?? [], completionId),
+      delayMs: this.environment.acknowledges ? 0 : valueFor(this.start.stepDelays, completionId),
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
@@ -548,6 +551,7 @@ export class Session implements SdkEnd {
       this.#fail(this.#failure);
       return;
     }
+    if (step.state === "failed" || step.state === "put off") this.#triggers.clearObstacle();
     if (step.state === "failed") this.#noteReasonToEnd();
     else this.#reconsiderEnd();
   }
@@ -764,10 +768,7 @@ export class Session implements SdkEnd {
 
   // -- 6. ending the attempt early ------------------------------------------------------------------------------------
 
-  /** True if the engine has requested a suspension. */
-  #isSuspendRequested = false;
-  /** True once a long wait or a failed step allows the attempt to end without a request from the engine. */
-  #hasReasonToEnd = false;
+  readonly #triggers = new EndTriggers();
   #isDecisionScheduled = false;
   #stopPatience: (() => void) | undefined = undefined;
 
@@ -778,13 +779,13 @@ export class Session implements SdkEnd {
   }
 
   #noteReasonToEnd(): void {
-    this.#hasReasonToEnd = true;
+    this.#triggers.noteReason();
     this.#decideWhenQuiet();
   }
 
   /** Reevaluates whether the attempt should end. Call when any state that affects this decision has changed. */
   #reconsiderEnd(): void {
-    if (this.#isSuspendRequested || this.#hasReasonToEnd) this.#decideWhenQuiet();
+    if (this.#triggers.mayEnd) this.#decideWhenQuiet();
   }
 
   #decideWhenQuiet(): void {
@@ -795,7 +796,7 @@ export class Session implements SdkEnd {
       if (this.#isOver) return;
       // An earlier `whenQuiet` callback in the same round may have delivered a notification.
       if (this.#isInMotion) this.#decideWhenQuiet();
-      else if (this.#isUpToDate) this.#decide();
+      else if (this.#isUpToDate && !this.#triggers.hasObstacle) this.#decide();
     });
   }
 
@@ -807,16 +808,20 @@ export class Session implements SdkEnd {
 
   #decide(): void {
     const awaited = this.#steps.withHeld(this.#operations.awaited());
-    const decision = decideEnd({
+    const { isRequested, isProvisional } = this.#triggers.evaluate(this.#operations.isBlockedOn(awaited));
+    const waiting = {
       environment: this.environment,
       awaited,
       active: this.#steps.active,
       round: this.#operations.round,
       isDraining: this.#steps.isDraining,
-      isRequested: this.#isSuspendRequested,
-    });
+      isRequested,
+    };
+    const decision = decideEnd(waiting);
+    this.#triggers.findObstacle(waiting);
     if (decision.kind === "suspend" && this.environment.wake?.() === true) return;
-    if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited);
+    if (decision.kind === "suspend")
+      this.#suspend(this.#operations.awaitingSet(awaited), awaited, isProvisional);
     else if (decision.kind === "hand over") this.#handOver(awaited);
     else if (decision.kind === "end") this.#endForStep(decision);
     else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
@@ -833,11 +838,16 @@ export class Session implements SdkEnd {
     });
   }
 
-  #suspend(awaiting: AwaitingSet, awaited: readonly Operation[]): void {
+  #suspend(awaiting: AwaitingSet, awaited: readonly Operation[], isProvisional = false): void {
     // If the engine sends no acknowledgements, steps that are waiting for a note start in the next attempt.
     const wakes = this.notes.holdsSteps && awaited.some(({ kind }) => kind === "run");
     const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL] : awaiting.signals;
-    this.#send({ type: MessageType.Suspension, ...awaiting, signals });
+    this.#send({
+      type: MessageType.Suspension,
+      ...awaiting,
+      signals,
+      ...(isProvisional ? { isProvisional } : {}),
+    });
     this.#close(SUSPENDED);
   }
 
@@ -939,9 +949,3 @@ export class Session implements SdkEnd {
 // Created once, because capturing a stack would cost more than the rest of an attempt.
 const SUSPENDED = new Error("the attempt was suspended");
 const RETURNED = new Error("the handler has returned");
-
-/** Returns a step's value from a list in the Start message, or 0 if it has none. */
-function valueFor(values: ReadonlyArray<readonly [number, number]>, completionId: number): number {
-  for (const [id, value] of values) if (id === completionId) return value;
-  return 0;
-}

@@ -8,7 +8,7 @@ import type { Environment } from "./environment.ts";
 import type { Operation } from "./operations.ts";
 import type { RunStep } from "./steps.ts";
 
-interface Waiting {
+export interface Waiting {
   readonly environment: Environment;
   /** Operations that the handler awaits. */
   readonly awaited: readonly Operation[];

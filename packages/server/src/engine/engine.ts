@@ -256,7 +256,7 @@ export class Engine implements EngineAccess {
   #beforePause(id: string): void {
     if (this.#processor.refusal !== undefined) return;
     this.#invoker.askToSuspend(id, true);
-    this.#invoker.flush();
+    this.#invoker.flushAttempt(id);
   }
 
   whenDurable(tell: () => void, refuse: (error: HoldfastError) => void): void {

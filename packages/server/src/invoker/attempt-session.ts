@@ -3,18 +3,15 @@
  *
  * Messages are proposed once per event-loop tick, so that many small messages become one record. The state machine decides
  * how the attempt ends. This class only ensures that nothing is proposed after the message that ended it.
+ *
+ * A record may end after any message. SDKs already allow for that, because a connection can break after any message.
  */
 
-import {
-  usesRestateSdk,
-  type Invocation,
-  type RecordBody,
-  type SessionMessage,
-  type Target,
-} from "@holdfast/engine";
+import { usesRestateSdk, type Invocation, type RecordBody, type Tables, type Target } from "@holdfast/engine";
 import {
   endsAttempt,
   MessageType,
+  type EarlySuspension,
   type ErrorMessage,
   type RunAttemptFailedMessage,
   type SdkMessage,
@@ -23,6 +20,7 @@ import {
 import type { AttemptOutcome, HandlerMeter } from "../metrics/handler-meters.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { Sent } from "./bounded-failure.ts";
+import type { Capacity } from "./early-suspension.ts";
 import type { Session } from "./wire.ts";
 
 export type AttemptTimeouts = {
@@ -38,6 +36,15 @@ type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>
 export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
 
 const NO_FAILURES: readonly FailureMessage[] = [];
+
+/** The maximum number of messages in one record. */
+export const RECORD_MESSAGES_MAX = 250;
+
+/** The messages of one record, and their size for flow control. */
+type Pending = {
+  readonly messages: Array<Sent & { readonly type: number }>;
+  bytes: number;
+};
 
 export type TimeoutAction = "none" | "request-suspend" | "abort";
 
@@ -61,10 +68,14 @@ export class AttemptSession {
   /** The span of this attempt, if tracing is enabled. */
   span: AttemptSpan | undefined;
   readonly #timeouts: AttemptTimeouts;
-  #messages: SessionMessage[] = [];
-  #childIds: string[] = [];
-  #failures = NO_FAILURES;
-  #bytes = 0;
+  /** The limits that this attempt counts against. */
+  capacities: readonly Capacity[] = [];
+  /** The latest early suspension request since the last message. It has no effect on the timeouts. */
+  earlyRequest: EarlySuspension | undefined;
+  /** Proposes the loss of the attempt. It must run after the pending messages have been proposed. */
+  proposeLoss: (() => void) | undefined;
+  /** The records to propose, oldest first. */
+  readonly #pending: Pending[] = [];
   #isOver = false;
   /** Time of the last message in either direction. */
   #lastActivity: number;
@@ -82,6 +93,12 @@ export class AttemptSession {
     this.meter = meter;
     this.#timeouts = timeouts;
     this.#lastActivity = now;
+  }
+
+  /** Returns the attempt's invocation, or undefined if a record has ended the attempt. */
+  rowIn(tables: Tables): Readonly<Invocation> | undefined {
+    const row = tables.invocations.get(this.id);
+    return row?.status === "running" && row.attempt === this.attempt ? row : undefined;
   }
 
   get isOver(): boolean {
@@ -102,18 +119,35 @@ export class AttemptSession {
    * Adds a message that counts as `bytes` for flow control. Returns true if no other message was pending, in which case the
    * caller must request a flush.
    */
-  add({ message, body }: Sent, bytes: number, childId: string | undefined, now: number): boolean {
-    const isFirst = this.#messages.length === 0;
-    this.#messages.push({ type: message.type, body, message });
-    if (childId !== undefined) this.#childIds.push(childId);
-    this.#bytes += bytes;
-    this.#lastActivity = now;
-    if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
-      this.#failures = [...this.#failures, message];
+  add({ message, body }: Sent, bytes: number, now: number): boolean {
+    const last = this.#pending.at(-1);
+    const sent = { type: message.type, body, message };
+    if (last === undefined || last.messages.length === RECORD_MESSAGES_MAX) {
+      this.#pending.push({ messages: [sent], bytes });
+    } else {
+      last.messages.push(sent);
+      last.bytes += bytes;
+    }
+    this.noteActivity(now);
     if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
     if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
     if (endsAttempt(message)) this.#isOver = true;
-    return isFirst;
+    return last === undefined;
+  }
+
+  get hasPending(): boolean {
+    return this.#pending.length > 0;
+  }
+
+  /** True if the start or the result of a step has not been proposed yet. */
+  get hasPendingStep(): boolean {
+    return this.#pending.some(({ messages }) =>
+      messages.some(({ type }) => type === MessageType.Run || type === MessageType.ProposeRunCompletion),
+    );
+  }
+
+  discardPending(): void {
+    this.#pending.length = 0;
   }
 
   /** Returns the time since the last message, in ms. */
@@ -122,34 +156,31 @@ export class AttemptSession {
   }
 
   noteActivity(now: number): void {
+    this.earlyRequest = undefined;
     this.#lastActivity = now;
   }
 
-  /** Returns a record with the messages since the last call, the failures among them, and their size for flow control. */
-  take():
+  /** Returns a record with the oldest pending messages, the failures among them, and their size for flow control. */
+  take(childIdOf: (message: SdkMessage) => string | undefined):
     | {
         readonly record: MessagesRecord;
         readonly failures: readonly FailureMessage[];
         readonly bytes: number;
       }
     | undefined {
-    if (this.#messages.length === 0) return undefined;
-    const taken = {
-      record: {
-        kind: "attempt-messages",
-        id: this.id,
-        attempt: this.attempt,
-        messages: this.#messages,
-        childIds: this.#childIds,
-      } as const,
-      failures: this.#failures,
-      bytes: this.#bytes,
-    };
-    this.#failures = NO_FAILURES;
-    this.#messages = [];
-    this.#childIds = [];
-    this.#bytes = 0;
-    return taken;
+    const pending = this.#pending.shift();
+    if (pending === undefined) return undefined;
+    const { messages, bytes } = pending;
+    const childIds: string[] = [];
+    let failures = NO_FAILURES;
+    for (const { message } of messages) {
+      const childId = childIdOf(message);
+      if (childId !== undefined) childIds.push(childId);
+      if (message.type === MessageType.Error || message.type === MessageType.RunAttemptFailed)
+        failures = [...failures, message];
+    }
+    const { id, attempt } = this;
+    return { record: { kind: "attempt-messages", id, attempt, messages, childIds }, failures, bytes };
   }
 
   /**

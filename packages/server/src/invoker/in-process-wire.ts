@@ -17,6 +17,7 @@ export class InProcessWire implements Wire {
   readonly #endpoint: HandlerEndpoint;
   readonly #messageBytesMax: number;
   readonly isReachable = true;
+  readonly streamsJournal = true;
 
   constructor(endpoint: HandlerEndpoint, messageBytesMax: number) {
     this.#endpoint = endpoint;
@@ -55,6 +56,7 @@ export class InProcessWire implements Wire {
       ackRun: (completionId) => sdk.receive({ type: MessageType.RunAck, completionId }),
       requestSuspend: (drains) =>
         sdk.receive({ type: MessageType.SuspendRequest, ...(drains === true ? { drains } : {}) }),
+      suspendEarly: (early) => sdk.receive({ type: MessageType.SuspendRequest, early }),
       askAwaited: () => {
         sdk.receive({ type: MessageType.AwaitingRequest });
         return !isOver;

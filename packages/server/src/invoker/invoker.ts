@@ -6,13 +6,10 @@
  */
 
 import {
-  holdsCancel,
   isAnyWaitingForSlot,
   isCancel,
   isMetered,
   openSteps,
-  tellOfPassed,
-  tellOfSchemas,
   usesRestateSdk,
   type DeliverEffect,
   type Effect,
@@ -37,33 +34,32 @@ import type { EngineClock } from "../partition/engine-clock.ts";
 import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import { TraceContexts } from "../tracing/trace-contexts.ts";
 import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
 import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
-import { silenceAllowedMs, WAITERS_SEEN_MAX, AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
+import { AttemptWatch } from "./attempt-watch.ts";
+import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
 import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
 import { childIdOf } from "./child-id.ts";
 import { DigestingListener } from "./digesting-listener.ts";
+import { Capacity } from "./early-suspension.ts";
 import { inEngineTime } from "./engine-time.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
+import { SessionOpener } from "./session-opener.ts";
+import { TickQueue } from "./tick-queue.ts";
 import { waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
-/** The minimum interval between timeout checks. */
-const SWEEP_MS_MIN = 20;
-const SWEEP_MS_MAX = 1_000;
-/** The number of checks per shortest timeout. This determines how late a timeout can be detected. */
-const SWEEPS_PER_TIMEOUT = 4;
+/** The number of messages after which a tick proposes no further record. */
+const MESSAGES_PER_TICK = 500;
 
 /** The idle time before a handler is asked what it awaits. A busier handler's response would already be out of date. */
 const SILENT_MS_MIN = 100;
 /** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
 const SILENT_ASKED_MAX = 1_000;
-
-/** The idle time before a handler with a deferred cancel is asked to suspend, which reveals what it is waiting for. */
-const HELD_CANCEL_SILENCE_MS = 250;
+/** The maximum number of attempts that are searched for idle handlers in one call. */
+const SILENT_VISITED_MAX = 10_000;
 
 /** The interval at which draining attempts are polled. */
 const DRAIN_LOOK_MS = 10;
@@ -119,23 +115,34 @@ type Loss = {
 export class Invoker implements AttemptEffects {
   readonly #options: InvokerOptions;
   readonly #attempts = new BusyMap<string, AttemptSession>();
-  /** Attempts with messages to propose. */
-  #dirty: AttemptSession[] = [];
+  /** Attempts with messages or a loss to propose. */
+  readonly #dirty: TickQueue<AttemptSession>;
+  /** Attempts whose messages need several records. Each rejoins `#dirty` once its previous record is durable. */
+  readonly #continued = new Set<AttemptSession>();
+  readonly #opener: SessionOpener;
+  readonly #watch: AttemptWatch;
+  readonly #capacity: Capacity;
+  /** The limits that apply to the attempts on each transport. */
+  readonly #capacities = new WeakMap<Wire, readonly Capacity[]>();
   /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`, by invocation id, oldest first. */
   readonly #waiting = new Map<string, WaitingAttempt>();
-  #stopSweeping: (() => void) | undefined;
-  #shortestTimeoutMs = Number.POSITIVE_INFINITY;
   #isDraining = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
-  readonly #traces: TraceContexts;
   readonly #awaited: AwaitedAnswers;
   readonly #resting: RestingKeys;
 
   constructor(options: InvokerOptions) {
     this.#options = options;
-    this.#traces = new TraceContexts(options.tables);
+    const { requestTurn } = options;
+    this.#dirty = new TickQueue(MESSAGES_PER_TICK, (attempt) => this.#submitNext(attempt), requestTurn);
+    this.#opener = new SessionOpener(options);
+    this.#watch = new AttemptWatch(this.#attempts, {
+      ...options,
+      onTimeout: (attempt) => this.#abortOverdue(attempt),
+    });
+    this.#capacity = new Capacity(() => options.attemptsMax);
     this.#awaited = new AwaitedAnswers(options.clock);
     this.#resting = new RestingKeys(options.clock, () => this.#makeRoom());
   }
@@ -162,7 +169,9 @@ export class Invoker implements AttemptEffects {
   #silent(): readonly string[] {
     const now = this.#options.clock.elapsed();
     const found: string[] = [];
+    let visited = 0;
     for (const attempt of this.#attempts.values()) {
+      if (++visited > SILENT_VISITED_MAX) break;
       if (attempt.silentMs(now) < SILENT_MS_MIN) continue;
       if (found.push(attempt.id) === SILENT_ASKED_MAX) break;
     }
@@ -176,15 +185,7 @@ export class Invoker implements AttemptEffects {
 
   /** Returns true if any attempt is executing a step. Waiting to retry a step does not count. */
   isExecutingSteps(): boolean {
-    for (const attempt of this.#attempts.values()) if (this.#isExecutingStep(attempt)) return true;
-    return false;
-  }
-
-  #isExecutingStep({ id }: AttemptSession): boolean {
-    const now = this.#options.clock.now();
-    for (const operation of this.#options.tables.invocations.get(id)?.open.values() ?? []) {
-      if (operation.kind === "run" && operation.nextTryAt <= now) return true;
-    }
+    for (const attempt of this.#attempts.values()) if (this.#watch.isExecutingStep(attempt)) return true;
     return false;
   }
 
@@ -261,24 +262,27 @@ export class Invoker implements AttemptEffects {
     attempt.handsOver = wire.handsOver === true;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
     this.#attempts.set(effect.id, attempt);
-    const journal = tables.journal(row, effect.start.knownEntries);
+    attempt.capacities = this.#capacitiesOf(wire);
+    for (const capacity of attempt.capacities) capacity.used += 1;
     effect.start.fence = this.#options.position();
     attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
-    if (journal[0] !== undefined) tellOfSchemas(tables, effect.start, journal[0]);
-    if (effect.attempt > 1 && tables.deployments.get(effect.start.deployment)?.manifest.takesPassed === true)
-      tellOfPassed(effect.start, row, journal);
-    const span = this.#options.tracer?.attempt(row, journal[0]);
-    attempt.span = span;
     const listener = new DigestingListener(this.#options, this.#listener(attempt));
-    attempt.session = wire.open(effect.start, journal, listener, {
-      version: row.restateVersion,
-      trace: () => span?.headers() ?? this.#traces.of(row, journal[0]),
-    });
+    attempt.session = this.#opener.open(attempt, wire, row, effect, listener);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
     if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
-    this.#watch(timeouts.inactivityTimeoutMs);
+    this.#watch.checkWithin(timeouts.inactivityTimeoutMs);
+    this.#watch.checkIfShort(attempt);
+  }
+
+  #capacitiesOf(wire: Wire): readonly Capacity[] {
+    let capacities = this.#capacities.get(wire);
+    if (capacities === undefined) {
+      capacities = [this.#capacity, new Capacity(() => wire.sessionsMax)];
+      this.#capacities.set(wire, capacities);
+    }
+    return capacities;
   }
 
   #wireTo(deployment: string | undefined, { target }: Readonly<Invocation>): Wire | NoWire {
@@ -304,7 +308,7 @@ export class Invoker implements AttemptEffects {
           pause: isHopeless,
           ...(next?.delayMs === undefined ? {} : { retryDelayMs: next.delayMs }),
         };
-        this.#lose(attempt.id, attempt.attempt, loss, isHopeless ? "engine" : "connection");
+        this.#loseAfterMessages(attempt, loss, isHopeless ? "engine" : "connection");
       },
     };
   }
@@ -332,10 +336,7 @@ export class Invoker implements AttemptEffects {
       attempt.id,
       inEngineTime(boundFailure(message, body), clock),
     );
-    if (attempt.add(sent, bytes, childIdOf(message, this.#options), clock.elapsed())) {
-      this.#dirty.push(attempt);
-      this.#options.requestTurn();
-    }
+    if (attempt.add(sent, bytes, clock.elapsed())) this.#dirty.add(attempt);
     if (!attempt.isOver) return;
     if (message.type === MessageType.End && attempt.leavesSteps) this.#resting.add(attempt.target);
     this.#count(attempt, outcomeOf(message));
@@ -343,46 +344,73 @@ export class Invoker implements AttemptEffects {
     this.#remove(attempt);
   }
 
+  /** Proposes the messages of an invocation's attempt up to its latest step, regardless of the budget of the tick. */
+  flushAttempt(id: string): void {
+    for (const attempt of new Set([...this.#dirty.items, ...this.#continued])) {
+      if (attempt.id !== id) continue;
+      do this.#submitNext(attempt);
+      while (attempt.hasPendingStep);
+    }
+  }
+
   flush(): void {
-    if (this.#dirty.length > 0) this.#submitSent();
+    this.#dirty.run();
+    this.#opener.flush();
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
     // An invocation may have started waiting for a concurrency slot in this tick, which requires more frequent checks.
-    if (!this.#closed && isAnyWaitingForSlot(this.#options.tables)) this.#watch(AWAITED_SLOT_SILENCE_MS);
+    if (!this.#closed && isAnyWaitingForSlot(this.#options.tables))
+      this.#watch.checkWithin(AWAITED_SLOT_SILENCE_MS);
   }
 
   /** Asks the attempts that are affected by a pause to finish their running steps and start no new ones. */
   #followRules(): void {
     const { tables } = this.#options;
     this.#limits = tables.limits;
-    for (const { id, session } of this.#attempts.values())
+    if (!tables.limits.hasPauses) return;
+    this.#watch.scan(({ id, session }) => {
       if (isHeldByPause(tables, id)) session?.requestSuspend(true);
+    });
   }
 
-  #submitSent(): void {
-    const dirty = this.#dirty;
-    this.#dirty = [];
-    for (const attempt of dirty) {
-      const taken = attempt.take();
-      if (taken === undefined) continue;
-      const called = attempt.span?.calls(taken.record.childIds);
-      try {
-        this.#options.submit(taken.record, () => {
-          attempt.session?.consumed(taken.bytes);
-          called?.();
-        });
-        for (const failure of taken.failures) this.#logSent(attempt, failure);
-        if (!attempt.isMetered && mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
-          attempt.session?.requestSuspend(true);
-      } catch (error) {
-        this.#giveUp(attempt, error);
-      }
+  /** Proposes the next record of an attempt, and its loss if no messages remain. Returns the cost, in messages. */
+  #submitNext(attempt: AttemptSession): number {
+    const count = this.#submitMessages(attempt);
+    const { proposeLoss } = attempt;
+    if (attempt.hasPending || proposeLoss === undefined) return count;
+    attempt.proposeLoss = undefined;
+    proposeLoss();
+    return count + 1;
+  }
+
+  #submitMessages(attempt: AttemptSession): number {
+    const taken = attempt.take((message) => childIdOf(message, this.#options));
+    if (taken === undefined) return 0;
+    const called = attempt.span?.calls(taken.record.childIds);
+    // Waiting for durability keeps the records in separate batches, so their effects are spread over ticks too.
+    const continues = attempt.hasPending;
+    try {
+      this.#options.submit(taken.record, () => {
+        attempt.session?.consumed(taken.bytes);
+        called?.();
+        if (continues && this.#continued.delete(attempt) && !this.#closed) this.#dirty.add(attempt);
+      });
+      if (continues) this.#continued.add(attempt);
+      if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
+      this.#watch.checkIfShort(attempt);
+      for (const failure of taken.failures) this.#logSent(attempt, failure);
+      if (!attempt.isMetered && mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
+        attempt.session?.requestSuspend(true);
+    } catch (error) {
+      this.#giveUp(attempt, error);
     }
+    return taken.record.messages.length;
   }
 
   /** Aborts an attempt whose messages cannot be recorded, because its later messages would depend on them. */
   #giveUp(attempt: AttemptSession, error: unknown): void {
     const message = `A message from the handler was rejected: ${error instanceof Error ? error.message : String(error)}`;
     this.#cutOff(attempt, message);
+    attempt.discardPending();
     // A retry would fail in the same way, because the same code would send the same message.
     this.#lose(attempt.id, attempt.attempt, {
       code: "protocol-violation",
@@ -415,10 +443,14 @@ export class Invoker implements AttemptEffects {
     this.#remove(attempt);
   }
 
+  /** The attempt's earlier messages are still valid and must be recorded before the loss. */
+  #loseAfterMessages(attempt: AttemptSession, loss: Loss, by?: "connection" | "engine"): void {
+    attempt.proposeLoss = () => this.#lose(attempt.id, attempt.attempt, loss, by);
+    if (!attempt.hasPending) this.#dirty.add(attempt);
+  }
+
   #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {
     if (this.#closed) return;
-    // The attempt's earlier messages are still valid and must be recorded before the loss.
-    this.flush();
     this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
     this.#logFailure(id, { attempt, by, code: loss.code, message: loss.message, step: "" });
   }
@@ -457,7 +489,10 @@ export class Invoker implements AttemptEffects {
 
   #remove(attempt: AttemptSession): void {
     this.#awaited.tell(attempt, undefined);
-    if (this.#attempts.get(attempt.id) === attempt) this.#attempts.delete(attempt.id);
+    if (this.#attempts.get(attempt.id) === attempt) {
+      this.#attempts.delete(attempt.id);
+      for (const capacity of attempt.capacities) capacity.used -= 1;
+    }
     this.#makeRoom();
   }
 
@@ -482,61 +517,15 @@ export class Invoker implements AttemptEffects {
     }
   }
 
-  /** Starts the timer that checks all attempts. It fires several times within the shortest timeout. */
-  #watch(timeoutMs: number): void {
-    if (timeoutMs >= this.#shortestTimeoutMs && this.#stopSweeping !== undefined) return;
-    this.#shortestTimeoutMs = Math.min(timeoutMs, this.#shortestTimeoutMs);
-    this.#stopSweeping?.();
-    const everyMs = Math.min(
-      SWEEP_MS_MAX,
-      Math.max(SWEEP_MS_MIN, Math.ceil(this.#shortestTimeoutMs / SWEEPS_PER_TIMEOUT)),
-    );
-    this.#stopSweeping = this.#options.clock.after(everyMs, () => this.#sweep());
-  }
-
-  #sweep(): void {
-    this.#stopSweeping = undefined;
-    this.#shortestTimeoutMs = Number.POSITIVE_INFINITY;
-    const { clock, tables } = this.#options;
-    const now = clock.elapsed();
-    const areSlotsShort = isAnyWaitingForSlot(tables);
-    const budget = { invocations: WAITERS_SEEN_MAX };
-    let shortest = Number.POSITIVE_INFINITY;
-    for (const attempt of this.#attempts.values()) {
-      const patienceMs = this.#holdsCancel(attempt)
-        ? HELD_CANCEL_SILENCE_MS
-        : areSlotsShort
-          ? silenceAllowedMs(tables, attempt.id, budget)
-          : Number.POSITIVE_INFINITY;
-      const action = attempt.checkTimeouts(now, patienceMs);
-      if (action === "request-suspend") attempt.session?.requestSuspend();
-      if (action === "abort" && !this.#mayTakeLonger(attempt)) {
-        this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
-        const message = this.#abortMessage(attempt);
-        this.#lose(attempt.id, attempt.attempt, {
-          code: "abort-timeout",
-          message,
-          counted: true,
-          pause: false,
-        });
-      } else {
-        const { inactivityTimeoutMs, abortTimeoutMs } = attempt.timeouts;
-        shortest = Math.min(shortest, inactivityTimeoutMs, abortTimeoutMs, patienceMs);
-      }
-    }
-    if (this.#attempts.size > 0) this.#watch(shortest);
-  }
-
-  /**
-   * Returns true if a running step is allowed to exceed the default abort timeout. This is safe because pings or TCP
-   * keepalive already detect a dead handler process, and a cancellation does not have to wait for the step to finish.
-   */
-  #mayTakeLonger(attempt: AttemptSession): boolean {
-    return (
-      attempt.timeouts.isAbortDefault &&
-      attempt.session?.missesCancel !== true &&
-      this.#isExecutingStep(attempt)
-    );
+  #abortOverdue(attempt: AttemptSession): void {
+    this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
+    const message = this.#abortMessage(attempt);
+    this.#loseAfterMessages(attempt, {
+      code: "abort-timeout",
+      message,
+      counted: true,
+      pause: false,
+    });
   }
 
   #abortMessage({ id, timeouts }: AttemptSession): string {
@@ -553,11 +542,6 @@ export class Invoker implements AttemptEffects {
     return row === undefined ? [] : openSteps(row);
   }
 
-  #holdsCancel(attempt: AttemptSession): boolean {
-    const row = attempt.usesRestateSdk ? this.#options.tables.invocations.get(attempt.id) : undefined;
-    return row !== undefined && holdsCancel(row);
-  }
-
   /**
    * Stops starting attempts and lets in-flight attempts finish their running steps. Call `close` after the promise resolves.
    * `goesOn` is called on every poll and returns false if results can no longer be recorded.
@@ -570,12 +554,14 @@ export class Invoker implements AttemptEffects {
       attempt.noteActivity(began);
       attempt.session?.requestSuspend(true);
     }
+    const isRecording = (): boolean =>
+      (!this.#dirty.isEmpty || this.#continued.size > 0) && clock.elapsed() - began < ms;
     const isAwaited = (attempt: AttemptSession): boolean => {
       const now = clock.elapsed();
       if (now - began >= (attempt.handsOver ? handOverMs : ms)) return false;
-      return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#isExecutingStep(attempt);
+      return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#watch.isExecutingStep(attempt);
     };
-    while (goesOn() && Array.from(this.#attempts.values()).some(isAwaited))
+    while (goesOn() && (isRecording() || Array.from(this.#attempts.values()).some(isAwaited)))
       await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
     // The last attempt may have ended in this tick, and closing without a flush would drop its results.
     if (goesOn()) this.flush();
@@ -584,7 +570,7 @@ export class Invoker implements AttemptEffects {
   close(): void {
     this.#closed = true;
     this.#resting.close();
-    this.#stopSweeping?.();
+    this.#watch.close();
     for (const attempt of this.#attempts.values()) {
       attempt.end();
       attempt.span?.failed("The engine is shutting down");

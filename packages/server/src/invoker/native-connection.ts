@@ -17,6 +17,7 @@ import {
   FrameWriter,
   INITIAL_SESSION_CREDIT_BYTES,
   MessageType,
+  type EarlySuspension,
   type Frame,
   type SdkMessage,
   type StartMessage,
@@ -34,6 +35,9 @@ const PING_INTERVAL_MS = 10_000;
 const SILENCE_MS_MAX = 30_000;
 /** Credit is returned once this fraction of it has been used, instead of after every message. */
 const CREDIT_PORTION = 1 / 2;
+
+/** The default `sessionsMax` of the SDK versions that do not announce their limit. */
+const UNANNOUNCED_SESSIONS_MAX = 10_000;
 
 export type NativeConnectionOptions = {
   readonly clock: Clock;
@@ -84,6 +88,8 @@ type OpenSession = {
   hasAnswered: boolean;
   /** True if the peer may be executing steps of the invocation, from this attempt or an earlier one. */
   mayBeAtWork: boolean;
+  /** True if the engine must mark the session's suspension as provisional, because the SDK is too old to do so. */
+  isProvisional: boolean;
   isOver: boolean;
 };
 
@@ -97,6 +103,10 @@ export class NativeConnection {
   readonly #creditBytes: number;
   readonly #sessions = new BusyMap<number, OpenSession>();
   #nextSession = 1;
+  /** The limit that the process has announced. An SDK that announces its limit also supports early suspension requests. */
+  #announcedSessionsMax: number | undefined;
+  /** The number of sessions that were open when the process last rejected one. */
+  #estimatedSessionsMax = UNANNOUNCED_SESSIONS_MAX;
   /**
    * The payload of the latest ping that this end has not responded to. Only one is kept, so a ping flood cannot exhaust
    * memory.
@@ -147,6 +157,7 @@ export class NativeConnection {
       consumed: 0,
       hasAnswered: false,
       mayBeAtWork,
+      isProvisional: false,
       isOver: false,
     };
     this.#sessions.set(number, session);
@@ -158,6 +169,7 @@ export class NativeConnection {
       ackRun: (completionId) => this.#sendAck(session, completionId),
       requestSuspend: (drains) =>
         this.#send(session, MessageType.SuspendRequest, drains === true ? DRAINS : NO_BODY),
+      suspendEarly: (kind) => this.#suspendEarly(session, kind),
       askAwaited: () => {
         this.#send(session, MessageType.AwaitingRequest, NO_BODY);
         return !session.isOver && !this.#isClosed;
@@ -171,6 +183,15 @@ export class NativeConnection {
         this.#scheduleWrite();
       },
     };
+  }
+
+  #suspendEarly(session: OpenSession, early: EarlySuspension): void {
+    const type = MessageType.SuspendRequest;
+    if (this.#announcedSessionsMax !== undefined) this.#send(session, type, encodeMessage({ type, early }));
+    else if (early === "provisional") {
+      session.isProvisional = true;
+      this.#send(session, type, NO_BODY);
+    }
   }
 
   #begin(session: OpenSession, start: StartMessage): void {
@@ -288,6 +309,7 @@ export class NativeConnection {
         // attempts or is shutting down.
         if (session.mayBeAtWork) this.#options.onBrokenOff(session.invocationId);
         this.#end(session);
+        if (!session.hasAnswered && this.sessionCount > 0) this.#estimatedSessionsMax = this.sessionCount;
         session.listener.onLost("connection-lost", this.#reason(frame.body), session.hasAnswered);
         return;
       case FrameType.Credit:
@@ -306,6 +328,7 @@ export class NativeConnection {
       // Treat a malformed list as empty.
       told = { invocationIds: [], goesOn: false };
     }
+    this.#announcedSessionsMax ??= told.sessionsMax;
     this.#options.onAtWork(told.invocationIds, told.goesOn);
   }
 
@@ -360,7 +383,10 @@ export class NativeConnection {
       return;
     }
     if (endsAttempt(message)) this.#end(session);
-    session.listener.onMessage(message, body);
+    if (session.isProvisional && message.type === MessageType.Suspension) {
+      const provisional = { ...message, isProvisional: true } as const;
+      session.listener.onMessage(provisional, encodeMessage(provisional), body.length);
+    } else session.listener.onMessage(message, body);
   }
 
   #violate(session: OpenSession, error: unknown): void {
@@ -380,6 +406,10 @@ export class NativeConnection {
     session.queue.length = 0;
     this.#sessions.delete(session.number);
     if (this.#closesWhenIdle) this.#closeIfIdle();
+  }
+
+  get sessionsMax(): number {
+    return this.#announcedSessionsMax ?? this.#estimatedSessionsMax;
   }
 
   get sessionCount(): number {

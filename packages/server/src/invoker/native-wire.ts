@@ -61,6 +61,7 @@ type PendingSession = {
 
 export class NativeWire implements Wire {
   readonly handsOver = true;
+  readonly streamsJournal = true;
   readonly #options: NativeWireOptions;
   /** The connections by process id, with the most recently chosen last. */
   readonly #connections = new Map<string, NativeConnection>();
@@ -109,6 +110,13 @@ export class NativeWire implements Wire {
 
   lookAgain(): void {
     if (!this.#isReachable && this.#search.isOver && !this.#isClosed) this.#search.begin(false);
+  }
+
+  /** Sessions are spread evenly, so the process with the lowest limit is full first. */
+  get sessionsMax(): number | undefined {
+    let lowest = Number.POSITIVE_INFINITY;
+    for (const { sessionsMax } of this.#connections.values()) lowest = Math.min(lowest, sessionsMax);
+    return this.#connections.size === 0 ? undefined : lowest * this.#connections.size;
   }
 
   get connectionCount(): number {
@@ -351,6 +359,7 @@ function deferred(pending: PendingSession, giveUp: () => void): Session {
     deliver: (entry) => call((session) => session.deliver(entry)),
     ackRun: (completionId, entry) => call((session) => session.ackRun(completionId, entry)),
     requestSuspend: (drains) => call((session) => session.requestSuspend(drains)),
+    suspendEarly: (kind) => call((session) => session.suspendEarly?.(kind)),
     askAwaited: () => pending.session?.askAwaited() ?? false,
     consumed: (bytes) => call((session) => session.consumed(bytes)),
     abort: (reason) => {

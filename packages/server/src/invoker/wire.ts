@@ -1,7 +1,7 @@
 /** The interface between the invoker and the transports. It defines how an attempt is driven, regardless of transport. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
+import { ProtocolError, type EarlySuspension, type SdkMessage, type StartMessage } from "@holdfast/protocol";
 
 import type { TraceHeaders } from "../tracing/trace-contexts.ts";
 
@@ -36,6 +36,10 @@ export interface Session {
   ackRun(completionId: number, entry: JournalEntry): void;
   /** Asks the handler to finish its running steps and then suspend. With `drains`, it starts no new steps in the meantime. */
   requestSuspend(drains?: boolean): void;
+  /**
+   * Asks an idle handler to suspend before its inactivity timeout. Absent if the handler suspends at every wait anyway.
+   */
+  suspendEarly?(kind: EarlySuspension): void;
   /** True if a cancel has arrived that cannot be delivered to this attempt. */
   readonly missesCancel?: boolean;
   /**
@@ -97,6 +101,10 @@ export interface Wire {
     listener: SessionListener,
     restate: RestateAttempt,
   ): Session;
+  /** True if `open` also accepts a prefix of the journal. The remaining entries must then follow through `deliver`. */
+  readonly streamsJournal?: true;
+  /** The number of concurrent sessions that the deployment accepts, or undefined if no limit is known. */
+  readonly sessionsMax?: number | undefined;
   /** Sends buffered messages now instead of at the end of the tick. */
   send(): void;
   /** False while the deployment is not responding. */

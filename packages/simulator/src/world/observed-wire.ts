@@ -81,6 +81,7 @@ export class ObservedWire implements Wire {
         session.ackRun(completionId, entry);
       },
       requestSuspend: (drains) => session.requestSuspend(drains),
+      suspendEarly: (kind) => session.suspendEarly?.(kind),
       askAwaited: () => session.askAwaited(),
       abort: (reason) => session.abort(reason),
       consumed: (bytes) => session.consumed(bytes),
@@ -93,6 +94,10 @@ export class ObservedWire implements Wire {
 
   get isReachable(): boolean {
     return this.#wire.isReachable;
+  }
+
+  get sessionsMax(): number | undefined {
+    return this.#wire.sessionsMax;
   }
 
   close(): void {

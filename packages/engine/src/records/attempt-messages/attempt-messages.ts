@@ -22,7 +22,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { Outcome } from "../../effect.ts";
-import { isFifthEdition, isSixthEdition } from "../../limits.ts";
+import { isFifthEdition, isSeventhEdition, isSixthEdition } from "../../limits.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
 import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
@@ -39,6 +39,7 @@ import {
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
 import { killCallTree } from "../../rules/kill-tree.ts";
 import { pendingStop } from "../../rules/pending-stops.ts";
+import { resumeLater } from "../../rules/provisional-suspension.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
 import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
@@ -110,7 +111,7 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
     case MessageType.Suspension:
       if (context.hasOverfilled || (isOverfull(fold.tables.settings, row) && openSteps(row).length > 0))
         return journalTooLong(fold.tables.settings, row);
-      return suspendOn(fold, row, awaitingOf(message));
+      return suspendOn(fold, row, message);
     case MessageType.Error:
       failAttempt(fold, row, {
         ...failureKindOf(fold, message.code),
@@ -159,7 +160,8 @@ function unreadable(type: number, reason: ProtocolErrorReason): Refusal {
   return { code: "protocol-violation", message: `${messageTypeName(type)} cannot be read: ${reason}` };
 }
 
-function suspendOn(fold: Fold, row: Invocation, awaiting: AwaitingSet): Refusal | undefined {
+function suspendOn(fold: Fold, row: Invocation, message: SuspensionMessage): Refusal | undefined {
+  const awaiting = awaitingOf(message);
   const { completions, signals, namedSignals } = awaiting;
   if (completions.length + signals.length + namedSignals.length === 0) {
     // With nothing to wait for, the invocation would never wake. The codec also rejects this message, so return the same
@@ -171,6 +173,8 @@ function suspendOn(fold: Fold, row: Invocation, awaiting: AwaitingSet): Refusal 
     return { code: "protocol-violation", message: needlessSuspensionMessage(fold.tables.settings) };
   }
   suspend(fold, row, awaiting);
+  if (message.isProvisional === true && row.status === "suspended" && isSeventhEdition(fold.tables.settings))
+    resumeLater(fold, row);
   return undefined;
 }
 

@@ -39,6 +39,8 @@ export interface Transport {
   open(request: ExchangeRequest, listener: ExchangeListener): Exchange;
   /** False while the endpoint is not responding. */
   readonly isReachable: boolean;
+  /** The number of concurrent exchanges that the endpoint is expected to accept, if known. */
+  readonly exchangesMax?: number | undefined;
   /** Ends all open exchanges. */
   close(): void;
 }

@@ -116,6 +116,10 @@ export class Http2Connection {
     );
   }
 
+  get streamsMax(): number {
+    return this.#streamsMax;
+  }
+
   get streams(): number {
     return this.#streams;
   }

@@ -73,6 +73,11 @@ export class Http2Transport implements Transport {
     return this.#isReachable;
   }
 
+  get exchangesMax(): number | undefined {
+    const [oldest] = this.#connections;
+    return oldest === undefined ? undefined : oldest.streamsMax * CONNECTIONS_MAX;
+  }
+
   open(request: ExchangeRequest, listener: ExchangeListener): Exchange {
     const exchange = new Http2Exchange(request, listener, () => this.#waiting.delete(exchange));
     this.#waiting.add(exchange);

@@ -18,13 +18,16 @@ import { Http2Transport } from "./http2-transport.ts";
 const UNBUFFERED_BYTES_MAX = 16 * 1024;
 
 export function transportOver(http: "1.1" | "2", options: TransportOptions): Transport {
-  const transport = http === "2" ? new Http2Transport(options) : new Http1Transport(options);
+  const transport: Transport = http === "2" ? new Http2Transport(options) : new Http1Transport(options);
   const { whenLeading } = options;
   if (whenLeading === undefined) return transport;
   return {
     open: (request, listener) => openWhileLeading(transport, whenLeading, request, listener),
     get isReachable() {
       return transport.isReachable;
+    },
+    get exchangesMax() {
+      return transport.exchangesMax;
     },
     close: () => transport.close(),
   };

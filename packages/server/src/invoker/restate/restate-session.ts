@@ -127,6 +127,11 @@ export class RestateSession implements Session, ExchangeListener {
     this.#schedulePump();
   }
 
+  /** Restate's SDKs have their own combinators, so they suspend only on operations that the handler still needs. */
+  suspendEarly(): void {
+    this.requestSuspend();
+  }
+
   /**
    * Passes the SDK's latest report of what the handler awaits to the listener. No request is needed, because SDKs report
    * every change automatically since protocol version 7.

@@ -74,6 +74,10 @@ export class RestateWire implements Wire {
     return this.#transport.isReachable;
   }
 
+  get sessionsMax(): number | undefined {
+    return this.#transport.exchangesMax;
+  }
+
   /** Does nothing, because sessions flush automatically at the end of each tick. */
   send(): void {}
 

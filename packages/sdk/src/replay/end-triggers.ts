@@ -1,0 +1,74 @@
+/**
+ * Tracks whether a session has to call `decideEnd`. That function reads all pending operations, so calling it after each
+ * result of a fan-out would take quadratic time.
+ */
+import type { EarlySuspension } from "@holdfast/protocol";
+
+import type { Waiting } from "./suspension.ts";
+
+export class EndTriggers {
+  /** True if the engine has requested a suspension that applies to the rest of the attempt. */
+  #isRequested = false;
+  /** The early suspension request since the last live notification, if there was one. */
+  #early: EarlySuspension | undefined = undefined;
+  /** True once a long wait or a failed step allows the attempt to end without a request. */
+  #hasReason = false;
+  /** Returns true while one particular step or operation keeps the attempt running. */
+  #obstacle: (() => boolean) | undefined = undefined;
+
+  get mayEnd(): boolean {
+    return this.#isRequested || this.#hasReason || this.#early !== undefined;
+  }
+
+  get hasObstacle(): boolean {
+    return this.#obstacle?.() === true;
+  }
+
+  request(early: EarlySuspension | undefined): void {
+    this.#isRequested ||= early === undefined;
+    this.#early = early;
+    this.clearObstacle();
+  }
+
+  /** Call when a live notification arrives. */
+  notified(): void {
+    this.#early = undefined;
+  }
+
+  noteReason(): void {
+    this.#hasReason = true;
+  }
+
+  /** Returns whether a request applies, given the result of `OperationTable.isBlockedOn`. */
+  evaluate(isBlocked: boolean): { readonly isRequested: boolean; readonly isProvisional: boolean } {
+    const isFinal = this.#isRequested || (this.#early !== undefined && isBlocked);
+    const isProvisional = !isFinal && this.#early === "provisional";
+    return { isRequested: isFinal || isProvisional, isProvisional };
+  }
+
+  /** Call when a step fails or is deferred. Either can end the attempt regardless of the other operations. */
+  clearObstacle(): void {
+    this.#obstacle = undefined;
+  }
+
+  /** Remembers a running step, or else a wait that ends the attempt only on request. */
+  findObstacle({ active, awaited, environment }: Waiting): void {
+    this.clearObstacle();
+    if (active.some(({ failure, state }) => failure !== undefined || state === "put off")) return;
+    const running = middleOf(active.filter(({ state }) => state === "running"));
+    if (running !== undefined) {
+      this.#obstacle = () => running.state === "running";
+    } else if (!this.#isRequested && this.#early === undefined) {
+      const longFrom = environment.elapsed() + environment.suspendSleepMs;
+      const wait = middleOf(
+        awaited.filter(({ kind, endsAt }) => (kind === "sleep" ? endsAt < longFrom : kind !== "run")),
+      );
+      if (wait !== undefined) this.#obstacle = () => !wait.isSettled;
+    }
+  }
+}
+
+/** About half of the items complete before the middle one, whether they complete in order, in reverse or at random. */
+function middleOf<Item>(items: readonly Item[]): Item | undefined {
+  return items[items.length >> 1];
+}

@@ -1,0 +1,94 @@
+/**
+ * Selects waiting handlers for suspension when the server runs short of attempts, or a deployment runs short of sessions.
+ *
+ * A handler is first asked to suspend only if it is blocked (see `EarlySuspension` in the protocol). A handler that stays may
+ * be waiting for the rest of a `Promise.all`, or may have left a `Promise.race` and be awaiting a non-`ctx` promise. The
+ * oldest of these handlers keep their attempts until the inactivity timeout, so that both kinds make progress. The others are
+ * suspended provisionally once the capacity is nearly exhausted.
+ */
+import type { EarlySuspension } from "@holdfast/protocol";
+
+/** The share of a limit above which blocked handlers are suspended. */
+const SHORT_SHARE = 3 / 4;
+/** The share of a limit from which handlers are suspended provisionally. */
+const EXHAUSTED_SHARE = 9 / 10;
+/** The share of a limit that is exempt from provisional suspension. */
+const EXEMPT_SHARE = 1 / 2;
+/** The number of attempts above which blocked handlers are suspended to save memory, if their transport has no limit. */
+const UNLIMITED_TARGET = 7_500;
+
+/** The idle time before each kind of request, in ms. */
+export const IDLE_MS: Readonly<Record<EarlySuspension, number>> = { "if-blocked": 100, provisional: 500 };
+/**
+ * The additional idle time for each journal entry, in ms. It far exceeds the time to replay an entry, so a handler with many
+ * callees does not spend its time replaying after each result.
+ */
+const IDLE_MS_PER_ENTRY = 0.5;
+
+/** Counts the attempts that share a limit. */
+export class Capacity {
+  used = 0;
+  readonly #limit: () => number | undefined;
+
+  constructor(limit: () => number | undefined) {
+    this.#limit = limit;
+  }
+
+  get limit(): number {
+    return this.#limit() ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The number of attempts that should suspend. Zero or negative if there is no shortage. */
+  get excess(): number {
+    const limit = this.#limit();
+    return this.used - (limit === undefined ? UNLIMITED_TARGET : Math.floor(limit * SHORT_SHARE));
+  }
+}
+
+/** An attempt that is not executing a step. */
+export type IdleAttempt = {
+  readonly capacities: readonly Capacity[];
+  readonly idleMs: number;
+  readonly journalLength: number;
+  /** The latest request since the attempt became idle. */
+  readonly requested: EarlySuspension | undefined;
+};
+
+/** The number of requests and exemptions that remain for one capacity. */
+type Quota = { requests: number; exemptions: number; readonly isExhausted: boolean };
+
+/** One pass over the idle attempts, which must be visited oldest first. */
+export class SuspensionPass {
+  readonly #quotas = new Map<Capacity, Quota>();
+
+  /** Returns the request to send, "later" if the attempt has not been idle for long enough, or undefined. */
+  select({
+    capacities,
+    idleMs,
+    journalLength,
+    requested,
+  }: IdleAttempt): EarlySuspension | "later" | undefined {
+    if (requested === "provisional") return undefined;
+    const quotas = capacities.map((capacity) => this.#quotaOf(capacity));
+    const isFirst = requested === undefined;
+    if (!isFirst) for (const quota of quotas) quota.exemptions -= 1;
+    const isNeeded = ({ requests, exemptions, isExhausted }: Quota): boolean =>
+      requests > 0 && (isFirst || (isExhausted && exemptions < 0));
+    if (!quotas.some(isNeeded)) return undefined;
+    const request = isFirst ? "if-blocked" : "provisional";
+    if (idleMs < IDLE_MS[request] + journalLength * IDLE_MS_PER_ENTRY) return "later";
+    for (const quota of quotas) quota.requests -= 1;
+    return request;
+  }
+
+  #quotaOf(capacity: Capacity): Quota {
+    let quota = this.#quotas.get(capacity);
+    if (quota === undefined) {
+      const { used, limit, excess } = capacity;
+      const isExhausted = used >= limit * EXHAUSTED_SHARE;
+      quota = { requests: excess, exemptions: Math.ceil(limit * EXEMPT_SHARE), isExhausted };
+      this.#quotas.set(capacity, quota);
+    }
+    return quota;
+  }
+}

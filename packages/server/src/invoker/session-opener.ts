@@ -1,0 +1,88 @@
+/** Opens the session of an attempt and sends its journal. Long journals share a budget for each tick. */
+
+import {
+  tellOfPassed,
+  tellOfSchemas,
+  type Invocation,
+  type JournalEntry,
+  type StartAttemptEffect,
+  type Tables,
+} from "@holdfast/engine";
+
+import type { EngineClock } from "../partition/engine-clock.ts";
+import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import { TraceContexts } from "../tracing/trace-contexts.ts";
+import type { AttemptSession } from "./attempt-session.ts";
+import { JOURNAL_SLICE_COST, journalCost, LoadingSession } from "./loading-session.ts";
+import { TickQueue } from "./tick-queue.ts";
+import type { Session, SessionListener, WhenLeading, Wire } from "./wire.ts";
+
+/** The number of slices of long journals that are read or sent in one tick. */
+const JOURNAL_SLICES_PER_TICK = 4;
+
+export type SessionOpenerOptions = {
+  readonly clock: EngineClock;
+  readonly tables: Tables;
+  readonly tracer: InvocationTracer | undefined;
+  /** Requests a call to `flush` at the end of the current tick. */
+  readonly requestTurn: () => void;
+  readonly whenLeading: WhenLeading;
+};
+
+export class SessionOpener {
+  readonly #options: SessionOpenerOptions;
+  readonly #loading: TickQueue<readonly [AttemptSession, LoadingSession]>;
+  readonly #traces: TraceContexts;
+
+  constructor(options: SessionOpenerOptions) {
+    this.#options = options;
+    const journalBudget = JOURNAL_SLICES_PER_TICK * JOURNAL_SLICE_COST;
+    this.#loading = new TickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTurn);
+    this.#traces = new TraceContexts(options.tables);
+  }
+
+  open(
+    attempt: AttemptSession,
+    wire: Wire,
+    row: Readonly<Invocation>,
+    { start }: StartAttemptEffect,
+    listener: SessionListener,
+  ): Session {
+    const { tables, tracer } = this.#options;
+    const open = (journal: readonly JournalEntry[], sent = journal): Session => {
+      const input = journal[0];
+      if (input !== undefined) tellOfSchemas(tables, start, input);
+      if (attempt.attempt > 1 && tables.deployments.get(start.deployment)?.manifest.takesPassed === true)
+        tellOfPassed(start, row, journal);
+      const span = tracer?.attempt(row, input);
+      attempt.span = span;
+      return wire.open(start, sent, listener, {
+        version: row.restateVersion,
+        trace: () => span?.headers() ?? this.#traces.of(row, input),
+      });
+    };
+    const length = start.knownEntries;
+    if (journalCost(length, row.journalBytes) <= JOURNAL_SLICE_COST) return open(tables.journal(row, length));
+    const read = (index: number): readonly JournalEntry[] | undefined => {
+      const current = attempt.rowIn(this.#options.tables);
+      if (current === undefined) return undefined;
+      const { first, entries } = tables.journalPart(current, index);
+      return entries.slice(index - first);
+    };
+    const session = new LoadingSession({ length, isStreamed: wire.streamsJournal === true, read, open });
+    this.#loading.add([attempt, session]);
+    return session;
+  }
+
+  #loadSlice(attempt: AttemptSession, session: LoadingSession): number {
+    if (attempt.isOver) return 1;
+    attempt.noteActivity(this.#options.clock.elapsed());
+    const cost = session.loadSlice();
+    if (session.isLoading) this.#loading.add([attempt, session]);
+    return cost;
+  }
+
+  flush(): void {
+    if (!this.#loading.isEmpty) this.#options.whenLeading(() => this.#loading.run());
+  }
+}

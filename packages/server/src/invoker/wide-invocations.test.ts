@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { service } from "@holdfast/sdk";
+import { until } from "@holdfast/testkit";
+
+import { turns } from "../partition/testing/partition-harness.ts";
+import { RECORD_MESSAGES_MAX } from "./attempt-session.ts";
+import { JOURNAL_SLICE_COST, LoadingSession } from "./loading-session.ts";
+import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
+import { TickQueue } from "./tick-queue.ts";
+
+const WIDTH = 1_200;
+const range = (length) => Array.from({ length }, (_, n) => n);
+
+for (const [name, reach] of Object.entries({ inProcess, overSocket, overRequests: overRequests("1.1") })) {
+  describe(`a wide invocation (${name})`, () => {
+    it("proposes one bounded record at a time, and survives a crash between two records", async () => {
+      const echo = service("echo", { go: async (_ctx, n: number) => n });
+      const wide = service("wide", {
+        go: async (ctx) => {
+          if (ctx.attempt === 1) world.log.isHeld = true;
+          const sent = await Promise.all(range(WIDTH).map((n) => ctx.send(echo.go, n, { delay: "1d" })));
+          return [new Set(sent.map(({ invocationId }) => invocationId)).size, await ctx.signal("go")];
+        },
+      });
+      await using world = await SessionWorld.open(await reach([wide, echo]));
+      const { invocationId: id } = await world.client.send(wide.go);
+      await until(() => world.row(id).commandCount > 1);
+      await turns(20);
+      if (name === "inProcess") assert.equal(world.row(id).commandCount, 1 + RECORD_MESSAGES_MAX);
+      world.log.resume();
+      while (world.row(id).commandCount < WIDTH / 2) await turns(1);
+      await world.crash();
+      await world.signal(id, "go", "late");
+      await until(() => world.status(id) === "completed");
+      assert.deepEqual(JSON.parse(new TextDecoder().decode(world.row(id).result.value)), [WIDTH, "late"]);
+      assert.equal([...world.engine.tables.invocations.all()].length, 1 + WIDTH);
+    });
+  });
+}
+
+describe("a session with a long journal", () => {
+  const entry = (at) => ({ at, body: new Uint8Array(0) });
+  function load(read = (index) => range(100).map((n) => entry(index + n))) {
+    const seen = [];
+    const open = () => ({
+      deliver: ({ at }) => seen.push(at),
+      requestSuspend: (drains) => seen.push(drains ? "drain" : "suspend"),
+      abort: (reason) => seen.push(reason),
+    });
+    return { seen, session: new LoadingSession({ length: 1_950, isStreamed: true, read, open }) };
+  }
+
+  it("sends bounded slices, a drain before them, and later calls after them in order", () => {
+    const { seen, session } = load();
+    session.requestSuspend();
+    session.requestSuspend(true);
+    const later = [];
+    while (session.isLoading) {
+      later.push(`later ${later.length}`);
+      session.deliver(entry(later.at(-1)));
+      const before = seen.length;
+      session.loadSlice();
+      assert.ok(seen.length - before <= JOURNAL_SLICE_COST);
+    }
+    assert.deepEqual(seen, ["drain", ...range(1_950), "suspend", ...later]);
+  });
+
+  it("sends nothing after an abort", () => {
+    const { seen, session } = load();
+    while (seen.length === 0) session.loadSlice();
+    session.abort("killed");
+    session.loadSlice();
+    assert.equal(seen.at(-1), "killed");
+  });
+
+  it("does not open if a record has ended the attempt", () => {
+    const { seen, session } = load(() => undefined);
+    session.loadSlice();
+    session.deliver(entry(0));
+    assert.deepEqual([session.isLoading, seen], [false, []]);
+  });
+});
+
+it("a tick queue stops at its budget and serves its items in rotation", () => {
+  const served = [];
+  const serve = (item) => {
+    served.push(item);
+    queue.add(item);
+    return 1;
+  };
+  const queue = new TickQueue(2, serve, () => {});
+  for (const item of "abc") queue.add(item);
+  queue.run();
+  assert.equal(served.join(""), "ab");
+  queue.run();
+  assert.equal(served.join(""), "abca");
+});
