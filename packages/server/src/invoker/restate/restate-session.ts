@@ -61,7 +61,7 @@ export class RestateSession implements Session, ExchangeListener {
   readonly #reader: RestateFrameReader;
   readonly #exchange: Exchange;
   /** The frames to write, in order. The first `#sent` frames have already been written. */
-  #queue: Array<{ readonly type: number; readonly body: Uint8Array }> = [];
+  #queue: Array<Pick<JournalEntry, "type" | "body">>;
   #sent = 0;
   #isWritable = false;
   #isPumpScheduled = false;
@@ -90,8 +90,10 @@ export class RestateSession implements Session, ExchangeListener {
     this.#listener = listener;
     this.#reader = new RestateFrameReader(options.messageBytesMax);
     this.#told = new ToldNotifications(options.protocolVersion);
-    this.#queue.push({ type: MessageType.Start, body: encodeRestateStart(start, options.protocolVersion) });
-    for (const entry of journal) this.#enqueue(entry);
+    this.#queue = [
+      { type: MessageType.Start, body: encodeRestateStart(start, options.protocolVersion) },
+      ...journal,
+    ];
     this.#isHalfClosed = options.isRequestResponse;
     this.#exchange = options.transport.open(options.request, this);
   }
@@ -101,7 +103,7 @@ export class RestateSession implements Session, ExchangeListener {
   deliver(entry: JournalEntry): void {
     if (this.#isHalfClosed && isCancel(entry)) this.missesCancel = true;
     if (this.#isHalfClosed || this.#isOver) return;
-    this.#enqueue(entry);
+    this.#queue.push(entry);
     this.#schedulePump();
   }
 
@@ -159,11 +161,6 @@ export class RestateSession implements Session, ExchangeListener {
     this.#exchange.resume();
   }
 
-  #enqueue(entry: JournalEntry): void {
-    this.#told.note(entry);
-    this.#queue.push({ type: entry.type, body: sentBody(entry, this.#options.protocolVersion) });
-  }
-
   /** Batches all messages of one tick into a single write. */
   #schedulePump(): void {
     if (this.#isPumpScheduled) return;
@@ -186,21 +183,24 @@ export class RestateSession implements Session, ExchangeListener {
     this.#exchange.end();
   }
 
-  /** Returns a chunk that contains as many queued frames as fit, and always at least one. */
+  /**
+   * Returns a chunk that contains as many queued frames as fit, and always at least one. Entries are converted here, so that
+   * backpressure spreads the work for a long journal over many ticks.
+   */
   #nextChunk(): Uint8Array {
+    const frames: Array<Pick<JournalEntry, "type" | "body">> = [];
     let bytes = 0;
-    let end = this.#sent;
-    for (; end < this.#queue.length; end++) {
-      const more = RESTATE_HEADER_BYTES + (this.#queue[end]?.body.length ?? 0);
+    for (let next = this.#queue[this.#sent]; next !== undefined; next = this.#queue[++this.#sent]) {
+      const body = sentBody(next, this.#options.protocolVersion);
+      const more = RESTATE_HEADER_BYTES + body.length;
       if (bytes > 0 && bytes + more > CHUNK_BYTES) break;
       bytes += more;
+      this.#told.note(next);
+      frames.push({ type: next.type, body });
     }
     const chunk = new Uint8Array(bytes);
     let at = 0;
-    for (const { type, body } of this.#queue.slice(this.#sent, end)) {
-      at = writeRestateFrame(chunk, at, type, body);
-    }
-    this.#sent = end;
+    for (const { type, body } of frames) at = writeRestateFrame(chunk, at, type, body);
     return chunk;
   }
 

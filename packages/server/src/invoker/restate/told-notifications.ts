@@ -34,7 +34,7 @@ export class ToldNotifications {
     this.#hasFutures = hasFutures(version);
   }
 
-  note({ type, body }: JournalEntry): void {
+  note({ type, body }: Pick<JournalEntry, "type" | "body">): void {
     if (type !== MessageType.Signal && !(this.#hasFutures && isNotificationType(type))) return;
     const message = decodeMessage(type, body);
     if (message.type !== MessageType.Signal) {
