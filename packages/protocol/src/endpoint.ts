@@ -62,6 +62,8 @@ export type LogSink = (entry: LogEntry) => void;
 
 /** The facilities that an embedded server provides to its handlers. */
 export interface EndpointHost {
+  /** The release name for the manifest. Defaults to the name from the environment. */
+  readonly release?: string | undefined;
   /** The clock for step retries and similar timing. Defaults to the system clock. Tests set a virtual one. */
   readonly clock?: EndpointClock;
   /** Receives log entries. Defaults to the console. */

@@ -25,13 +25,13 @@ import { withRelease } from "./release.ts";
  */
 export function inProcessEndpoint(
   definitions: readonly Servable[],
-  options: SessionOptions = {},
+  { release, ...options }: SessionOptions & { readonly release?: string | undefined } = {},
   overrides: Partial<Environment> = {},
 ): HandlerEndpoint {
   const defined = definitionsIn(definitions);
   const programs = new ProgramTable(defined);
   const environment = systemEnvironment(options, overrides);
-  const manifest: EndpointManifest = withRelease(endpointManifest(defined, ["in-process"]), undefined);
+  const manifest: EndpointManifest = withRelease(endpointManifest(defined, ["in-process"]), release);
   return {
     manifest,
     open: (start: StartMessage, engine: EngineEnd): SdkEnd => programs.open(start, engine, environment),

@@ -20,11 +20,11 @@ export function servable<Parts extends object>(parts: Parts): Parts & Servable {
 
 function endpointIn(
   definitions: readonly Servable[],
-  { clock, log, awaitedSchemas, isWatched }: EndpointHost = {},
+  { clock, log, release, awaitedSchemas, isWatched }: EndpointHost = {},
 ): HandlerEndpoint {
   return inProcessEndpoint(
     definitions,
-    log === undefined ? {} : { log },
+    log === undefined ? { release } : { log, release },
     // With a simulated clock, process exit is also simulated, so a restarted engine must not see the previous engine's
     // executions.
     clock === undefined ? {} : { ...timeOf(clock), left: new LeftExecutions(), awaitedSchemas, isWatched },

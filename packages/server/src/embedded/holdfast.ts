@@ -37,6 +37,11 @@ export type HoldfastOptions = {
   readonly dir: string;
   /** The definitions to serve, created with the SDK's `service`, `object` and `workflow`. */
   readonly services: readonly Servable[];
+  /**
+   * The name of this release, such as a Git commit. It must change whenever the code changes. If it is unchanged, the engine
+   * skips the replay check of the waiting invocations at startup. By default, every start replays them.
+   */
+  readonly release?: string | undefined;
   /** Overrides the default timeouts, retries, retention, and size limits of journals and state. */
   readonly settings?: Partial<FoldSettings>;
   readonly limits?: Partial<EngineLimits>;
@@ -141,13 +146,15 @@ export class Holdfast extends LocalClient {
     onWarning: (message: string) => void,
   ): Promise<Engine> {
     const keyPath = identityKeyPath(options.dir);
+    const { log, release } = options;
     const openedAt = systemClock.now();
     return Engine.open({
       clock: systemClock,
       usesBodyThreads: true,
       log: directory.log,
       store: directory.store,
-      endpoints: endpointsOf(options.services, options.log === undefined ? {} : { log: options.log }),
+      endpoints: endpointsOf(options.services, log === undefined ? { release } : { log, release }),
+      release,
       failures: embeddedFailures(options.log),
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,

@@ -21,6 +21,8 @@ import type { Code } from "./engine-access.ts";
 import type { EngineLimits } from "./engine-limits.ts";
 
 export type EngineOptions = {
+  /** The name under which the application identifies the code of `endpoints`. See `CheckedRelease`. */
+  readonly release?: string | undefined;
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly store: CheckpointStore;

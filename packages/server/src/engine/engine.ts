@@ -50,6 +50,7 @@ import { Retention } from "../partition/retention.ts";
 import { declaredObjection } from "../schedules/schedule-review.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import { CheckedRelease } from "./checked-release.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
@@ -82,6 +83,7 @@ export class Engine implements EngineAccess {
   readonly #ids: InvocationIds;
   readonly #retention: Retention;
   readonly #spareTime: SpareTime;
+  readonly checkedRelease: CheckedRelease;
   readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
   readonly #addresses: EndpointAddresses;
   readonly #signer: RequestSigner | undefined;
@@ -96,6 +98,7 @@ export class Engine implements EngineAccess {
     this.#processor = processor;
     this.store = options.store;
     this.bodies = new BodyProcessor(options.usesBodyThreads === true);
+    this.checkedRelease = new CheckedRelease(processor.tables, options);
     this.#endpoints = options.endpoints ?? new Map();
     const now = (): number => options.clock.now();
     this.#addresses = new EndpointAddresses(networkRules(options.networks ?? { allowed: [], denied: [] }));
@@ -189,8 +192,8 @@ export class Engine implements EngineAccess {
   async start(wasCrash: boolean = this.#options.wasCrash === true): Promise<void> {
     this.#processor.takeOver();
     try {
-      const note = this.#options.idSecret?.noteFor(this.tables);
-      if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
+      for (const note of [this.#options.idSecret?.noteFor(this.tables), this.checkedRelease.changeAtStart()])
+        if (note !== undefined) await this.#processor.propose({ kind: "keep-documents" }, [note]);
       // Register before the processor starts, so that no attempt runs with the previous process's manifest.
       for (const [name, endpoint] of this.#endpoints) await this.#registerInProcess(name, endpoint);
       await this.#processor.start(this.#invoker, wasCrash, (keys) => recordsOfTimers(this, keys));

@@ -3,13 +3,14 @@
  * stopped invocations when their code is replaced with compatible code, and counts the invocations that no deployment
  * serves.
  *
- * All of its state is derived from the tables and from verdicts, so it persists nothing. After a crash, or on another
- * server, it starts over. It runs while the engine is idle.
+ * Its state is derived from the tables and from verdicts, so it starts over after a crash or on another server. It persists
+ * only the `CheckedRelease` of an embedded engine. It runs while the engine is idle.
  */
 
 import { IN_PROCESS_SCHEME, refuseDeployment, type Invocation } from "@holdfast/engine";
 import { HoldfastError, type CheckReport } from "@holdfast/protocol";
 
+import { keepDocuments } from "../../engine/documents.ts";
 import type { Engine } from "../../engine/engine.ts";
 import type { Sample } from "../../metrics/sample.ts";
 import { checkInvocations, matchesJournal, type CheckOptions } from "../check/check.ts";
@@ -107,9 +108,11 @@ export class VersionWatch {
     this.#engine = engine;
     this.#options = options;
     // In-process code may be different after every start.
-    if (engine.hasOwnCode)
-      for (const { id, url } of allDeployments(engine.tables))
-        if (url.startsWith(IN_PROCESS_SCHEME)) this.#replaced.add(id);
+    for (const { id, url, live } of engine.hasOwnCode ? allDeployments(engine.tables) : []) {
+      if (!url.startsWith(IN_PROCESS_SCHEME)) continue;
+      if (live > 0) this.#replaced.add(id);
+      else this.#recordCheck([]);
+    }
     this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
   }
 
@@ -250,14 +253,40 @@ export class VersionWatch {
    */
   async #judgeOwn(deployment: string): Promise<void> {
     this.#replaced.delete(deployment);
-    if ((this.#engine.tables.deployments.get(deployment)?.live ?? 0) === 0) return;
+    const code = this.#engine.tables.deployments.get(deployment);
+    if (code === undefined) return;
+    const isInProcess = code.url.startsWith(IN_PROCESS_SCHEME);
+    const ids = isInProcess ? this.#engine.checkedRelease.unresolved() : undefined;
+    if (ids?.length === 0) return;
+    const unresolved = code.live === 0 ? [] : await this.#resumeCompatible(deployment, ids);
+    // Closing ends the check early.
+    if (isInProcess && !this.#isClosed) this.#recordCheck(unresolved);
+  }
+
+  /** Checks `ids`, or all invocations of the deployment. Returns those that are not compatible or could not be resumed. */
+  async #resumeCompatible(
+    deployment: string,
+    ids: readonly string[] | undefined,
+  ): Promise<readonly string[]> {
     // Running invocations need no check, because their attempts reveal any incompatibility.
     const filter = { deployment, status: ["suspended", "ready", "backing-off", "paused"] } as const;
-    await moveInvocations(this.#engine, deployment, {
-      filter,
+    const options = this.#keepingVerdicts(deployment);
+    const unmatched: string[] = [];
+    const { busy } = await moveInvocations(this.#engine, deployment, {
+      ...options,
+      filter: ids === undefined ? filter : { ...filter, ids },
       takes: (_row, verdict) => matchesJournal(verdict),
-      ...this.#keepingVerdicts(deployment),
+      onVerdict: (judged) => {
+        options.onVerdict?.(judged);
+        if (!matchesJournal(judged.verdict)) unmatched.push(judged.id);
+      },
     });
+    return [...unmatched, ...busy];
+  }
+
+  #recordCheck(unresolved: readonly string[]): void {
+    const change = this.#engine.checkedRelease.changeAfterCheck(unresolved);
+    if (change !== undefined) keepDocuments(this.#engine, [change]);
   }
 
   /**
