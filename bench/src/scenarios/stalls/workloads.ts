@@ -1,5 +1,4 @@
 /** The workloads of the `stall` scenarios. Their handlers are in handlers/holdfast-stalls.ts. */
-import { ordersJson } from "../orders.ts";
 import type { StallClient } from "./stall-client.ts";
 
 /** The number of sends that one handler issues. */
@@ -73,7 +72,9 @@ async function prepareWaiting(client: StallClient, size: number): Promise<Measur
 async function prepareBodies(client: StallClient, bytes: number): Promise<Measured> {
   // Single-digit numbers give the largest number of values per byte.
   const numbers = `[${"7,".repeat(Math.floor(bytes / 2) - 2)}7]`;
-  const bodies = [numbers, ordersJson(bytes, 0)].map((json) => Buffer.from(json));
+  // Each record has about 100 bytes. At full size, the records have 200,000 keys, and the ingress accepts 250,000.
+  const records = Array.from({ length: bytes / 100 }, (_, id) => ({ id, note: "x".repeat(77) }));
+  const bodies = [numbers, JSON.stringify(records)].map((json) => Buffer.from(json));
   const send = async (body: Buffer, headers: Readonly<Record<string, string>>): Promise<void> => {
     const received = await client.call<number>("/driver/sizeOf", body, headers);
     if (received !== body.length) throw new Error(`the handler received ${received} of ${body.length} bytes`);
