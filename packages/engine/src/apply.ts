@@ -20,6 +20,7 @@ import { moveInvocation } from "./records/move.ts";
 import { patchState } from "./records/patch-state.ts";
 import { registerDeployment } from "./records/register-deployment.ts";
 import { removeDeployment } from "./records/remove-deployment.ts";
+import { applyRestartSlice } from "./records/restart-slice.ts";
 import { fireSchedules } from "./records/schedules-due.ts";
 import { setTagPaths } from "./records/set-tag-paths.ts";
 import { sendSignal } from "./records/signal.ts";
@@ -103,6 +104,8 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
     case "schedules-due":
       fireSchedules(fold, body.ticks);
       return OK;
+    case "restart-slice":
+      return applyRestartSlice(fold, body);
     case "keep-documents":
       return OK;
     default:

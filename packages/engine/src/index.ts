@@ -21,7 +21,7 @@ export type {
   SetTimerEffect,
   StartAttemptEffect,
 } from "./effect.ts";
-export { fingerprintOf, heirOf, keptKeysOf, restartOf } from "./rules/identity.ts";
+export { fingerprintOf, heirOf, isAbortedRestart, keptKeysOf, restartOf } from "./rules/identity.ts";
 export { NEXT_RUN_PROMISE, reservationOf } from "./rules/next-run.ts";
 export { hashBytes, hashText, randomSeedOf } from "./hash.ts";
 export { cacheDigest, digestInput, type DigestRequest, type InputDigest } from "./rules/input-digest.ts";
@@ -61,7 +61,10 @@ export type {
   RecordBody,
   MoveRecord,
   ReleaseRequest,
+  PlannedRestart,
+  RestartPart,
   RestartRecord,
+  RestartSliceRecord,
   SessionMessage,
 } from "./record.ts";
 export { deploymentAt, refuseDeployment } from "./rules/deployments.ts";
@@ -69,6 +72,9 @@ export { hasSameServices, releaseHistory, releaseOn, reportsOtherRelease } from 
 export type { HandlerOutcomes, OutcomeCounts, ReleaseHistoryRow, StoredRelease } from "./release-rows.ts";
 export { previewRecord } from "./records/actions.ts";
 export { ACTION_KINDS, ACTION_RECORDS, actionFieldsOf, actionRecord, isActionRecord } from "./record.ts";
+export { checkedJournal, isBeingStopped, refuseRestart } from "./records/restart.ts";
+export { keepsOnlyInput, keptJournal, withCallees, type Kept } from "./records/restart-journal.ts";
+export { finish, ROW_COST, type Work } from "./rules/work.ts";
 export { canWaitAgain } from "./records/restart-waits.ts";
 export { IN_PROCESS_SCHEME } from "./rows.ts";
 export { refuseUnseeded, usesRestateSdk } from "./rules/restate.ts";

@@ -9,6 +9,7 @@ import type {
   CallExtras,
   RuleContent,
   Inheritance,
+  JournalEntry,
   InvocationSource,
   ServiceOverrides,
   Target,
@@ -207,6 +208,55 @@ export type CarryOver = {
   readonly inherited: Inheritance;
 };
 
+/** One slice of a large restart. It is applied entirely or not at all. See `records/restart-slice.ts`. */
+export type RestartSliceRecord = {
+  readonly kind: "restart-slice";
+  /** The invocations to restart. A callee precedes its caller. */
+  readonly restarts: readonly PlannedRestart[];
+  /** Absent from the first slice, which only creates the new invocation. */
+  readonly part?: RestartPart;
+};
+
+export type PlannedRestart = {
+  readonly record: RestartRecord;
+  readonly expected: RestartPreconditions;
+  /** If present, the new invocation gets only its input, and later slices append the rest of its journal. */
+  readonly sliced?: SlicedPlan;
+};
+
+/** The facts that a plan depends on. The state machine rejects the slice if one of them has changed. */
+export type RestartPreconditions = {
+  /** Distinguishes the original invocation from a later one that reuses its ID. */
+  readonly createdAt: number;
+  /** The ID of the original invocation's latest restart, or "" if it has none. */
+  readonly restart: string;
+  /** Absent if the plan does not depend on the object's state. */
+  readonly stateVersion?: number;
+  readonly needsLock: boolean;
+};
+
+export type SlicedPlan = {
+  /** The command indexes of the kept calls whose callees are restarted. */
+  readonly calls: readonly number[];
+  /** True if the callees restart from all failed steps. */
+  readonly takesAll: boolean;
+  /** The signal indexes in the kept journal. A duplicate is ignored even if it arrives before its original is copied. */
+  readonly signals: readonly number[];
+};
+
+/** Consecutive entries of a restart's initial journal. A part without entries means that all entries have been copied. */
+export type RestartPart = {
+  /** The ID of the new invocation. */
+  readonly id: string;
+  /** The journal position of the first entry. */
+  readonly position: number;
+  readonly entries: readonly JournalEntry[];
+  /** The calls that wait for a result again. The callee is "" if it no longer exists. */
+  readonly calls: ReadonlyArray<readonly [completionId: number, callee: string]>;
+  /** The other commands that wait for a result again, as indexes in `entries`. */
+  readonly waits: readonly number[];
+};
+
 /** Removes these invocations if their retention has passed. If `budget` is set, removes them early to free space. */
 export type ExpireRecord = {
   readonly kind: "expire";
@@ -347,6 +397,7 @@ type OtherRecord =
   | MoveRecord
   | ChangeScheduleRecord
   | SchedulesDueRecord
+  | RestartSliceRecord
   | KeepDocumentsRecord;
 
 /** A small string that the engine stores by key on behalf of the server. `undefined` removes it. */

@@ -155,6 +155,11 @@ export type InvocationExtras = CallExtras & {
   readonly cancelledAt?: number;
   /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
   readonly isAwaitedDelay?: true;
+  /**
+   * Set while a restart lacks part of its initial journal, and kept if the invocation is stopped during that time. "edited"
+   * means that the restart replaces the input or a result. See `records/restart-slice.ts`.
+   */
+  readonly partial?: "copy" | "edited";
 };
 
 /**

@@ -8,6 +8,7 @@ import type { Tables } from "../tables/tables.ts";
 
 /** Returns a description of the problem, if there is one. */
 export function checkReady(tables: Tables, row: Readonly<Invocation>): string | undefined {
+  if (tables.restarts.ids.includes(row.id)) return undefined;
   const { handlerBucket, claim, expiry } = row.extras ?? {};
   if (row.inboxSeq === 0 && (expiry !== undefined || isNextOfGroup(tables, row))) return undefined;
   const isQueued = row.target.scope !== undefined || handlerBucket !== undefined;

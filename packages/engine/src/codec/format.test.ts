@@ -501,6 +501,28 @@ const SAMPLES: readonly Sample[] = [
     ),
     name: "registration with a release",
   },
+  recordSample(
+    {
+      kind: "restart-slice",
+      restarts: [
+        {
+          record: {
+            kind: "restart",
+            id: "inv_1",
+            newId: "inv_2",
+            fromCommand: 7,
+            deployment: "dp_1",
+            result,
+            input: bytesOf("edited"),
+          },
+          expected: { createdAt: 5, restart: "", stateVersion: 3, needsLock: true },
+          sliced: { calls: [2], takesAll: true, signals: [17] },
+        },
+      ],
+      part: { id: "inv_3", position: 4, entries: journal2, calls: [[2, "inv_2"]], waits: [1] },
+    },
+    0,
+  ),
 ];
 
 test("there is a sample of every kind of record", () => {

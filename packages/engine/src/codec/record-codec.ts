@@ -36,6 +36,7 @@ import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
 import { readMove, writeMove } from "./move-codec.ts";
+import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
 import { readFlow, readSource, readTarget, writeFlow, writeSource, writeTarget } from "./target-codec.ts";
 
@@ -71,6 +72,7 @@ const OTHER_CODES = {
   move: 24,
   "change-schedule": 25,
   "schedules-due": 26,
+  "restart-slice": 27,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -285,6 +287,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
       return;
     case "schedules-due":
       writer.string(JSON.stringify(body.ticks));
+      return;
+    case "restart-slice":
+      writeRestartSlice(writer, body);
       return;
     case "keep-documents":
       return;
@@ -528,6 +533,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return { kind, name: reader.string(), change: reader.json() as ScheduleChange };
     case "schedules-due":
       return { kind, ticks: reader.json() as ScheduleTick[] };
+    case "restart-slice":
+      return readRestartSlice(reader);
     case "keep-documents":
       return { kind };
     default:

@@ -10,6 +10,13 @@ import { removeJournal } from "../rules/restate-kill.ts";
 import { timeAfter } from "../rules/timers.ts";
 
 export function expireInvocations(fold: Fold, record: ExpireRecord): Outcome {
+  // Finding out whether a restart still needs an invocation would require a search of its call tree.
+  if (fold.tables.restarts.ids.length > 0)
+    return {
+      ok: false,
+      code: "overloaded",
+      message: "Retention is postponed while a restart is in progress",
+    };
   let removed = 0;
   for (const id of record.ids) {
     const row = fold.tables.invocations.get(id);

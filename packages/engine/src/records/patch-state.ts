@@ -70,5 +70,8 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
 /** Returns the id of the running invocation that may write the state, if there is one. */
 function runningWriter(fold: Fold, object: Readonly<ObjectRow> | undefined): string | undefined {
   const id = object?.holder ?? object?.runId;
-  return id !== undefined && fold.tables.invocations.get(id)?.status === "running" ? id : undefined;
+  const row = id === undefined ? undefined : fold.tables.invocations.get(id);
+  // A restart whose journal is being copied counts as running, because its plan depends on the current state.
+  const isRestarting = row?.status === "ready" && row.extras?.partial !== undefined;
+  return row?.status === "running" || isRestarting ? id : undefined;
 }

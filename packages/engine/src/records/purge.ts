@@ -26,5 +26,12 @@ export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): Ou
       message: `The invocation ${id} is ${known.status}`,
     };
   }
+  if (tables.restarts.isCopying(id)) {
+    return {
+      ok: false,
+      code: "invocation-not-completed",
+      message: `The invocation ${id} is being restarted: retry when its journal has been copied`,
+    };
+  }
   return { ok: true };
 }

@@ -39,7 +39,11 @@ export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): b
 }
 
 /** Reapplies a command whose entry is already in the new journal. */
-export function waitAgain(fold: Fold, row: Invocation, { command, callee }: Unanswered): void {
+export function waitAgain(
+  fold: Fold,
+  row: Invocation,
+  { command, callee }: Pick<Unanswered, "command" | "callee">,
+): void {
   const context = { fold, row, ids: [], nextId: 0 };
   const record = (): void => {};
   if (command.type === MessageType.Run) run(context, command, record);

@@ -4,25 +4,7 @@
  * specifies which results to omit from the prefix and which keys to keep. The server computes both
  * (`server/src/admin/restart`).
  */
-import {
-  CANCEL_SIGNAL,
-  completionIdOf,
-  completionIdsOf,
-  completionTypeOf,
-  decodeMessage,
-  encodeMessage,
-  isCommandType,
-  messageTypeName,
-  MessageType,
-  type AttachInvocationCommand,
-  type CallCommand,
-  type Command,
-  type CompletionNotification,
-  type GetPromiseCommand,
-  type Message,
-  type RunCommand,
-  type SignalNotification,
-} from "@holdfast/protocol";
+import { decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Outcome } from "../effect.ts";
@@ -33,9 +15,9 @@ import { begin } from "../rules/admission.ts";
 import { pin } from "../rules/attempt-start.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
-import type { Fold } from "../rules/fold.ts";
-import { appendEntry } from "../rules/journal.ts";
-import { noteSignal } from "../rules/journal.ts";
+import { setExtras, type Fold } from "../rules/fold.ts";
+import { isAbortedRestart, restartOf } from "../rules/identity.ts";
+import { appendEntry, noteSignal } from "../rules/journal.ts";
 import { editObject } from "../rules/locks.ts";
 import { runOf } from "../rules/promises.ts";
 import { notFound } from "../rules/refusals.ts";
@@ -43,21 +25,27 @@ import { refuseUnseeded, refuseVersion } from "../rules/restate.ts";
 import { newestSchemaStamp } from "../rules/schema-stamp.ts";
 import { newInvocation } from "../rules/submit.ts";
 import { pickTags } from "../rules/tags.ts";
+import { finish, ROW_COST, type Work } from "../rules/work.ts";
 import type { Tables } from "../tables/tables.ts";
-import { canWaitAgain, waitAgain, type Unanswered } from "./restart-waits.ts";
-
-type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;
-
-/** The initial journal entries of the new invocation, and the commands among them that have no result yet. */
-type Kept = {
-  readonly entries: readonly JournalEntry[];
-  readonly unanswered: ReadonlyMap<number, Unanswered>;
-};
+import { keepsOnlyInput, keptJournal, type Kept } from "./restart-journal.ts";
+import { canWaitAgain, waitAgain } from "./restart-waits.ts";
 
 export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
   const known = fold.tables.invocations.get(record.id);
   const kept = known === undefined ? notFound(record.id) : keptFor(fold.tables, known, record);
   if (known === undefined || "ok" in kept) return kept as Outcome;
+  createRestart(fold, known, record, kept);
+  return { ok: true, detail: { id: record.newId } };
+}
+
+/** Creates the new invocation. If `isPartial` is true, later records append the rest of its initial journal. */
+export function createRestart(
+  fold: Fold,
+  known: Readonly<Invocation>,
+  record: RestartRecord,
+  kept: Kept,
+  isPartial = false,
+): Invocation {
   const entries = record.input === undefined ? kept.entries : withInput(fold, known, kept, record.input);
   const row: Invocation = {
     ...newInvocation(fold, {
@@ -77,12 +65,9 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
   fold.tables.invocations.insert(record.newId, row, true);
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
-  for (const entry of entries) {
-    appendEntry(row, { ...entry, attempt: 0 });
-    if (isCommandType(entry.type)) row.commandCount += 1;
-    else countSignal(row, entry);
-    if (entry.deployment !== "") row.recordedOn = entry.deployment;
-  }
+  if (isPartial)
+    setExtras(row, { partial: (record.input ?? record.result) === undefined ? "copy" : "edited" });
+  appendKept(row, entries);
   if (record.deployment !== undefined) pin(fold, row, record.deployment);
   row.modifiedAt = fold.at;
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
@@ -92,7 +77,16 @@ export function restartInvocation(fold: Fold, record: RestartRecord): Outcome {
     const old = fold.tables.invocations.edit(known.id);
     addEvent(old, newEvent(fold, old, "restarted", record.newId, `Restarted as ${record.newId}`));
   }
-  return { ok: true, detail: { id: record.newId } };
+  return row;
+}
+
+export function appendKept(row: Invocation, entries: readonly JournalEntry[]): void {
+  for (const entry of entries) {
+    appendEntry(row, { ...entry, attempt: 0 });
+    if (isCommandType(entry.type)) row.commandCount += 1;
+    else countSignal(row, entry);
+    if (entry.deployment !== "") row.recordedOn = entry.deployment;
+  }
 }
 
 export function previewRestart(tables: Tables, record: RestartRecord): Outcome {
@@ -103,18 +97,22 @@ export function previewRestart(tables: Tables, record: RestartRecord): Outcome {
 
 /** Returns the new invocation's initial journal, or a rejection. */
 function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRecord): Kept | Outcome {
-  const { fromCommand } = record;
   const refusal = refuseRestart(tables, known, record);
   if (refusal !== undefined) return refusal;
-  // When restarting from the beginning, keep only the input. Signals that arrived before the first command are dropped,
-  // because they may be the reason for the restart. This shortcut does not apply to a restart that reuses the random seed,
-  // because such a restart needs those signals and the input's schema validation result.
-  if (fromCommand === 0 && record.carryOver?.inherited.seedId === undefined)
-    return { entries: tables.journal(known, 1), unanswered: new Map() };
-  const copied = copyPrefix(carriedOver(tables.journal(known), record), fromCommand);
-  const kept = "ok" in copied || record.result === undefined ? copied : withResult(copied, record);
+  if (keepsOnlyInput(record)) return { entries: tables.journal(known, 1), unanswered: new Map() };
+  return finish(checkedJournal(tables, tables.journal(known), record));
+}
+
+/** Like `keptJournal`, but also rejects the restart if a kept command could never get a result. */
+export function* checkedJournal(
+  tables: Tables,
+  journal: readonly JournalEntry[],
+  record: RestartRecord,
+): Work<Kept | Outcome> {
+  const kept = yield* keptJournal(journal, record);
   if ("ok" in kept) return kept;
   for (const command of kept.unanswered.values()) {
+    yield ROW_COST;
     if (isFourthEdition(tables.settings) && canWaitAgain(tables, command)) continue;
     return {
       ok: false,
@@ -125,7 +123,8 @@ function keptFor(tables: Tables, known: Readonly<Invocation>, record: RestartRec
   return kept;
 }
 
-function refuseRestart(
+/** Performs the checks that do not read the journal. */
+export function refuseRestart(
   tables: Tables,
   known: Readonly<Invocation>,
   record: RestartRecord,
@@ -141,11 +140,18 @@ function refuseRestart(
     };
   }
   // The restart would adopt callees that are about to be stopped.
-  if (tables.tasks.isPropagating(known.id)) {
+  if (isBeingStopped(tables, known)) {
     return {
       ok: false,
       code: "invocation-not-completed",
       message: `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
+    };
+  }
+  if (known.extras?.partial !== undefined) {
+    return {
+      ok: false,
+      code: "restart-unsupported",
+      message: `${known.id} was stopped before its journal was fully copied: restart ${known.source.id} instead`,
     };
   }
   const replaced = known.target.kind === "run" ? refuseReplacedRun(tables, known) : undefined;
@@ -181,6 +187,12 @@ function refuseRestart(
   return refuseVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 
+/** Returns true while a cancellation or a kill has yet to reach callees that a restart of the invocation would wait for. */
+export function isBeingStopped({ tasks }: Tables, known: Readonly<Invocation>): boolean {
+  const restart = restartOf(known);
+  return tasks.isPropagating(known.id) || (restart !== undefined && tasks.isPropagating(restart));
+}
+
 /** Only the newest run of a workflow can be restarted, because a key has one run at a time. */
 function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome | undefined {
   const { service, key } = known.target;
@@ -188,6 +200,7 @@ function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome
     return { ok: false, code: "restart-unsupported", message: "A workflow runs once per key" };
   const newest = runOf(tables, known.target);
   if (newest === undefined || newest.id === known.id) return undefined;
+  if (isAbortedRestart(newest) && newest.source.id === known.id) return undefined;
   return {
     ok: false,
     code: "restart-unsupported",
@@ -195,124 +208,17 @@ function refuseReplacedRun(tables: Tables, known: Readonly<Invocation>): Outcome
   };
 }
 
-/** Returns the journal without the entries that the record drops, and with restarted callees substituted for the old ones. */
-function carriedOver(
-  journal: readonly JournalEntry[],
-  { carryOver }: RestartRecord,
-): readonly JournalEntry[] {
-  if (carryOver === undefined) return journal;
-  const dropped = new Set(carryOver.dropped);
-  const callees = new Map(carryOver.callees);
-  return journal
-    .filter(({ type }, at) => isCommandType(type) || !dropped.has(at))
-    .map((entry) => {
-      if (entry.type !== MessageType.CallInvocationIdCompletion) return entry;
-      const message = decodeMessage(entry.type, entry.body) as CompletionNotification;
-      const id = message.result.kind === "invocation-id" ? callees.get(message.result.id) : undefined;
-      if (id === undefined) return entry;
-      return { ...entry, body: encodeMessage({ ...message, result: { kind: "invocation-id", id } }) };
-    });
-}
-
-/**
- * Copies the journal entries up to and including the command `lastCommand`, plus the later completions of the copied
- * commands, in order. A cancellation is kept only if a kept command follows it, because the handler may have issued that
- * command in response. A cancellation after the last kept command is dropped, so that the restart is not cancelled too.
- */
-function copyPrefix(journal: readonly JournalEntry[], lastCommand: number): Kept | Outcome {
-  const kept: JournalEntry[] = [];
-  const unanswered = new Map<number, Unanswered>();
-  let commandIndex = -1;
-  for (const entry of journal) {
-    if (isCommandType(entry.type)) {
-      commandIndex += 1;
-      if (commandIndex > lastCommand) continue;
-      if (entry.type === MessageType.Output) {
-        return {
-          ok: false,
-          code: "restart-point-invalid",
-          message: `Command ${commandIndex} is the invocation's output`,
-        };
-      }
-      const command = decodeMessage(entry.type, entry.body) as Command;
-      for (const completionId of completionIdsOf(command))
-        unanswered.set(completionId, { index: commandIndex, completionId, command, callee: undefined });
-      kept.push(entry);
-      continue;
-    }
-    const message = decodeMessage(entry.type, entry.body);
-    if (message.type === MessageType.Signal) {
-      if (commandIndex < lastCommand || (commandIndex === lastCommand && message.index !== CANCEL_SIGNAL))
-        kept.push(entry);
-      continue;
-    }
-    const completionId = must(completionIdOf(message), "completion id");
-    const answered = unanswered.get(completionId);
-    if (answered === undefined) continue;
-    unanswered.delete(completionId);
-    kept.push(entry);
-    noteCallee(unanswered, answered, message);
-  }
-  return { entries: kept, unanswered };
-}
-
-/** Replaces the input entry, and drops the schema note for the old input. */
 function withInput(
   fold: Fold,
   { target }: Readonly<Invocation>,
   { entries }: Kept,
   body: Uint8Array,
 ): readonly JournalEntry[] {
-  const [input, ...rest] = entries;
-  const isNote = (entry: JournalEntry): boolean =>
-    entry.type === MessageType.Signal &&
-    (decodeMessage(entry.type, entry.body) as SignalNotification).note?.subject === "input";
-  const cause = newestSchemaStamp(fold.tables, target);
-  return [{ ...must(input, "input"), body, cause }, ...rest.filter((entry) => !isNote(entry))];
-}
-
-/**
- * Replaces the result of the last kept command. The new result takes the old one's position, or is appended if there was
- * none.
- */
-function withResult(kept: Kept, { fromCommand, result }: RestartRecord): Kept | Outcome {
-  const commands = kept.entries.filter(({ type }) => isCommandType(type));
-  const entry = must(commands[fromCommand], "last command");
-  const command = decodeMessage(entry.type, entry.body) as Command;
-  if (result === undefined || !hasFreeResult(command)) {
-    return {
-      ok: false,
-      code: "restart-point-invalid",
-      message: `Command ${fromCommand} is ${messageTypeName(command.type)}: only the result of a step, a call, an attach or a promise can be edited`,
-    };
-  }
-  const { completionId } = command;
-  const type = must(completionTypeOf(command.type), "completion type");
-  const body = encodeMessage({ type, completionId, result });
-  const isAnswer = (each: JournalEntry): boolean =>
-    each.type === type && completionIdOf(decodeMessage(type, each.body)) === completionId;
-  const at = kept.unanswered.has(completionId) ? -1 : kept.entries.findLastIndex(isAnswer);
-  const old = kept.entries[at] ?? { ...entry, type, deployment: "" };
-  const edited: JournalEntry = { ...old, body, cause: "admin" };
-  const unanswered = new Map(kept.unanswered);
-  unanswered.delete(completionId);
-  return { entries: at < 0 ? [...kept.entries, edited] : kept.entries.with(at, edited), unanswered };
-}
-
-/** Returns true for commands whose result is an arbitrary value, as opposed to one that the engine determines. */
-function hasFreeResult(command: Command): command is ResultCommand {
-  return [MessageType.Run, MessageType.Call, MessageType.GetPromise, MessageType.AttachInvocation].some(
-    (type) => type === command.type,
-  );
-}
-
-/** Records the callee's id for a call that has no result yet. A call receives the callee's id before the result. */
-function noteCallee(unanswered: Map<number, Unanswered>, answered: Unanswered, message: Message): void {
-  const { command } = answered;
-  if (command.type !== MessageType.Call || !("result" in message)) return;
-  const call = unanswered.get(command.completionId);
-  if (call?.command === command && message.result.kind === "invocation-id")
-    unanswered.set(command.completionId, { ...call, callee: message.result.id });
+  return entries.with(0, {
+    ...must(entries[0], "input"),
+    body,
+    cause: newestSchemaStamp(fold.tables, target),
+  });
 }
 
 /** Counts a kept signal as if it had been sent to the new invocation. */

@@ -1,7 +1,7 @@
 /** Propagates a cancellation to an invocation and to the callees that it is waiting for. */
 import type { Failure } from "@holdfast/protocol";
 
-import { isFifthEdition } from "../limits.ts";
+import { isFifthEdition, isSeventhEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
 import { calleesOf, fitsInRecord, stopTasks, visitCallTree } from "./call-tree.ts";
 import { deliverCancel, hasGoneOn, holdCancel } from "./cancel-signal.ts";
@@ -49,8 +49,10 @@ export function cancelCallee(fold: Fold, stack: TaskStack, id: string, by: strin
  */
 function cancel(fold: Fold, row: Invocation, by: string, isRoot: boolean): string[] {
   if (row.attempt === 0) {
+    // A restart can have callees before its first attempt.
+    const callees = isSeventhEdition(fold.tables.settings) ? calleesOf(fold.tables, row) : [];
     completeInvocation(fold, row, { kind: "failure", failure: CANCELLED });
-    return [];
+    return callees;
   }
   deliverPending(fold, row.id);
   const isRepeated =

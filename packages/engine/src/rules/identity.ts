@@ -108,3 +108,8 @@ export function heirOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invo
 export function restartOf({ events }: Readonly<Invocation>): string | undefined {
   return events.findLast(({ kind }) => kind === "restarted")?.code;
 }
+
+/** Returns true for a restart that was cancelled or killed while its journal was being copied. Its handler never ran. */
+export function isAbortedRestart({ status, extras }: Readonly<Invocation>): boolean {
+  return status === "completed" && extras?.partial !== undefined;
+}

@@ -29,7 +29,7 @@ export function appendEntry(row: Invocation, entry: JournalEntry): void {
   row.modifiedAt = entry.at;
 }
 
-/** Encodes and appends a notification. The caller delivers it. */
+/** Encodes and appends a notification, or buffers it while a restart is copying the journal. The caller delivers it. */
 function record(fold: Fold, row: Invocation, notification: Notification, cause: string): JournalEntry {
   const entry: JournalEntry = {
     type: notification.type,
@@ -39,7 +39,8 @@ function record(fold: Fold, row: Invocation, notification: Notification, cause: 
     deployment: "",
     cause,
   };
-  appendEntry(row, entry);
+  if (row.extras?.partial === undefined) appendEntry(row, entry);
+  else fold.tables.restarts.buffer(row.id, entry);
   return entry;
 }
 

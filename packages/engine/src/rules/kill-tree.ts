@@ -6,9 +6,10 @@ import type { Task } from "../task-rows.ts";
 import { calleesOf, fitsInRecord, visitCallTree } from "./call-tree.ts";
 import { recordOutcome } from "./completion.ts";
 import type { Fold } from "./fold.ts";
-import { killTasks } from "./pending-stops.ts";
+import { ANCESTORS_MAX, killTasks, pendingStop } from "./pending-stops.ts";
 import { invokedBy, isCreatedBy, needsJournalTasks } from "./restate-kill.ts";
 import { pushTasks, scheduleStack, type TaskStack } from "./tasks.ts";
+import { currentWaiters } from "./waiters.ts";
 
 /** Kills an in-flight invocation in this record. Its descendants are killed in slices if there are many. */
 export function killCallTree(fold: Fold, id: string): void {
@@ -30,6 +31,24 @@ export function killCallTree(fold: Fold, id: string): void {
     kill(fold, row);
     return callees;
   });
+}
+
+/**
+ * Kills an invocation before the slices of a kill reach it. The callers that those slices would reach are killed first.
+ * Otherwise, their journals would record the failure of the call, and a restart would keep it instead of resuming the callee.
+ */
+export function killAhead(fold: Fold, start: Readonly<Invocation>): void {
+  const { tables } = fold;
+  const rows = new Map([[start.id, start]]);
+  for (const row of rows.values()) {
+    for (const { kind, id } of currentWaiters(tables, row).slice(0, ANCESTORS_MAX)) {
+      if (kind !== "call" || rows.has(id) || rows.size > ANCESTORS_MAX) continue;
+      const caller = tables.invocations.get(id);
+      if (caller !== undefined && pendingStop(tables, caller) === "kill") rows.set(id, caller);
+    }
+  }
+  for (const id of [...rows.keys()].toReversed())
+    if ((tables.invocations.get(id)?.status ?? "completed") !== "completed") killCallTree(fold, id);
 }
 
 /** Runs a `kill` or `kill-created` task. */

@@ -19,7 +19,8 @@ export function startAttempt(fold: Fold, row: Invocation): void {
   row.modifiedAt = fold.at;
   const { scope, service } = row.target;
   // An overdue invocation waits for its expiry timer, outside of any queue.
-  if (isOverdue(fold, row)) enterStatus(fold, row, "ready");
+  // A restart whose journal is being copied waits for its last slice in the same way.
+  if (isOverdue(fold, row) || row.extras?.partial !== undefined) enterStatus(fold, row, "ready");
   else if (scope !== undefined || row.hasSlot || fold.tables.hasRulesFor(service)) passLimits(fold, row);
   else runAttempt(fold, row);
 }

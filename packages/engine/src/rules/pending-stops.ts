@@ -15,7 +15,7 @@ import { setTimer, timeAfter } from "./timers.ts";
 import { currentWaiters } from "./waiters.ts";
 
 /** The maximum number of ancestors that `pendingStop` reads. */
-const ANCESTORS_MAX = 32;
+export const ANCESTORS_MAX = 32;
 /** The delay after which a postponed attempt is considered again, in milliseconds. */
 const POSTPONED_MS = 1_000;
 
@@ -74,7 +74,7 @@ export function pendingStop(
 }
 
 function forwardsCancel(row: Readonly<Invocation>): boolean {
-  return row.attempt > 0 && row.cancelledInAttempt === 0 && !usesRestateSdk(row);
+  return row.attempt === 0 || (row.cancelledInAttempt === 0 && !usesRestateSdk(row));
 }
 
 /** Returns the Restate handler that created an invocation. The times exclude a later invocation that reuses its id. */

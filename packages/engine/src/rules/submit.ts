@@ -11,7 +11,7 @@ import { isBlockedBy } from "./deadlock.ts";
 import { setExtras, type Fold, type Refusal } from "./fold.ts";
 import { seedIdOf } from "./identity.ts";
 import { appendEntry } from "./journal.ts";
-import { killCallTree } from "./kill-tree.ts";
+import { killAhead } from "./kill-tree.ts";
 import { queueingOf } from "./limit-rules.ts";
 import { editObject } from "./locks.ts";
 import { directStop, pendingStop } from "./pending-stops.ts";
@@ -120,7 +120,7 @@ export function submit(fold: Fold, submission: Submission): Submitted {
  */
 function stopUnstarted(fold: Fold, row: Readonly<Invocation> | undefined): void {
   if (row === undefined || row.status === "completed" || hasBegun(fold.tables, row)) return;
-  if (pendingStop(fold.tables, row) === "kill") killCallTree(fold, row.id);
+  if (pendingStop(fold.tables, row) === "kill") killAhead(fold, row);
   else if (directStop(fold.tables, row) === "cancel") cancelCallTree(fold, row.id, "");
 }
 

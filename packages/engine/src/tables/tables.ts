@@ -59,6 +59,7 @@ import { DeadlockTables } from "./deadlock-tables.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
+import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { simpleTable, Table, type RowSource } from "./table.ts";
 import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
@@ -171,6 +172,7 @@ export class Tables {
   readonly schedules: ScheduleTables;
   readonly tasks: TaskTable;
   readonly deadlocks: DeadlockTables;
+  readonly restarts: RestartTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
   readonly #meta: Table<MetaRow>;
@@ -204,6 +206,7 @@ export class Tables {
       decodeReleaseHistory,
       () => true,
     );
+    this.restarts = new RestartTables(source);
     this.schedules = new ScheduleTables(source);
     this.tasks = new TaskTable(source);
     this.deadlocks = new DeadlockTables(source);
@@ -445,6 +448,7 @@ export class Tables {
       this.tasks.pages,
       this.deadlocks.searches,
       this.deadlocks.counters,
+      this.restarts.table,
       this.#limitRules,
       this.#tagPaths,
       this.#meta,

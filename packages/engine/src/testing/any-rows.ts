@@ -236,6 +236,47 @@ const registration = {
   dryRun: fc.boolean(),
 };
 
+export const anyJournal: fc.Arbitrary<JournalEntry[]> = fc
+  .array(
+    fc.record(
+      {
+        type: fc.nat(0xffff),
+        body: bytes,
+        at: fc.nat(1_000_000),
+        attempt: number,
+        deployment: fc.constantFrom("", "dp1", "dp2"),
+        cause: anyText,
+      },
+      PLAIN,
+    ),
+    { maxLength: 6 },
+  )
+  .map((entries) => entries.toSorted((a, b) => a.at - b.at));
+
+const plannedRestarts = fc.array(
+  fc.record(
+    {
+      record: fc.oneof(
+        body("restart", restart),
+        body("restart", { ...restart, carryOver, result, input: bytes }),
+      ),
+      expected: fc.record({ createdAt: number, restart: anyText, needsLock: fc.boolean() }, PLAIN),
+    },
+    PLAIN,
+  ),
+  { maxLength: 2 },
+);
+const restartPart = fc.record(
+  {
+    id: anyText,
+    position: number,
+    entries: anyJournal,
+    calls: fc.array(fc.tuple(number, anyText)),
+    waits: fc.array(number),
+  },
+  PLAIN,
+);
+
 export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   body("engine-started", { epoch: number, settings }),
   body("invoke", invoke),
@@ -313,6 +354,8 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
       { maxLength: 3 },
     ),
   }),
+  body("restart-slice", { restarts: plannedRestarts }),
+  body("restart-slice", { restarts: plannedRestarts, part: restartPart }),
   body("keep-documents", {}),
 );
 
@@ -442,23 +485,6 @@ export const anyInvocation: fc.Arbitrary<Invocation> = fc.record(
 );
 
 /** The entries of one journal, with non-decreasing timestamps. */
-export const anyJournal: fc.Arbitrary<JournalEntry[]> = fc
-  .array(
-    fc.record(
-      {
-        type: fc.nat(0xffff),
-        body: bytes,
-        at: fc.nat(1_000_000),
-        attempt: number,
-        deployment: fc.constantFrom("", "dp1", "dp2"),
-        cause: anyText,
-      },
-      PLAIN,
-    ),
-    { maxLength: 6 },
-  )
-  .map((entries) => entries.toSorted((a, b) => a.at - b.at));
-
 const promise: fc.Arbitrary<PromiseRow> = fc.record(
   {
     result: optionalResult,

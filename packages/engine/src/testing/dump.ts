@@ -42,6 +42,8 @@ export function dumpTables(tables: Tables): Dump {
     dump.set(`schedule ${row.name}`, flatten({ ...row, history: tables.schedules.history(row) }));
   if (tables.schedules.totals.schedules > 0) dump.set("schedules", flatten(tables.schedules.totals));
   for (const [key, row] of taskRows(tables)) dump.set(key, flatten(row));
+  for (const [key, value] of tables.restarts.table.scan("restarts/", "restarts0", ROWS_MAX))
+    dump.set(key, flatten({ bytes: value.join() }));
   return dump;
 }
 

@@ -50,6 +50,7 @@ import { sendToHandler } from "./operator-sends.ts";
 import { addressOf, identifier, reasonOf, type Operator } from "./operators.ts";
 import { completePromise, getPromise, listPromises } from "./promises.ts";
 import { answerQuery } from "./query-route.ts";
+import { resumeRestarts } from "./restart/sliced-restart.ts";
 import { registerInEitherForm, updateInEitherForm } from "./restate/either-form.ts";
 import { asAdminRoute, API_VERSIONS, versionedPath } from "./restate/exchange.ts";
 import { patchesInvocation } from "./restate/invocations.ts";
@@ -178,6 +179,7 @@ export function createAdmin(
     deployments: new DeploymentChanges(),
     onDefect,
   };
+  resumeRestarts(engine, onDefect);
   const identify = identifier(settings.token, settings.tokens ?? []);
   return (req, res) => {
     let form: Form = "ours";

@@ -15,6 +15,7 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
 import { measureProblems, problemsOf } from "../admin/problems.ts";
+import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
 import { sinceNames } from "../admin/versions/since-names.ts";
 import { VersionWatch } from "../admin/versions/version-watch.ts";
 import { backUp } from "../backup/engine-backup.ts";
@@ -116,6 +117,7 @@ export class Holdfast extends LocalClient {
       await engine.close();
       directory.noteEnd(engine.health());
     });
+    resumeRestarts(engine, (error) => onWarning(`A restart could not be resumed: ${String(error)}`));
     const versions = new VersionWatch(engine, {
       listedBy: "engine.unserved()",
       onDefect: (error) =>

@@ -7,7 +7,7 @@ import { service, TerminalError, workflow, type WorkflowContext } from "@holdfas
 import { until } from "@holdfast/testkit";
 
 import type { ActionRequest } from "../admin/actions/action-request.ts";
-import { performAction, previewAction } from "../admin/actions/invocation-actions.ts";
+import { performAction } from "../admin/actions/invocation-actions.ts";
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
 import { Gate, rowOf } from "./testing/semantics-harness.ts";
 
@@ -259,7 +259,7 @@ describe("restarting with a different result", () => {
       await engine.handle(newInvocationId).attach();
     }
     assert.deepEqual(seen, [1, { cents: 5, at: new Date("2030-01-01") }, null]);
-    const { plan } = previewAction(engine.engine, rowOf(engine, first.invocationId), {
+    const { plan } = await performAction(engine.engine, rowOf(engine, first.invocationId), {
       action: "restart",
       result: { command: 1, value: 2 },
       dryRun: true,

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { journalView } from "../admin/invocations/journal-view.ts";
+import { JournalView } from "../admin/invocations/journal-view.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
@@ -61,7 +61,8 @@ describe("ctx.since", () => {
     const late = await changed(twoSleeps, taxed, (engine) => engine.advance("90m"));
     assert.equal(await resultOf(late.engine, late.id), false);
     const row = rowOf(early.engine, early.id);
-    const shown = journalView(row, early.engine.engine.tables.journal(row));
+    const view = new JournalView(row);
+    const shown = early.engine.engine.tables.journal(row).map((entry, index) => view.add(entry, index));
     assert.equal(shown.findLast(({ name }) => name === "since")?.detail, '"tax" is true');
   });
 

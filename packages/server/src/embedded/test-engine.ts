@@ -22,6 +22,7 @@ import {
 } from "@holdfast/protocol";
 import { type PartitionLog, LogMemory, MemoryLog, MemoryStore, StoreMemory } from "@holdfast/storage";
 
+import { resumeRestarts } from "../admin/restart/sliced-restart.ts";
 import { VirtualClock } from "../base/virtual-clock.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
@@ -160,6 +161,9 @@ export class TestEngine extends LocalClient {
       },
     });
     untilOpen.move();
+    resumeRestarts(engine, (error) => {
+      throw error;
+    });
     for (const { manifest } of served.values()) declaredWarnings(manifest.services).forEach(printWarning);
     return new TestEngine(engine, parts, awaitedSchemas, replays);
   }

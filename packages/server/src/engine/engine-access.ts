@@ -40,6 +40,8 @@ export interface EngineAccess {
    * promise if it returns one. See `SpareTime`.
    */
   pause(): Promise<void> | undefined;
+  /** Resolves after `ms` milliseconds on the engine's clock. Does not keep the process alive. */
+  delay(ms: number): Promise<void>;
   /**
    * Proposes a record, and resolves with its outcome once it is durable. Rejects with a `HoldfastError` ("overloaded",
    * "disk-full", "shutting-down", "request-invalid") if the record was not accepted. A record that was not accepted is never

@@ -223,6 +223,12 @@ export class Engine implements EngineAccess {
     return this.#processor.clock.now();
   }
 
+  delay(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#processor.clock.after(ms, resolve);
+    });
+  }
+
   pause(): Promise<void> | undefined {
     return this.#spareTime.pause();
   }

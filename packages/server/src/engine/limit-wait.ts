@@ -60,6 +60,10 @@ export function canBeSuperseded(tables: Tables, row: Readonly<Invocation>): bool
 }
 
 function outsideOfQueues(tables: Tables, row: Readonly<Invocation>): LimitWaitText {
+  if (row.extras?.partial !== undefined) {
+    const detail = `the journal of ${row.source.id} to be copied`;
+    return { detail, sentence: `waiting for ${detail}` };
+  }
   const key = groupKeyOf(row);
   const group = key === undefined ? undefined : tables.groups.get(key);
   if (group?.next !== row.id)

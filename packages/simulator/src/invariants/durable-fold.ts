@@ -299,6 +299,11 @@ function namedAfter({ body }: LogRecord, outcome: Outcome, effects: readonly Eff
   const ids: string[] = [];
   if (body.kind === "expire") ids.push(...body.ids);
   else if (body.kind === "restart") ids.push(body.newId);
+  else if (body.kind === "restart-slice")
+    ids.push(
+      ...body.restarts.map(({ record }) => record.newId),
+      ...(body.part === undefined ? [] : [body.part.id]),
+    );
   else if (!isOfDeployment(body) && "id" in body) ids.push(body.id);
   if (body.kind === "invoke" && outcome.ok && outcome.detail?.id !== undefined) ids.push(outcome.detail.id);
   for (const effect of effects) if ("id" in effect) ids.push(effect.id);

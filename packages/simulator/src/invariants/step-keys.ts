@@ -1,3 +1,4 @@
+import type { RestartRecord } from "@holdfast/engine";
 /**
  * Checks the idempotency keys that steps pass to external systems (docs/concepts/idempotency.md).
  *
@@ -34,7 +35,12 @@ export class StepKeyMonitor implements Monitor {
   follow({ record: { body }, outcome, created }: Step): void {
     for (const account of created)
       if (this.#fold.tables.invocations.get(account.id)?.inherited !== undefined) this.#heirs.add(account);
-    if (body.kind !== "restart" || !outcome.ok) return;
+    if (!outcome.ok) return;
+    if (body.kind === "restart") this.#noteRestart(body);
+    if (body.kind === "restart-slice") for (const { record } of body.restarts) this.#noteRestart(record);
+  }
+
+  #noteRestart(body: RestartRecord): void {
     const [old, restart] = [this.#fold.account(body.id), this.#fold.account(body.newId)];
     const isFromFailed = body.fromCommand > 0 && body.result === undefined;
     if (old !== undefined && restart !== undefined)

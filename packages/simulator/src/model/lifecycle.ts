@@ -327,6 +327,7 @@ export function cancel(state: ModelState, root: ModelInvocation, by?: ModelInvoc
     if (invocation === undefined || invocation.status === "completed" || seen.has(id)) continue;
     seen.add(id);
     if (invocation.attempt === 0) {
+      todo.push(...callees(invocation).reverse());
       complete(state, invocation, failure(409, "cancelled"));
       continue;
     }

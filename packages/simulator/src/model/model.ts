@@ -98,6 +98,8 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "set-tag-paths":
     case "keep-documents":
       return;
+    case "restart-slice":
+      throw new Error("The model covers only restarts that fit into one slice");
     default:
       return act(state, body);
   }

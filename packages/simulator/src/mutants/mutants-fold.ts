@@ -167,7 +167,7 @@ export const foldMutants: readonly Mutant[] = [
   {
     name: "edited-result-ignored",
     breaks: "A restart that overrides a step's result keeps the old result.",
-    file: `${RECORDS}restart.ts`,
+    file: `${RECORDS}restart-journal.ts`,
     find: "record.result === undefined ? copied : withResult(copied, record)",
     replace: "(true as boolean) ? copied : withResult(copied, record)",
   },

@@ -130,7 +130,7 @@ export const serverMutants: readonly Mutant[] = [
     breaks: "A bulk restart of failed invocations reruns work that was cancelled.",
     file: `${RESTART}left-out.ts`,
     find: "if (wasStopped(each)) {",
-    replace: "if (wasStopped(each) && each !== row) {",
+    replace: "if (wasStopped(each) && next !== id) {",
   },
   {
     name: "next-run-has-the-old-id",

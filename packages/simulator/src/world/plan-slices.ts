@@ -30,6 +30,7 @@ export function withSlices(random: Random, base: Plan): Plan {
     const branches = Array.from({ length: CROWD }, () => [call]);
     const of = add(at, { ...send, program: plain([{ kind: "branches", join: "all", branches }]) });
     add(at + 100 + random.below(1_000), { kind: random.pick(["cancel", "kill"] as const), of });
+    add(at + 2_000 + random.below(2_000), { kind: "restart", of, how: "from the failed step" });
   }
   return {
     ...plan,

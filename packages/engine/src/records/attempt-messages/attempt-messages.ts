@@ -37,7 +37,7 @@ import {
   withMargin,
 } from "../../rules/journal-limits.ts";
 import { appendEntry, hasArrived, hasNewEntries, recordRunResult } from "../../rules/journal.ts";
-import { killCallTree } from "../../rules/kill-tree.ts";
+import { killAhead } from "../../rules/kill-tree.ts";
 import { pendingStop } from "../../rules/pending-stops.ts";
 import { resumeLater } from "../../rules/provisional-suspension.ts";
 import { attemptIsOver } from "../../rules/refusals.ts";
@@ -65,7 +65,7 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
   }
   // A descendant of a killed invocation must not record anything, even if no slice has reached it yet.
   if (pendingStop(fold.tables, known) === "kill") {
-    killCallTree(fold, record.id);
+    killAhead(fold, known);
     return OK;
   }
   const row = fold.tables.invocations.edit(record.id);

@@ -16,6 +16,7 @@ import { orderDetail } from "../audit/audit-words.ts";
 import { eachMatch, newestMatchFirst, type Match } from "../invocations/invocation-search.ts";
 import { bulkAction, changeAction, type OperatorAction } from "../operator-actions.ts";
 import type { Operator } from "../operators.ts";
+import { performRestart, previewRestart } from "../restart/perform-restart.ts";
 import { StepTally } from "../restart/plan-view.ts";
 import type { ActionRequest, Verdicts } from "./action-request.ts";
 import {
@@ -241,16 +242,17 @@ export class BulkActions {
     const tally = order.dryRun ? new StepTally() : undefined;
     let looked = 0;
     const plan = await planBulk(new Set(found.keys()), {
-      tables,
+      engine: this.#engine,
       action: order.request.action,
       repeat: order.repeat,
       includeCancelled: order.includeCancelled === true || order.filter.ids !== undefined,
       keepsSends: typeof order.request.fromCommand === "string",
-      isRefused: (id) => {
+      isRefused: async (id) => {
         const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
-        return !hasGoneOn && this.#isRefused(job, id, reasons, tally);
+        return !hasGoneOn && (await this.#isRefused(job, id, reasons, tally));
       },
-      pause: () => (++looked % SLICE === 0 ? this.#engine.pause() : undefined),
+      pause: () =>
+        ++looked % SLICE === 0 || order.request.action === "restart" ? this.#engine.pause() : undefined,
     });
     if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
@@ -297,11 +299,20 @@ export class BulkActions {
   }
 
   /** Returns true if the action would be rejected. Otherwise adds the preview's explanation to the counts in `reasons`. */
-  #isRefused(job: Job, id: string, reasons: Map<string, number>, tally: StepTally | undefined): boolean {
+  async #isRefused(
+    job: Job,
+    id: string,
+    reasons: Map<string, number>,
+    tally: StepTally | undefined,
+  ): Promise<boolean> {
     try {
       const request = { ...this.#requestOf(job), dryRun: tally !== undefined };
       const row = this.#rowOf(id);
-      const { reason, plan } = previewAction(this.#engine, row, request);
+      const { action } = request;
+      const { reason, plan } =
+        action === "restart"
+          ? await previewRestart(this.#engine, id, request)
+          : previewAction(this.#engine, row, { ...request, action });
       // Only a dry run skips an invocation that is already on the target. A real move keeps it in the plan, because the move
       // may have to resume it.
       if (job.order.dryRun && this.#skipsMove(job, row)) return true;
@@ -357,17 +368,38 @@ export class BulkActions {
     for (let at = from; at < ids.length && job.progress.stopped === undefined; at += SLICE) {
       const slice = ids.slice(at, at + SLICE);
       if (job.order.request.action === "move") await this.#judge(job, slice);
-      await Promise.all(
-        slice.map((id, index) => this.#perform(job, id, offset + at + index + 1, below.get(id) ?? 0)),
-      );
+      if (job.order.request.action === "restart") await this.#restartEach(job, slice, offset + at);
+      else
+        await Promise.all(
+          slice.map((id, index) => this.#perform(job, id, offset + at + index + 1, below.get(id) ?? 0)),
+        );
     }
   }
 
+  /** Planning a restart can take several ticks, so each one waits until the previous one has been proposed. */
+  async #restartEach(job: Job, ids: readonly string[], offset: number): Promise<void> {
+    const restarts: Array<Promise<void>> = [];
+    for (const [index, id] of ids.entries()) {
+      await this.#engine.pause();
+      if (job.progress.stopped !== undefined) break;
+      const proposed = Promise.withResolvers<void>();
+      restarts.push(this.#perform(job, id, offset + index + 1, 0, proposed.resolve));
+      await Promise.race([proposed.promise, Promise.all(restarts)]);
+    }
+    await Promise.all(restarts);
+  }
+
   /**
-   * Performs the action on one invocation. `next` is the plan position after this invocation. The record is proposed
-   * synchronously, so that the plan positions appear in the log in order.
+   * Performs the action on one invocation. `next` is the plan position after this invocation. Plan positions must appear in
+   * the log in order. The record is therefore proposed synchronously, except for a restart, which calls `onProposed`.
    */
-  async #perform(job: Job, id: string, next: number, reached: number): Promise<void> {
+  async #perform(
+    job: Job,
+    id: string,
+    next: number,
+    reached: number,
+    onProposed = (): void => {},
+  ): Promise<void> {
     const { progress } = job;
     const request = this.#requestOf(job);
     // Update the counters first, because they are stored in the same record as the change.
@@ -380,14 +412,22 @@ export class BulkActions {
         progress.done -= counted;
         counted = 0;
       }
-      if (previewAction(this.#engine, row, request).outcome === "unchanged") return;
+      const { action } = request;
+      if (
+        action !== "restart" &&
+        previewAction(this.#engine, row, { ...request, action }).outcome === "unchanged"
+      )
+        return;
       const { done, failedCount, leftOutCount } = progress;
       const place = placeDocument(progress.id, { next, done, failedCount, leftOutCount });
       const documents = [place, auditLink(job.audit, id)];
       // Store new rejections in the same record as the plan position, so that a crash cannot lose them.
       if (job.hasNewLines) documents.push(jobDocument(job));
-      const { newInvocationId } = await performAction(this.#engine, row, request, documents);
-      if (newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
+      const { outcome, newInvocationId } =
+        action === "restart"
+          ? await performRestart(this.#engine, id, request, { documents, onProposed })
+          : await performAction(this.#engine, row, request, documents);
+      if (outcome === "done" && newInvocationId !== undefined) noteRestart(progress, id, newInvocationId);
     } catch (error) {
       progress.done -= counted;
       noteFailure(job, id, error);

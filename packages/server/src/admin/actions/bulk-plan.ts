@@ -7,10 +7,19 @@
  * attaches to the newest run, so the workflow must be restarted before the caller.
  */
 
-import { restartOf as restartOfRow, usesRestateSdk, type Invocation, type Tables } from "@holdfast/engine";
+import {
+  restartOf as restartOfRow,
+  ROW_COST,
+  usesRestateSdk,
+  type Invocation,
+  type Tables,
+  type Work,
+} from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
+import type { EngineAccess } from "../../engine/engine-access.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
+import { withPauses } from "../restart/pausing.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -20,7 +29,7 @@ export type BulkPlan = {
 };
 
 export type PlanOptions = {
-  readonly tables: Tables;
+  readonly engine: Pick<EngineAccess, "tables" | "pause">;
   readonly action: InvocationAction;
   /** For "restart": restarts an invocation even if that would repeat work. */
   readonly repeat: boolean;
@@ -29,14 +38,15 @@ export type PlanOptions = {
   /** For "restart": a restarted invocation does not repeat its earlier sends. */
   readonly keepsSends: boolean;
   /** Returns true if the action would be rejected, and records the reason. */
-  readonly isRefused: (id: string) => boolean;
+  readonly isRefused: (id: string) => Promise<boolean>;
   /** Called after each invocation, to let other work run. */
   readonly pause: () => Promise<void> | undefined;
 };
 
 /** `ids` must be ordered oldest first. */
 export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): Promise<BulkPlan> {
-  const { tables, action, isRefused, pause } = options;
+  const { engine, action, isRefused, pause } = options;
+  const { tables } = engine;
   const sends = options.keepsSends ? new Sends(tables) : undefined;
   const plan: BulkPlan = { alone: [], through: [], leftOut: [] };
   const joined: string[] = [];
@@ -44,9 +54,10 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
   for (const id of ids) {
     await pause();
     const top = reached.get(id);
-    const reason = action === "restart" ? whyLeftOut(options, ids, id, sends) : undefined;
+    const reason =
+      action === "restart" ? await withPauses(engine, () => whyLeftOut(options, ids, id, sends)) : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
-    else if (isRefused(id)) continue;
+    else if (await isRefused(id)) continue;
     else if (top !== undefined) plan.through.push({ id, top });
     else if (action === "restart" && isJoined(tables, ids, id)) joined.push(id);
     else plan.alone.push(id);
@@ -60,32 +71,30 @@ export async function planBulk(ids: ReadonlySet<string>, options: PlanOptions): 
 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
-function whyLeftOut(
-  { tables, repeat, includeCancelled }: PlanOptions,
+function* whyLeftOut(
+  { engine: { tables }, repeat, includeCancelled }: PlanOptions,
   ids: ReadonlySet<string>,
   id: string,
   sends: Sends | undefined,
-): string | undefined {
-  const row = tables.invocations.get(id);
-  const calledOff = includeCancelled || row === undefined ? undefined : whyCalledOff(tables, row);
+): Work<string | undefined> {
+  const calledOff = includeCancelled ? undefined : yield* whyCalledOff(tables, id);
   if (calledOff !== undefined)
     return `${calledOff}: to restart it anyway, pass its id or --include-cancelled`;
-  return repeat ? undefined : whyRepeated(tables, ids, id, sends);
+  return repeat ? undefined : yield* whyRepeated(tables, ids, id, sends);
 }
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
-function whyRepeated(
+function* whyRepeated(
   tables: Tables,
   ids: ReadonlySet<string>,
   id: string,
   sends: Sends | undefined,
-): string | undefined {
+): Work<string | undefined> {
   const restart = restartOf(tables, id);
   if (restart !== undefined) return `it was already restarted as ${restart}`;
   if (tables.invocations.get(id)?.target.kind === "run") return undefined;
   const isDoneAgain = (each: string): boolean => ids.has(each) || restartOf(tables, each) !== undefined;
-  const above: Above = (row) => callerOf(tables, row).filter((each) => sends?.has(each, row.id) !== true);
-  const caller = search(tables, id, above, isDoneAgain);
+  const caller = yield* findCaller(tables, id, sends, isDoneAgain);
   if (caller === undefined) return undefined;
   const callersRestart = restartOf(tables, caller);
   const does =
@@ -95,6 +104,25 @@ function whyRepeated(
   const reason = `its upstream caller ${caller} ${does}`;
   if (sends !== undefined || tables.invocations.get(id)?.idempotencyKey === undefined) return reason;
   return `${reason}. A call with the same idempotency key returns the old outcome until this invocation is purged`;
+}
+
+/** Finds the nearest upstream caller that matches. With `sends`, the search ends at a one-way send. */
+function* findCaller(
+  tables: Tables,
+  id: string,
+  sends: Sends | undefined,
+  isFound: (id: string) => boolean,
+): Work<string | undefined> {
+  const seen = new Set([id]);
+  for (const each of seen) {
+    yield ROW_COST;
+    const row = tables.invocations.get(each);
+    const [caller] = row === undefined ? [] : callerOf(tables, row);
+    if (caller === undefined || (sends !== undefined && (yield* sends.has(caller, each)))) break;
+    if (caller !== id && isFound(caller)) return caller;
+    seen.add(caller);
+  }
+  return undefined;
 }
 
 /** Returns true for a workflow that another invocation in the set has called. */
@@ -134,7 +162,7 @@ type Above = (row: Readonly<Invocation>) => readonly string[];
  */
 async function reachedThrough(
   ids: ReadonlySet<string>,
-  { tables, action, pause }: PlanOptions,
+  { engine: { tables }, action, pause }: PlanOptions,
 ): Promise<ReadonlyMap<string, string>> {
   const reached = new Map<string, string>();
   if (action !== "cancel" && action !== "kill") return reached;

@@ -4,6 +4,7 @@
  */
 
 import {
+  finish,
   randomSeedOf,
   type ActionRecords,
   type Invocation,
@@ -34,7 +35,7 @@ export function prepareCompleteStep(
   // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
 
-  const { steps } = readHistory(tables, row);
+  const { steps } = finish(readHistory(tables, row));
   const open = steps.filter(isOpenStep).filter((each) => !readsClock(each));
   const step = stepOf(steps, open, request);
   const earlier = givenBefore(tables.journal(row), steps, request, value);

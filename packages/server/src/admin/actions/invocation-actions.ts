@@ -1,4 +1,4 @@
-/** Operator actions on an invocation. Each action is one record, which the state machine accepts or rejects. */
+/** Operator actions on an invocation. Each action except a restart is one record, which the state machine accepts or rejects. */
 
 import {
   previewRecord,
@@ -11,7 +11,6 @@ import {
 import {
   formatDuration,
   HoldfastError,
-  type InputChange,
   type InvocationAction,
   type InvocationActionResponse,
 } from "@holdfast/protocol";
@@ -21,8 +20,7 @@ import { listed } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { refusalOf } from "../../ingress/outcome.ts";
 import { deploymentFor } from "../deployments/deployment-lookup.ts";
-import { planOf } from "../restart/plan-view.ts";
-import { prepareRestart, restartedBefore } from "../restart/prepare-restart.ts";
+import { performRestart, previewRestart } from "../restart/perform-restart.ts";
 import type { ActionRequest } from "./action-request.ts";
 import { prepareCompleteStep } from "./complete-step.ts";
 import { alreadyOn, movedBefore, prepareMove } from "./move.ts";
@@ -31,10 +29,6 @@ type Prepared = {
   readonly record: ActionRecord | MoveRecord;
   /** An explanation for the operator, returned with the outcome. */
   readonly reason?: string;
-  /** Restarts of callees, which are proposed first. */
-  readonly callees?: readonly ActionRecord[];
-  /** The changes that a restart makes to the input. */
-  readonly changes?: readonly InputChange[];
 };
 
 type Prepare = (engine: EngineAccess, row: Readonly<Invocation>, request: ActionRequest) => Prepared;
@@ -43,14 +37,13 @@ type Prepare = (engine: EngineAccess, row: Readonly<Invocation>, request: Action
  * Builds the record for each action. Anything that needs a clock, a new id or a search is computed here, not in the state
  * machine.
  */
-const PREPARE: Readonly<Record<InvocationAction, Prepare>> = {
+const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> = {
   cancel: (_, { id }) => ({ record: { kind: "cancel", id } }),
   kill: (_, { id }) => ({ record: { kind: "kill", id } }),
   pause: (_, { id }) => ({ record: { kind: "pause", id } }),
   resume: ({ tables }, row, { deployment = "keep" }) => ({
     record: { kind: "resume", id: row.id, deployment: deploymentFor(tables, row, deployment) },
   }),
-  restart: prepareRestart,
   purge: (_, { id }, { journalOnly = false }) => ({ record: { kind: "purge", id, journalOnly } }),
   reschedule: (engine, { id }, { at, delayMs }) => ({
     record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
@@ -81,53 +74,30 @@ export async function performAction(
   request: ActionRequest,
   documents?: readonly DocumentChange[],
 ): Promise<InvocationActionResponse> {
-  if (request.dryRun === true) return previewAction(engine, row, request);
-  const done = restartedBefore(engine, row, request) ?? movedBefore(engine, row, request);
+  const { action, dryRun = false } = request;
+  if (action === "restart")
+    return dryRun
+      ? previewRestart(engine, row.id, request)
+      : performRestart(engine, row.id, request, { documents });
+  if (dryRun) return previewAction(engine, row, { ...request, action });
+  const done = movedBefore(engine, row, request);
   if (done !== undefined) return done;
-  const { record, reason, callees = [] } = PREPARE[request.action](engine, row, request);
-  if (callees.length > 0) preview(engine, row, request, { record, callees });
-  // Propose the callees' restarts first and in the same tick. The calls that the restarted caller carries over can then
-  // attach to the restarted callees.
-  const before = callees.map((callee) => engine.propose(callee));
+  const { record, reason } = PREPARE[action](engine, row, request);
   const place = alreadyOn(engine, row, request) === undefined ? {} : { onlyResumed: true };
-  const [outcome] = await Promise.all([engine.propose(record, documents), ...before]);
-  return { ...answerOf(row, request, outcome, reason), ...place };
+  return { ...answerOf(row, request, await engine.propose(record, documents), reason), ...place };
 }
 
 /** Returns the expected result without changing anything. Throws if the state machine would reject the action. */
 export function previewAction(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  request: ActionRequest,
+  request: ActionRequest & { readonly action: keyof typeof PREPARE },
 ): InvocationActionResponse {
-  const done = restartedBefore(engine, row, request) ?? movedBefore(engine, row, request);
+  const done = movedBefore(engine, row, request);
   if (done !== undefined) return done;
-  const prepared = PREPARE[request.action](engine, row, request);
-  const { record } = prepared;
-  const answer = preview(engine, row, request, prepared);
-  if (request.dryRun !== true) return answer;
-  const { newInvocationId: _, ...rest } = answer;
-  const dry = { ...rest, outcome: "unchanged", dryRun: true } as const;
-  if (record.kind !== "restart") return dry;
-  const plan = planOf(engine.tables, engine.tables.invocations.get(record.id) ?? row, record);
-  return { ...dry, plan: prepared.changes === undefined ? plan : { ...plan, changes: prepared.changes } };
-}
-
-function preview(
-  { tables }: EngineAccess,
-  row: Readonly<Invocation>,
-  request: ActionRequest,
-  { record, reason, callees = [] }: Prepared,
-): InvocationActionResponse {
-  // The restarts of the callees do not exist yet, so each record is previewed with the old callees.
-  const tried = (each: Prepared["record"]): Outcome =>
-    previewRecord(
-      tables,
-      each.kind === "restart" && each.carryOver !== undefined
-        ? { ...each, carryOver: { ...each.carryOver, callees: [] } }
-        : each,
-    );
-  return answerOf(row, request, callees.map(tried).find(({ ok }) => !ok) ?? tried(record), reason);
+  const { record, reason } = PREPARE[request.action](engine, row, request);
+  const answer = answerOf(row, request, previewRecord(engine.tables, record), reason);
+  return request.dryRun === true ? { ...answer, outcome: "unchanged", dryRun: true } : answer;
 }
 
 function answerOf(
@@ -141,12 +111,11 @@ function answerOf(
       invocationId: id,
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });
-  const { pending, unchanged, id: newId } = outcome.detail ?? {};
+  const { pending, unchanged } = outcome.detail ?? {};
   return {
     id,
     action,
     outcome: pending === true ? "requested" : unchanged === true ? "unchanged" : "done",
-    ...(action === "restart" && newId !== undefined ? { newInvocationId: newId } : {}),
     ...(reason === undefined ? {} : { reason: listed(reason) }),
   };
 }

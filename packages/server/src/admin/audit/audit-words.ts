@@ -42,6 +42,10 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
   switch (body.kind) {
     case "restart":
       return ofRestart(tables, body);
+    case "restart-slice": {
+      const root = body.part === undefined ? body.restarts.at(-1) : undefined;
+      return root && ofRestart(tables, root.record);
+    }
     case "purge":
       return ofInvocation(tables, body.journalOnly ? "purge journal" : "purge", body.id);
     case "complete-promise": {

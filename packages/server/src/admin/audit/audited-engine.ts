@@ -9,6 +9,13 @@ import type { Operator } from "../operators.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { entryTextOf } from "./audit-words.ts";
 
+const unwrapped = new WeakMap<EngineAccess, EngineAccess>();
+
+/** Returns the engine for the additional records of a request that already has an audit entry. */
+export function withoutAudit(engine: EngineAccess): EngineAccess {
+  return unwrapped.get(engine) ?? engine;
+}
+
 /** `onDone` is called when a change is durable. */
 export function auditedEngine(
   engine: EngineAccess,
@@ -44,11 +51,13 @@ export function auditedEngine(
       engine.submit(body, told, urgency, withEntry(entry, documents));
     },
   };
-  return new Proxy(engine, {
+  const wrapped = new Proxy(engine, {
     get: (target, name) => {
       if (name === "propose" || name === "submit") return audited[name];
       const member: unknown = Reflect.get(target, name, target);
       return typeof member === "function" ? (member.bind(target) as unknown) : member;
     },
   });
+  unwrapped.set(wrapped, engine);
+  return wrapped;
 }

@@ -41,16 +41,6 @@ type Step = {
   result: Placed | undefined;
 };
 
-/** `entries` must be the whole journal. */
-export function journalView(
-  row: Readonly<Invocation>,
-  entries: readonly JournalEntry[],
-): readonly JournalEntryInfo[] {
-  const view = new JournalView(row);
-  for (const [index, entry] of entries.entries()) view.add(entry, index);
-  return view.entries();
-}
-
 /** A view of consecutive entries. Their completions, and the commands that they complete, may be anywhere in the journal. */
 export class JournalView {
   readonly #row: Readonly<Invocation>;

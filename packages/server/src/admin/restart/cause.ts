@@ -3,6 +3,8 @@
  * handler did more work after a failure, that work may have compensated for it (charging a second card) or reversed an
  * earlier step (a refund). Only an operator can tell which.
  */
+
+import type { Work } from "@holdfast/engine";
 import { CANCEL_SIGNAL, MessageType, TICKET_USED } from "@holdfast/protocol";
 
 import {
@@ -14,6 +16,7 @@ import {
   type History,
   type Step,
 } from "./history.ts";
+import { filter, passOver } from "./pausing.ts";
 
 export type Cause = {
   readonly kind: "stopped" | "cancelled" | "failed" | "threw";
@@ -52,11 +55,11 @@ const CANCELLED = 409;
  * means that an operator has confirmed that no later work compensated for a failure or reversed a step. Throws
  * UnsafeRestart.
  */
-export function causeOf(history: History, work: readonly Step[], takesAll: boolean): Cause {
+export function* causeOf(history: History, work: readonly Step[], takesAll: boolean): Work<Cause> {
   const { row, steps, isEndedByHandler, cancels, cancelled } = history;
   const [cancelledAt = Infinity] = cancels;
   const effects = work.filter(hasEffect);
-  const deeds = effects.filter((step) => !onlyTells(step));
+  const deeds = yield* filter(effects, 3, (step) => !onlyTells(step));
   const lastDeedAt = deeds.at(-1)?.issuedAt ?? 0;
   const isStopped =
     !isEndedByHandler && work.length === steps.length && (cancels.length === 0 || lastDeedAt > cancelledAt);
@@ -87,10 +90,13 @@ export function causeOf(history: History, work: readonly Step[], takesAll: boole
       reason: "the invocation was cancelled and resumes where it stopped",
     };
   }
-  const unwanted = failures.filter(
+  const unwanted = yield* filter(
+    failures,
+    1,
     ({ callee = "", doneAt }) => (cancelled.get(callee)?.issuedAt ?? Infinity) > doneAt,
   );
   const failed = takesAll ? unwanted : lastFailures(effects, unwanted, lastDeedAt);
+  yield passOver(work);
   const [first] = failed;
   if (first === undefined) {
     const last = unwanted.at(-1);

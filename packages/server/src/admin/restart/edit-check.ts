@@ -3,7 +3,7 @@
  * if the edit changes its name. Keys also do not protect state, transactions, or undone work. All functions throw
  * UnsafeRestart.
  */
-import type { Invocation, Tables } from "@holdfast/engine";
+import { ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
 
 import {
   failureOf,
@@ -25,14 +25,15 @@ import { refuseSecondCommit } from "./transactions.ts";
  * Rejects the edit if it would rename a step or callee that must keep its key. `repeated` lists the steps and calls that are
  * reissued with their old keys. `isMadeGood` returns true for a failed step that the restart replaces.
  */
-export function refuseRenamed(
+export function* refuseRenamed(
   tables: Tables,
   edit: InputEdit | undefined,
   repeated: readonly Step[],
   isMadeGood: (step: Step) => boolean,
-): void {
+): Work<void> {
   if (edit === undefined) return;
   for (const step of repeated) {
+    yield ROW_COST;
     const callee = tables.invocations.get(step.callee ?? "");
     if (step.callee !== undefined && callee === undefined && edit.isPassedOnBy(step))
       throw new UnsafeRestart(
@@ -40,7 +41,8 @@ export function refuseRenamed(
       );
     const value = edit.oldValueInNameOf(step);
     if (value === undefined) continue;
-    if (callee !== undefined && hasDoneNothing(tables, newestOf(tables, callee), isMadeGood(step))) continue;
+    if (callee !== undefined && (yield* hasDoneNothing(tables, newestOf(tables, callee), isMadeGood(step))))
+      continue;
     throw new UnsafeRestart(
       `${nameOf(step)} may have taken effect, and its name contains ${value}, which the edit changes. It would run a second time under the new name`,
     );
@@ -52,9 +54,9 @@ function mayHaveUndone(steps: readonly Step[]): boolean {
   return undone.size > 0 || ambiguous !== undefined;
 }
 
-function hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood: boolean): boolean {
+function* hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGood: boolean): Work<boolean> {
   if (callee.status !== "completed" || callee.journalLength === 0) return false;
-  const { work, undone } = withoutUndo(readHistory(tables, callee).steps);
+  const { work, undone } = withoutUndo((yield* readHistory(tables, callee)).steps);
   const isVoid = (step: Step): boolean =>
     isMadeGood && failureOf(callee) !== undefined && (undone.has(step) || wasRefused(step));
   return work.every((step) => !isWrite(step) && (!hasEffect(step) || isVoid(step)));

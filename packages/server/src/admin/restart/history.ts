@@ -1,5 +1,13 @@
 /** Reads the journal of a completed invocation as a list of commands, each with its outcome. */
-import { keptKeysOf, restartOf, type Invocation, type JournalEntry, type Tables } from "@holdfast/engine";
+import {
+  isAbortedRestart,
+  keptKeysOf,
+  restartOf,
+  type Invocation,
+  type JournalEntry,
+  type Tables,
+  type Work,
+} from "@holdfast/engine";
 import {
   CANCEL_SIGNAL,
   completionIdsOf,
@@ -10,6 +18,8 @@ import {
   type Command,
   type Failure,
 } from "@holdfast/protocol";
+
+import { readJournal } from "./pausing.ts";
 
 /** A command and its outcome. Positions are indexes of journal entries. */
 export type Step = {
@@ -36,6 +46,7 @@ export type Step = {
 
 export type History = {
   readonly row: Readonly<Invocation>;
+  readonly journal: readonly JournalEntry[];
   /** All commands except the output. */
   readonly steps: readonly Step[];
   /** False if the invocation was killed, or its retries were exhausted. */
@@ -49,7 +60,7 @@ export type History = {
   readonly cancelled: ReadonlyMap<string, Step>;
 };
 
-export function readHistory(tables: Tables, row: Readonly<Invocation>): History {
+export function* readHistory(tables: Tables, row: Readonly<Invocation>): Work<History> {
   const steps: Step[] = [];
   const cancels: number[] = [];
   const signals: number[] = [];
@@ -85,7 +96,9 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
     if (command.type === MessageType.SendSignal && command.index === CANCEL_SIGNAL)
       cancelled.set(command.target, step);
   };
-  for (const [at, entry] of tables.journal(row).entries()) {
+  const journal = yield* readJournal(tables, row);
+  for (const [at, entry] of journal.entries()) {
+    yield 2;
     const message = decodeJournalMessage(entry.type, entry.body);
     if (isCommandType(entry.type)) add(message as Command, entry, at);
     else if (message.type === MessageType.Signal) {
@@ -105,7 +118,7 @@ export function readHistory(tables: Tables, row: Readonly<Invocation>): History 
   }
   const isEndedByHandler = steps.at(-1)?.command.type === MessageType.Output;
   if (isEndedByHandler) steps.pop();
-  return { row, steps, isEndedByHandler, cancels, signals, counts, cancelled };
+  return { row, journal, steps, isEndedByHandler, cancels, signals, counts, cancelled };
 }
 
 /** Commands that change nothing outside the handler and its state. */
@@ -159,12 +172,24 @@ export function wasRefused({ command, failure, isLate }: Step): boolean {
   );
 }
 
+/**
+ * An aborted restart has an incomplete journal, so restarting it means restarting its original again. Returns that original,
+ * unless it is gone or an edit would be lost. Otherwise, returns `row`.
+ */
+export function originalOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+  const original =
+    isAbortedRestart(row) && row.extras?.partial === "copy"
+      ? tables.invocations.get(row.source.id)
+      : undefined;
+  return original !== undefined && original.createdAt <= row.createdAt ? original : row;
+}
+
 /** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
 export function newestOf(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  let newest = row;
+  let newest = originalOf(tables, row);
   for (;;) {
     const next = tables.invocations.get(restartOf(newest) ?? "");
-    if (next === undefined) return newest;
+    if (next === undefined || isAbortedRestart(next)) return newest;
     newest = next;
   }
 }
@@ -186,6 +211,17 @@ export function nameOf({ command, index }: Step): string {
     default:
       return `command ${index}`;
   }
+}
+
+/** Returns the number of commands with each name. */
+export function* countNames(steps: readonly Step[]): Work<ReadonlyMap<string, number>> {
+  const counts = new Map<string, number>();
+  for (const step of steps) {
+    const name = nameOf(step);
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+    yield 1;
+  }
+  return counts;
 }
 
 /** Thrown when a restart from the failed step could repeat or skip work. */

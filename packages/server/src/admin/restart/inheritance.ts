@@ -5,10 +5,12 @@
 import {
   fingerprintOf,
   keptKeysOf,
+  ROW_COST,
   type Inheritance,
   type InheritedCall,
   type Invocation,
   type Tables,
+  type Work,
 } from "@holdfast/engine";
 import {
   ALL_STEPS,
@@ -21,6 +23,7 @@ import {
 
 import { refuseRenamed, refuseSecondRun } from "./edit-check.ts";
 import {
+  countNames,
   failureOf,
   hasEffect,
   hasSucceeded,
@@ -34,6 +37,7 @@ import {
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
+import { filter, passOver } from "./pausing.ts";
 import { diagnose, repeatedFrom, type Diagnosis } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { undoWithin, withoutUndo } from "./taken-back.ts";
@@ -67,33 +71,34 @@ type Cut = {
  * Computes the inheritance for a restart from the failed step. Only steps that failed without effect or were undone get a
  * new key. Throws UnsafeRestart.
  */
-export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): Inheritance {
+export function* inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): Work<Inheritance> {
   const { history, cause, work, takenBack, takesAll } = diagnosis;
   const failed = new Set(cause.failed);
   const isNew = (step: Step): boolean => takenBack.has(step) || (failed.has(step) && wasRefused(step));
-  const repeated = work.slice(cut.before).filter((step) => hasEffect(step) && !isNew(step));
+  const repeated = yield* filter(work.slice(cut.before), 1, (step) => hasEffect(step) && !isNew(step));
   refuseSecondCommit(work, repeated, cut.before);
+  yield passOver(work);
   const undo = undoWithin(work, cut.before);
   if (undo !== undefined)
     throw new UnsafeRestart(
       `${nameOf(undo)} may have reversed a step, and the handler then issued other commands`,
     );
-  const isOrdered = orderedIn(diagnosis);
+  const isOrdered = yield* orderedIn(diagnosis);
   refuseAmbiguous(work.slice(cut.before), new Set(repeated), isOrdered, cut);
   refuseMixedUp(cut, work, (step) => !isNew(step));
-  refuseRenamed(tables, cut.edit, repeated, (step) => failed.has(step));
-  const calls = callsOf(tables, repeated, isOrdered, (step, callee) => {
+  yield* refuseRenamed(tables, cut.edit, repeated, (step) => failed.has(step));
+  const calls = yield* callsOf(tables, repeated, isOrdered, function* (step, callee) {
     const isOpen = failed.has(step) || (step.command.type === MessageType.Call && step.doneAt === Infinity);
     if (!isOpen || failureOf(callee) === undefined)
-      return { callee: callee.id, inherited: sameWorkAs(tables, step, callee, cut) };
-    if (callee.journalLength === 0) return { inherited: sameWorkAs(tables, step, callee, cut) };
-    const found = diagnose(readHistory(tables, callee), takesAll);
+      return { callee: callee.id, inherited: yield* sameWorkAs(tables, step, callee, cut) };
+    if (callee.journalLength === 0) return { inherited: yield* sameWorkAs(tables, step, callee, cut) };
+    const found = yield* diagnose(yield* readHistory(tables, callee), takesAll);
     new StateCheck(tables, found.history).requireRepeatable(repeatedFrom(found, 0));
-    return { inherited: inheritanceOf(tables, found, below(cut)) };
+    return { inherited: yield* inheritanceOf(tables, found, below(cut)) };
   });
   // A step may have started although its command had not reached the journal when the handler was stopped.
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
-  const keys = keysOf(history, { ...cut, isSeamless }, isNew, repeated);
+  const keys = yield* keysOf(history, { ...cut, isSeamless }, isNew, repeated);
   spend(cut, keys.steps.length + calls.length);
   return {
     keys,
@@ -108,27 +113,29 @@ export function inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): I
  * the same order get the same keys. With an edited input the callee may take a different path, so its steps are matched by
  * name.
  */
-function sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: Cut): Inheritance {
+function* sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut: Cut): Work<Inheritance> {
   const { bases = [], steps = [] } = keptKeysOf(row) ?? {};
   const inner = below(cut);
-  const history = readHistory(tables, row);
+  const history = yield* readHistory(tables, row);
   const work = history.steps;
   let keys: KeptKeys = { bases: basesUpTo([...bases, [row.id, ALL_STEPS]], ALL_STEPS), steps };
   if (cut.edit !== undefined) {
     const effects = work.filter(hasEffect);
     refuseSecondRun(tables, cut.edit, call, history);
     refuseMixedUp(cut, work, () => true);
-    refuseRenamed(tables, cut.edit, effects, () => false);
+    yield* refuseRenamed(tables, cut.edit, effects, () => false);
     // A step that has not run yet, or whose journal was deleted, has no recorded name. Its key can be derived only from its
     // position.
     const isSeamless = row.status !== "completed" || row.journalLength === 0;
-    keys = keysOf(history, { ...inner, isSeamless }, () => false, effects);
+    keys = yield* keysOf(history, { ...inner, isSeamless }, () => false, effects);
   }
-  const calls = callsOf(
+  const calls = yield* callsOf(
     tables,
     work,
     () => true,
-    (step, callee) => ({ callee: callee.id, inherited: sameWorkAs(tables, step, callee, inner) }),
+    function* (step, callee) {
+      return { callee: callee.id, inherited: yield* sameWorkAs(tables, step, callee, inner) };
+    },
   );
   spend(cut, keys.steps.length + calls.length);
   return { keys, calls, seedId: row.seedId };
@@ -151,46 +158,52 @@ function spend({ budget }: Cut, count: number): void {
  * Only steps whose outcome is unknown keep their keys, including steps in callees. Returns undefined if there is nothing to
  * inherit.
  */
-export function unknownOutcomesOf(tables: Tables, history: History, cut: Cut): Inheritance | undefined {
+export function* unknownOutcomesOf(
+  tables: Tables,
+  history: History,
+  cut: Cut,
+): Work<Inheritance | undefined> {
   const { work, undone } = withoutUndo(history.steps);
-  const unknown = work
-    .slice(cut.before)
-    .filter((step) => hasEffect(step) && !hasSucceeded(step) && !wasRefused(step) && !undone.has(step))
-    .slice(0, INHERITED_MAX);
-  const once = Map.groupBy(work, nameOf);
-  const isOrdered = (step: Step): boolean => once.get(nameOf(step))?.length === 1;
+  const isOpen = (step: Step): boolean =>
+    hasEffect(step) && !hasSucceeded(step) && !wasRefused(step) && !undone.has(step);
+  const unknown = (yield* filter(work.slice(cut.before), 1, isOpen)).slice(0, INHERITED_MAX);
+  const once = yield* countNames(work);
+  const isOrdered = (step: Step): boolean => once.get(nameOf(step)) === 1;
   if (cut.edit !== undefined) {
     const isUnknown = new Set(unknown);
     const unknownCalls = unknown.filter(({ command }) => "parameter" in command);
     refuseAmbiguous(unknownCalls, isUnknown, isOrdered, cut);
     refuseMixedUp(cut, work, (step) => step.index < cut.before || isUnknown.has(step));
-    refuseRenamed(tables, cut.edit, unknown, () => true);
+    yield* refuseRenamed(tables, cut.edit, unknown, () => true);
   }
-  const calls = callsOf(tables, unknown, isOrdered, (_, callee) => {
+  const found = yield* callsOf(tables, unknown, isOrdered, function* (_, callee) {
     if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;
-    const inherited = unknownOutcomesOf(tables, readHistory(tables, callee), below(cut));
+    const inherited = yield* unknownOutcomesOf(tables, yield* readHistory(tables, callee), below(cut));
     if (callee.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
     return inherited === undefined ? undefined : { inherited };
-  }).filter((call) => call.inherited.seedId === undefined);
-  const keys = keysOf(history, cut, (step) => undone.has(step), unknown);
+  });
+  const calls = found.filter((call) => call.inherited.seedId === undefined);
+  const keys = yield* keysOf(history, cut, (step) => undone.has(step), unknown);
   return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };
 }
 
 /** Returns the keys that the restart keeps. `repeated` lists the steps after the cut that run again with their old keys. */
-function keysOf(
+function* keysOf(
   history: History,
   cut: Cut,
   isNew: (step: Step) => boolean,
   repeated: readonly Step[],
-): KeptKeys {
+): Work<KeptKeys> {
   const { row, steps, counts } = history;
   const old = keptKeysOf(row) ?? { bases: [], steps: [] };
   const kept = steps.slice(0, cut.before);
-  const lastId = kept.flatMap(({ command }) => completionIdsOf(command)).at(-1) ?? 0;
+  const last = kept.findLast(({ command }) => completionIdsOf(command).length > 0);
+  const lastId = last === undefined ? 0 : (completionIdsOf(last.command).at(-1) ?? 0);
   const bases = basesUpTo([...old.bases, [row.id, ALL_STEPS]], cut.isSeamless === true ? ALL_STEPS : lastId);
   const usual = new StepKeys(cut.newId, { bases, steps: [] });
   const named: Array<KeptKeys["steps"][number]> = [];
   for (const step of [...kept, ...repeated]) {
+    yield 1;
     const { command, occurrence, index } = step;
     if (command.type !== MessageType.Run) continue;
     const { name = "", completionId } = command;
@@ -211,30 +224,32 @@ function basesUpTo(bases: KeptKeys["bases"], lastId: number): KeptKeys["bases"] 
  * Returns the calls that the restart inherits. Workflows and calls with an idempotency key are omitted, because their keys
  * already resolve to the same invocation. A callee that has been deleted is repeated with its original step keys.
  */
-function callsOf(
+function* callsOf(
   tables: Tables,
   steps: readonly Step[],
   isOrdered: (step: Step) => boolean,
   decide: (
     step: Step,
     callee: Readonly<Invocation>,
-  ) => Pick<InheritedCall, "callee" | "inherited"> | undefined,
-): readonly InheritedCall[] {
-  return steps.flatMap((step) => {
+  ) => Work<Pick<InheritedCall, "callee" | "inherited"> | undefined>,
+): Work<readonly InheritedCall[]> {
+  const calls: InheritedCall[] = [];
+  for (const step of steps) {
     const { command, callee } = step;
-    if (!("parameter" in command) || callee === undefined || command.idempotencyKey !== undefined) return [];
+    if (!("parameter" in command) || callee === undefined || command.idempotencyKey !== undefined) continue;
+    yield 3 * ROW_COST;
     const row = tables.invocations.get(callee);
-    if (row?.target.kind === "run") return [];
+    if (row?.target.kind === "run") continue;
     const gone: Inheritance = {
       keys: { bases: [[callee, ALL_STEPS]], steps: [] },
       calls: [],
       seedId: callee,
     };
-    const decided = row === undefined ? { inherited: gone } : decide(step, newestOf(tables, row));
-    return decided === undefined
-      ? []
-      : [{ ...fingerprintOf(command), takesAnyInput: isOrdered(step), ...decided }];
-  });
+    const decided = row === undefined ? { inherited: gone } : yield* decide(step, newestOf(tables, row));
+    if (decided !== undefined)
+      calls.push({ ...fingerprintOf(command), takesAnyInput: isOrdered(step), ...decided });
+  }
+  return calls;
 }
 
 /**
@@ -242,18 +257,19 @@ function callsOf(
  * same handler, are distinguished by order. The order can change if the handler takes a different path after a failure, or
  * if the commands depend on results that arrive in a different order.
  */
-function orderedIn({ cause, work }: Diagnosis): (step: Step) => boolean {
+function* orderedIn({ cause, work }: Diagnosis): Work<(step: Step) => boolean> {
   const raced = new Set<string>();
   let [round, busyUntil, busyBefore] = [0, 0, 0];
   const effects = work.filter(hasEffect);
   for (const step of effects) {
+    yield 1;
     if (step.issuedAt > round) [round, busyBefore] = [step.issuedAt, busyUntil];
     if (busyBefore > step.issuedAt) raced.add(nameOf(step));
     busyUntil = Math.max(busyUntil, step.doneAt);
   }
-  const namesakes = Map.groupBy(effects, nameOf);
+  const namesakes = yield* countNames(effects);
   return (step) =>
-    namesakes.get(nameOf(step))?.length === 1 || (step.issuedAt < cause.since && !raced.has(nameOf(step)));
+    namesakes.get(nameOf(step)) === 1 || (step.issuedAt < cause.since && !raced.has(nameOf(step)));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Determines which invocations a bulk restart leaves out. */
-import type { Invocation, Tables } from "@holdfast/engine";
+import { ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { failureOf, newestOf, readHistory } from "./history.ts";
@@ -18,19 +18,23 @@ function wasStopped(row: Readonly<Invocation>): boolean {
 }
 
 /** Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. */
-export function whyCalledOff(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  const seen = new Set([row]);
-  for (const each of seen) {
+export function* whyCalledOff(tables: Tables, id: string): Work<string | undefined> {
+  const seen = new Set([id]);
+  for (const next of seen) {
+    yield ROW_COST;
+    const each = tables.invocations.get(next);
+    if (each === undefined) continue;
     if (wasStopped(each)) {
       const how = failureOf(each)?.message === "killed" ? "killed" : "cancelled";
-      return `${each === row ? "it" : `${each.id}, which it called,`} was ${how}`;
+      return `${next === id ? "it" : `${each.id}, which it called,`} was ${how}`;
     }
     if (failureOf(each) === undefined) continue;
-    const { steps, cancelled } = readHistory(tables, each);
+    const { steps, cancelled } = yield* readHistory(tables, each);
     for (const { command, callee = "" } of steps) {
+      if (command.type !== MessageType.Call || cancelled.has(callee)) continue;
+      yield ROW_COST;
       const called = tables.invocations.get(callee);
-      if (command.type === MessageType.Call && called !== undefined && !cancelled.has(callee))
-        seen.add(newestOf(tables, called));
+      if (called !== undefined) seen.add(newestOf(tables, called).id);
     }
   }
   return undefined;
@@ -48,11 +52,11 @@ export class Sends {
     this.#tables = tables;
   }
 
-  has(sender: string, id: string): boolean {
+  *has(sender: string, id: string): Work<boolean> {
     let sent = this.#bySender.get(sender);
     if (sent === undefined) {
       const row = this.#tables.invocations.get(sender);
-      const steps = row === undefined ? [] : readHistory(this.#tables, row).steps;
+      const steps = row === undefined ? [] : (yield* readHistory(this.#tables, row)).steps;
       sent = new Set(
         steps
           .filter(({ command }) => command.type === MessageType.OneWayCall)

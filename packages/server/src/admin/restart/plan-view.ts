@@ -1,5 +1,5 @@
 /** Describes what a restart would keep, and what it would run again. */
-import type { Invocation, RestartRecord, Tables } from "@holdfast/engine";
+import type { RestartRecord, Work } from "@holdfast/engine";
 import {
   MessageType,
   StepKeys,
@@ -9,8 +9,9 @@ import {
   type RestartStepCount,
 } from "@holdfast/protocol";
 
-import { journalView } from "../invocations/journal-view.ts";
-import { readHistory, type History } from "./history.ts";
+import { JournalView } from "../invocations/journal-view.ts";
+import type { History } from "./history.ts";
+import { BYTES_PER_COST, filter } from "./pausing.ts";
 import { undoneBy, withoutUndo } from "./taken-back.ts";
 
 const SHOWN_MAX = 100;
@@ -29,18 +30,26 @@ const SHOWN: ReadonlySet<string> = new Set([
   "Reschedule",
 ]);
 
-export function planOf(tables: Tables, row: Readonly<Invocation>, record: RestartRecord): RestartPlan {
+export function* planOf(history: History, record: RestartRecord): Work<RestartPlan> {
   const { fromCommand, carryOver } = record;
   const dropped = new Set(carryOver?.dropped);
-  const journal = journalView(row, tables.journal(row));
-  const history = readHistory(tables, row);
-  const sameKeys = withSameKeys(history, record);
+  const view = new JournalView(history.row);
+  const journal: JournalEntryInfo[] = [];
+  for (const [index, entry] of history.journal.entries()) {
+    journal.push(view.add(entry, index));
+    yield 5 + entry.body.length / BYTES_PER_COST;
+  }
+  const sameKeys = yield* withSameKeys(history, record);
   const undos = undoOutcomesOf(history);
   const kept: RestartStep[] = [];
   const again: RestartStep[] = [];
+  let commandIndex = -1;
   for (const entry of journal) {
-    const { commandIndex, type } = entry;
-    if (commandIndex === undefined || !SHOWN.has(type)) continue;
+    const { kind, type } = entry;
+    if (kind !== "command") continue;
+    commandIndex += 1;
+    if (!SHOWN.has(type)) continue;
+    yield 5;
     // The undo steps of the old invocation are not part of the work.
     if (commandIndex > fromCommand && type === "Run" && undoneBy(entry.name) !== undefined) continue;
     // A command that is kept without its result is executed or awaited again.
@@ -64,10 +73,12 @@ export function planOf(tables: Tables, row: Readonly<Invocation>, record: Restar
  * Returns the indexes of the steps that get their old idempotency keys, provided that the handler reaches them in the same
  * order.
  */
-function withSameKeys({ steps }: History, { newId, carryOver }: RestartRecord): ReadonlySet<number> {
+function* withSameKeys({ steps }: History, { newId, carryOver }: RestartRecord): Work<ReadonlySet<number>> {
   if (carryOver === undefined) return new Set();
   const keys = new StepKeys(newId, carryOver.inherited.keys);
-  const same = steps.filter(
+  const same = yield* filter(
+    steps,
+    1,
     ({ command, key }) =>
       command.type === MessageType.Run && keys.next(command.name ?? "", command.completionId) === key,
   );

@@ -1,58 +1,78 @@
 /** Builds the records of a restart from an operator's request. */
 
-import type { Invocation } from "@holdfast/engine";
-import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
+import type { Invocation, Work } from "@holdfast/engine";
+import { HoldfastError, type InputChange, type InvocationActionResponse } from "@holdfast/protocol";
 
 import { listed } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { deploymentFor } from "../deployments/deployment-lookup.ts";
-import { failureOf, newestOf, readHistory } from "./history.ts";
+import { failureOf, newestOf, originalOf, readHistory, UnsafeRestart } from "./history.ts";
 import { InputEdit } from "./input-edit.ts";
-import { restartFrom, restartFromFailure, type How, type Restart } from "./restart-records.ts";
+import { requireRestartable, restartFrom, type How } from "./restart-records.ts";
+import { TreePlanner, withoutCallees, type RestartTree } from "./restart-tree.ts";
 
 const utf8 = new TextEncoder();
 
-export function prepareRestart(
+const ALL_FAILED =
+  "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed";
+
+type Prepared = RestartTree & { readonly changes: readonly InputChange[] | undefined };
+
+/** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
+export function* prepareRestart(
   engine: EngineAccess,
-  given: Readonly<Invocation>,
+  id: string,
   request: ActionRequest,
-): Restart {
-  const { fromCommand = 0 } = request;
-  const deployment = deploymentFor(engine.tables, given, request.deployment ?? "latest");
-  const row = typeof fromCommand === "number" ? given : toContinue(engine, given, request);
-  // Without a failure or a journal there is no failed step. The state machine reports why the invocation cannot be
-  // restarted.
-  if (row.status !== "completed" || row.journalLength === 0)
-    return restartFrom(engine, row, { deployment, fromCommand: 0, edit: undefined });
-  const edit = InputEdit.of(engine.tables, row, request, deployment);
-  const restart = restartOf(engine, row, request, { deployment, edit });
-  if (edit === undefined) return restart;
-  return { ...restart, record: { ...restart.record, input: edit.command }, changes: edit.changes };
+): Work<Prepared | InvocationActionResponse> {
+  const { tables } = engine;
+  const found = tables.invocations.get(id);
+  if (found === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
+  const given = originalOf(tables, found);
+  const done = restartedBefore(engine, given, request);
+  if (done !== undefined) return { ...done, id };
+  const deployment = deploymentFor(tables, given, request.deployment ?? "latest");
+  const row = typeof request.fromCommand === "string" ? toContinue(engine, given, request) : given;
+  requireRestartable(tables, row, deployment);
+  const edit = InputEdit.of(tables, row, request, deployment);
+  return { ...(yield* restartOf(engine, row, request, { deployment, edit })), changes: edit?.changes };
 }
 
-function restartOf(
+function* restartOf(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   { fromCommand = 0, result }: ActionRequest,
   how: How,
-): Restart {
+): Work<RestartTree> {
   if (result !== undefined) {
     const edited = { kind: "value", value: utf8.encode(JSON.stringify(result.value)) } as const;
-    const command = "command" in result ? result.command : commandNamed(engine, row, result.step);
-    return restartFrom(engine, row, { ...how, fromCommand: command, result: edited });
+    const command = "command" in result ? result.command : yield* commandNamed(engine, row, result.step);
+    return withoutCallees(
+      engine.tables,
+      yield* restartFrom(engine, row, { ...how, fromCommand: command, result: edited }),
+    );
   }
-  if (typeof fromCommand === "number") return restartFrom(engine, row, { ...how, fromCommand });
-  if (failureOf(row) !== undefined) return restartFromFailure(engine, row, how, fromCommand === "all-failed");
-  throw new HoldfastError("restart-point-invalid", {
-    invocationId: row.id,
-    from: "its failed step",
-    reason: "it did not fail",
-  });
+  if (typeof fromCommand === "number")
+    return withoutCallees(engine.tables, yield* restartFrom(engine, row, { ...how, fromCommand }));
+  if (failureOf(row) === undefined)
+    throw new HoldfastError("restart-point-invalid", {
+      invocationId: row.id,
+      from: "its failed step",
+      reason: "it did not fail",
+    });
+  try {
+    return yield* new TreePlanner(engine, fromCommand === "all-failed").plan(row, how);
+  } catch (error) {
+    if (!(error instanceof UnsafeRestart)) throw error;
+    const reason = error.isForPerson ? `${error.message}. ${ALL_FAILED}` : error.message;
+    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason });
+  }
 }
 
-function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name: string): number {
-  const [only, other] = readHistory(tables, row).steps.filter(({ command }) => command.name === name);
+function* commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name: string): Work<number> {
+  const [only, other] = (yield* readHistory(tables, row)).steps.filter(
+    ({ command }) => command.name === name,
+  );
   if (only !== undefined && other === undefined) return only.index;
   throw new HoldfastError("restart-point-invalid", {
     invocationId: row.id,
@@ -65,7 +85,7 @@ function commandNamed({ tables }: EngineAccess, row: Readonly<Invocation>, name:
  * Returns an "unchanged" response if an earlier restart is in flight or has succeeded. Throws if the request edits the input
  * and the earlier restart has a different input, because the edit would be silently lost.
  */
-export function restartedBefore(
+function restartedBefore(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,

@@ -3,7 +3,7 @@
  * handler issued before it received a result that is no longer valid. Kept commands that failed or were undone lose their
  * results and run again. Commands that ran concurrently with them keep their results.
  */
-import { canWaitAgain, objectKeyOf, type Invocation, type Tables } from "@holdfast/engine";
+import { canWaitAgain, ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
 import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType } from "@holdfast/protocol";
 
 import { causeOf, type Cause } from "./cause.ts";
@@ -17,7 +17,8 @@ import {
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { StateCheck } from "./state-check.ts";
+import { BYTES_PER_COST, filter, find, passOver } from "./pausing.ts";
+import type { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 import { transactionsIn } from "./transactions.ts";
 
@@ -47,12 +48,12 @@ export type RestartPoint = {
  * Determines why the invocation failed and which of its steps were undone. Throws UnsafeRestart if the outcome of an undo
  * step is unknown, or if it is not known which step it reversed.
  */
-export function diagnose(history: History, takesAll: boolean): Diagnosis {
+export function* diagnose(history: History, takesAll: boolean): Work<Diagnosis> {
   const { work, undone, unsure, ambiguous } = withoutUndo(history.steps);
   if (unsure !== undefined) throw new UnsafeRestart(`it is not known whether ${nameOf(unsure)} took effect`);
   if (ambiguous !== undefined)
     throw new UnsafeRestart(`${nameOf(ambiguous)} cannot be matched to the step that it reversed`);
-  const cause = causeOf(history, work, takesAll);
+  const cause = yield* causeOf(history, work, takesAll);
   const calledOff = work.filter(
     ({ command, callee = "" }) =>
       command.type === MessageType.OneWayCall && (history.cancelled.get(callee)?.issuedAt ?? 0) > cause.since,
@@ -65,35 +66,41 @@ export function diagnose(history: History, takesAll: boolean): Diagnosis {
  * Computes the restart point. With an edited input, a failed call is reissued, so that its callee receives the input that
  * the handler now passes.
  */
-export function restartPointOf(
+export function* restartPointOf(
   tables: Tables,
   diagnosis: Diagnosis,
-  edit: InputEdit | undefined,
-): RestartPoint {
+  state: StateCheck,
+  { edit, rereads = false }: { readonly edit?: InputEdit | undefined; readonly rereads?: boolean },
+): Work<RestartPoint> {
   const { history, cause, work, takenBack } = diagnosis;
   const judged = takenBack.size === 0 ? judgedStep(diagnosis) : undefined;
   const again = new Set([...cause.failed, ...takenBack, ...(judged === undefined ? [] : [judged])]);
+  yield passOver(work);
   const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
   const horizon = results.reduce((least, at) => Math.min(least, at), cause.since);
   const reached = work.find(({ issuedAt }) => issuedAt > horizon)?.index ?? work.length;
   const kept = work.slice(0, reached);
-  const calls = new Set(kept.filter((step) => hasFailedCallee(tables, history, step, again.has(step))));
-  const state = new StateCheck(tables, history);
+  const calls = new Set(
+    yield* filter(kept, ROW_COST, (step) => hasFailedCallee(tables, history, step, again.has(step))),
+  );
   const limits = [
     {
       step: kept.find((step) => takenBack.has(step) && step.command.type !== MessageType.Run),
       why: "was undone",
     },
     {
-      step: kept.find((step) => isLost(tables, history.row, step, again, calls)),
+      step: yield* find(kept, ROW_COST, (step) => isLost(tables, state, step, again, calls)),
       why: "must run again",
     },
-    { step: firstWithId(kept, idsOf(history.row, calls)), why: "passes an ID that changes on restart" },
     {
-      step: edit && kept.find((step) => calls.has(step) || edit.isPassedOnBy(step)),
+      step: yield* firstWithId(kept, idsOf(history.row, calls)),
+      why: "passes an ID that changes on restart",
+    },
+    {
+      step: edit && (yield* find(kept, ROW_COST, (step) => calls.has(step) || edit.isPassedOnBy(step))),
       why: "receives the edited input",
     },
-    { step: state.firstOutdated(cause.since), why: "uses state that has changed" },
+    { step: state.firstOutdated(cause.since, rereads), why: "uses state that has changed" },
   ];
   const first = [...takenBack].toSorted((a, b) => a.index - b.index)[0];
   let reason = first === undefined ? cause.reason : `${cause.reason}, and ${nameOf(first)} was undone`;
@@ -106,6 +113,7 @@ export function restartPointOf(
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
   state.requireRepeatable(repeatedFrom(diagnosis, before));
+  yield passOver(work);
   const stale = staleSignals(diagnosis, before);
   const cancels = cause.kind === "cancelled" ? history.cancels : [];
   return {
@@ -163,17 +171,18 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
 /** Returns true for a call that failed because its callee failed, or that was still waiting when its callee failed. */
 function hasFailedCallee(tables: Tables, { cancelled }: History, step: Step, isAgain: boolean): boolean {
   const { command, callee = "", doneAt, failure } = step;
+  if (command.type !== MessageType.Call || (doneAt < Infinity && !isAgain)) return false;
   const row = tables.invocations.get(callee);
   const ended = row === undefined ? undefined : failureOf(row);
-  if (command.type !== MessageType.Call || ended === undefined) return false;
+  if (ended === undefined) return false;
   if (doneAt === Infinity) return !cancelled.has(callee) || isAgain || row?.cancelledInAttempt === 0;
-  return isAgain && ended.message === failure?.message;
+  return ended.message === failure?.message;
 }
 
 /** Returns true if a command needs a new result, and can get one only by being reissued. */
 function isLost(
   tables: Tables,
-  caller: Readonly<Invocation>,
+  { isLocked }: StateCheck,
   step: Step,
   again: ReadonlySet<Step>,
   calls: ReadonlySet<Step>,
@@ -181,16 +190,13 @@ function isLost(
   const { index, command, callee, doneAt } = step;
   if (doneAt < Infinity && !again.has(step)) return false;
   if (!canWaitAgain(tables, { index, command, callee, completionId: 0 })) return true;
-  const row = tables.invocations.get(callee ?? "");
+  const row = callee === undefined ? undefined : tables.invocations.get(callee);
   if (row === undefined) return false;
   if (!calls.has(step)) return again.has(step);
   const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
   // If the callee were restarted now, it would run while its caller is still waiting for the object's lock.
-  const isQueued =
-    caller.target.kind === "exclusive" &&
-    tables.objects.get(objectKeyOf(caller.target))?.holder !== undefined;
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
-  return isDeadlock || row.journalLength === 0 || (isQueued && !isNamed);
+  return isDeadlock || row.journalLength === 0 || (isLocked && !isNamed);
 }
 
 /** The number of characters that the index occupies at the end of an awakeable id. */
@@ -210,9 +216,12 @@ export function idsOf({ id }: Readonly<Invocation>, calls: Iterable<Step> = []):
  * Returns the first command that contains one of these ids. A replay would not match that command, because it would contain
  * the new id.
  */
-export function firstWithId(steps: readonly Step[], ids: ReadonlySet<string>): Step | undefined {
-  return steps.find(({ index, body }) => {
+export function* firstWithId(steps: readonly Step[], ids: ReadonlySet<string>): Work<Step | undefined> {
+  for (const step of steps) {
+    const { index, body } = step;
     const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString("latin1");
-    return index > 0 && (text.match(IDS) ?? []).some((id) => ids.has(id));
-  });
+    if (index > 0 && (text.match(IDS) ?? []).some((id) => ids.has(id))) return step;
+    yield 1 + body.length / BYTES_PER_COST;
+  }
+  return undefined;
 }

@@ -1,14 +1,32 @@
-/**
- * Builds the records of a restart: the invocation's own record, preceded by the records of the callees that are restarted
- * with it.
- */
-import { refuseUnseeded, type Inheritance, type Invocation, type RestartRecord } from "@holdfast/engine";
-import { HoldfastError, MessageType, type InputChange, type Result } from "@holdfast/protocol";
+/** Plans the restart of one invocation. `restart-tree.ts` adds its callees. */
+import {
+  checkedJournal,
+  keepsOnlyInput,
+  refuseRestart,
+  refuseUnseeded,
+  restartOf,
+  ROW_COST,
+  type Inheritance,
+  type Invocation,
+  type Outcome,
+  type RestartRecord,
+  type Tables,
+  type Work,
+} from "@holdfast/engine";
+import {
+  decodeMessage,
+  HoldfastError,
+  MessageType,
+  type Result,
+  type SignalNotification,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
-import { failureOf, hasEffect, nameOf, newestOf, readHistory, UnsafeRestart, wasRefused } from "./history.ts";
-import { DEPTH_MAX, inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
+import { hasEffect, readHistory, UnsafeRestart, wasRefused, type History, type Step } from "./history.ts";
+import { inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
+import { find, passOver } from "./pausing.ts";
 import {
   diagnose,
   firstWithId,
@@ -21,32 +39,82 @@ import { StateCheck } from "./state-check.ts";
 import { transactionsIn } from "./transactions.ts";
 
 export type Restart = {
+  readonly row: Readonly<Invocation>;
+  readonly history: History;
   readonly record: RestartRecord;
-  /** The records to propose first, in this order. */
-  readonly callees: readonly RestartRecord[];
+  /** The kept calls whose callees are restarted too. */
+  readonly calls: readonly Step[];
+  /** The signal indexes in the kept journal. */
+  readonly signals: readonly number[];
   /** An explanation of why this restart point was chosen. */
   readonly reason?: string;
-  readonly changes?: readonly InputChange[];
+  /** The invocation's latest restart ("" for none), and its state, if the plan depends on them. */
+  readonly previous?: string;
+  readonly state?: StateCheck | undefined;
+  /** True if the plan assumes that the new invocation gets its lock immediately. */
+  readonly needsLock: boolean;
 };
 
-export type How = { readonly deployment: string | undefined; readonly edit: InputEdit | undefined };
+export type How = { readonly deployment?: string | undefined; readonly edit?: InputEdit | undefined };
 
-const ALL_FAILED =
-  "If that work neither compensated for a failure nor reversed an earlier step, use --from all-failed";
+export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor">;
 
-type Engine = Pick<EngineAccess, "tables" | "invocationIdFor">;
+/** The fixed cost of planning one restart. */
+const PLAN_COST = 5 * ROW_COST;
 
-function fromInput(engine: Engine, { id, target }: Readonly<Invocation>, deployment?: string): RestartRecord {
+function fromInput(
+  engine: Planner,
+  { id, target }: Readonly<Invocation>,
+  { deployment, edit }: How,
+): RestartRecord {
   const newId = engine.invocationIdFor({ ...target, isRun: false });
-  return { kind: "restart", id, newId, fromCommand: 0, deployment };
+  return {
+    kind: "restart",
+    id,
+    newId,
+    fromCommand: 0,
+    deployment,
+    ...(edit === undefined ? {} : { input: edit.command }),
+  };
+}
+
+/** Throws if the state machine would reject a restart, regardless of what it keeps. */
+export function requireRestartable(tables: Tables, row: Readonly<Invocation>, deployment?: string): void {
+  const record = { kind: "restart", id: row.id, newId: "", fromCommand: 0, deployment } as const;
+  requireAccepted(record, refuseRestart(tables, row, record));
+}
+
+function requireAccepted({ id, deployment }: RestartRecord, outcome: Outcome | undefined): void {
+  if (outcome?.ok === false)
+    throw refusalOf(outcome, {
+      invocationId: id,
+      ...(deployment === undefined ? {} : { deploymentId: deployment }),
+    });
+}
+
+/** Returns a restart that depends on nothing but the journal. Throws if the state machine would reject its record. */
+function* checked(tables: Tables, history: History, record: RestartRecord): Work<Restart> {
+  const { row, journal } = history;
+  requireAccepted(record, refuseRestart(tables, row, record));
+  const kept = keepsOnlyInput(record) ? { entries: [] } : yield* checkedJournal(tables, journal, record);
+  if ("ok" in kept) requireAccepted(record, kept);
+  const signals: number[] = [];
+  for (const { type, body } of "entries" in kept ? kept.entries : []) {
+    if (type !== MessageType.Signal) continue;
+    const { index } = decodeMessage(type, body) as SignalNotification;
+    if (index !== undefined) signals.push(index);
+    yield 1;
+  }
+  yield PLAN_COST;
+  return { row, history, record, calls: [], signals, needsLock: false };
 }
 
 /**
  * Builds a restart that keeps the journal up to a command that an operator chose, optionally with a different result for
  * that command.
  */
-export function restartFrom(
-  engine: Engine,
+export function* restartFrom(
+  engine: Planner,
   row: Readonly<Invocation>,
   {
     deployment,
@@ -54,17 +122,14 @@ export function restartFrom(
     result,
     edit,
   }: How & Pick<RestartRecord, "fromCommand"> & { readonly result?: Result },
-): Restart {
+): Work<Restart> {
   const { tables } = engine;
   const record = {
-    ...fromInput(engine, row, deployment),
+    ...fromInput(engine, row, { deployment, edit }),
     fromCommand,
     ...(result === undefined ? {} : { result }),
   };
-  // An invocation that is in flight or has no journal cannot be restarted. The state machine rejects the record and reports
-  // the reason.
-  if (row.status !== "completed" || row.journalLength === 0) return { record, callees: [] };
-  const history = readHistory(tables, row);
+  const history = yield* readHistory(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
   const refusal = (reason: string): HoldfastError =>
     new HoldfastError("restart-point-invalid", {
@@ -72,12 +137,12 @@ export function restartFrom(
       from: `command ${fromCommand}`,
       reason,
     });
-  const own = result === undefined ? undefined : firstWithId(kept, idsOf(row));
+  const own = result === undefined ? undefined : yield* firstWithId(kept, idsOf(row));
   if (own !== undefined)
     throw refusal(
       `command ${own.index} passes the invocation's own ID, and the new invocation has a different ID`,
     );
-  const outdated = kept.find((step) => edit?.isPassedOnBy(step));
+  const outdated = edit && (yield* find(kept, ROW_COST, (step) => edit.isPassedOnBy(step)));
   if (outdated !== undefined)
     throw refusal(
       `command ${outdated.index} passes a value that the edit changes. Use --from ${outdated.index - 1} or lower`,
@@ -85,87 +150,57 @@ export function restartFrom(
   let inherited: Inheritance | undefined;
   try {
     const cut = { before: fromCommand + 1, newId: record.newId, depth: 0, budget: { used: 0 } };
-    inherited = unknownOutcomesOf(tables, history, { ...cut, edit });
+    inherited = yield* unknownOutcomesOf(tables, history, { ...cut, edit });
   } catch (error) {
     throw error instanceof UnsafeRestart ? refusal(error.message) : error;
   }
-  if (inherited === undefined) return { record, callees: [] };
-  return { record: { ...record, carryOver: { dropped: [], callees: [], inherited } }, callees: [] };
-}
-
-/** Builds a restart that performs the remaining work. `row` must have failed, and must still have its journal. */
-export function restartFromFailure(
-  engine: Engine,
-  row: Readonly<Invocation>,
-  { deployment, edit }: How,
-  takesAll: boolean,
-): Restart {
-  const restarted = new Map<string, RestartRecord>();
-  try {
-    const { record, reason } = continuationOf(engine, row, { restarted, takesAll, edit }, 0);
-    return { record: { ...record, deployment }, callees: [...restarted.values()], reason };
-  } catch (error) {
-    if (!(error instanceof UnsafeRestart)) throw error;
-    const reason = error.isForPerson ? `${error.message}. ${ALL_FAILED}` : error.message;
-    throw new HoldfastError("restart-unsafe", { invocationId: row.id, reason });
-  }
+  const carried = inherited === undefined ? {} : { carryOver: { dropped: [], callees: [], inherited } };
+  return yield* checked(tables, history, { ...record, ...carried });
 }
 
 /**
- * Builds the record that restarts `row` from its failed step. Adds the records of restarted callees to `plan.restarted`,
- * keyed by id, innermost first.
+ * Builds a restart that performs the remaining work of a failed invocation. Its kept calls still refer to the old callees.
+ * With `rereads`, the handler reads its state again even if the state has not changed. Throws UnsafeRestart.
  */
-function continuationOf(
-  engine: Engine,
+export function* restartFromFailure(
+  engine: Planner,
   row: Readonly<Invocation>,
-  plan: { readonly restarted: Map<string, RestartRecord>; readonly takesAll: boolean } & Pick<How, "edit">,
-  depth: number,
-): { readonly record: RestartRecord; readonly reason: string } {
+  options: How & { readonly takesAll: boolean; readonly depth: number; readonly rereads?: boolean },
+): Work<Restart> {
   const { tables } = engine;
-  const { restarted, takesAll, edit } = plan;
-  const record = fromInput(engine, row);
-  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
-    return { record, reason: "the invocation had not started" };
-  if (refuseUnseeded(row.id, row.restateVersion) !== undefined)
-    return {
-      record,
-      reason: "the SDK generates different random numbers for a new invocation, so no steps can be kept",
-    };
-  const diagnosis = diagnose(readHistory(tables, row), takesAll);
-  const { before, dropped, calls, reason } = restartPointOf(tables, diagnosis, edit);
+  const { takesAll, depth, edit } = options;
+  const previous = restartOf(row) ?? "";
+  const record = fromInput(engine, row, options);
+  const history = yield* readHistory(tables, row);
+  const why = whyNothingIsKept(row);
+  if (why !== undefined) return { ...(yield* checked(tables, history, record)), previous, reason: why };
+  const diagnosis = yield* diagnose(history, takesAll);
+  const state = new StateCheck(tables, history);
+  yield passOver(history.steps);
+  const { before, dropped, calls, reason } = yield* restartPointOf(tables, diagnosis, state, options);
+  const needsLock = row.target.kind === "exclusive" && !state.isLocked && (state.isUsed || calls.length > 0);
+  const basis = { previous, state: state.isUsed ? state : undefined, needsLock };
+  yield passOver(history.steps);
   if (hasLeftNothing(diagnosis)) {
-    new StateCheck(tables, diagnosis.history).requireRepeatable(repeatedFrom(diagnosis, 0));
-    return { record, reason };
+    state.requireRepeatable(repeatedFrom(diagnosis, 0));
+    return { ...(yield* checked(tables, history, record)), ...basis, reason };
   }
-  const callees = new Map<string, string>();
-  for (const step of calls) {
-    const { callee = "" } = step;
-    const called = tables.invocations.get(callee);
-    if (called === undefined) continue;
-    const newest = newestOf(tables, called);
-    if (failureOf(newest) !== undefined && !restarted.has(newest.id)) {
-      if (depth >= DEPTH_MAX)
-        throw new UnsafeRestart(`its failed calls are nested more than ${DEPTH_MAX} levels deep`);
-      try {
-        restarted.set(newest.id, continuationOf(engine, newest, plan, depth + 1).record);
-      } catch (error) {
-        if (!(error instanceof UnsafeRestart) || depth > 0) throw error;
-        throw new UnsafeRestart(`in ${nameOf(step)} (${newest.id}), ${error.message}`, error.isForPerson);
-      }
-    }
-    callees.set(callee, restarted.get(newest.id)?.newId ?? newest.id);
-  }
-  const inherited = inheritanceOf(tables, diagnosis, {
-    before,
-    newId: record.newId,
-    depth,
-    budget: { used: 0 },
-    edit,
-  });
+  const cut = { before, newId: record.newId, depth, budget: { used: 0 }, edit };
+  const carryOver = { dropped, callees: [], inherited: yield* inheritanceOf(tables, diagnosis, cut) };
   return {
-    record: { ...record, fromCommand: before - 1, carryOver: { dropped, callees: [...callees], inherited } },
-    reason: callees.size === 0 ? reason : `${reason}; the invocations that it called also resume`,
+    ...(yield* checked(tables, history, { ...record, fromCommand: before - 1, carryOver })),
+    ...basis,
+    calls,
+    reason: calls.length === 0 ? reason : `${reason}; the invocations that it called also resume`,
   };
+}
+
+function whyNothingIsKept(row: Readonly<Invocation>): string | undefined {
+  if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
+    return "the invocation had not started";
+  return refuseUnseeded(row.id, row.restateVersion) === undefined
+    ? undefined
+    : "the SDK generates different random numbers for a new invocation, so no steps can be kept";
 }
 
 /**

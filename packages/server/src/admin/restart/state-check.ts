@@ -8,12 +8,16 @@ import { MessageType } from "@holdfast/protocol";
 import { UnsafeRestart, type History, type Step } from "./history.ts";
 
 export class StateCheck {
-  readonly #state: ReadonlyMap<string, Uint8Array> | undefined;
+  /** The current values of the entries that the handler used. A copy, so that a plan is based on one version of the state. */
+  readonly #state = new Map<string, Uint8Array | undefined>();
+  /** True if another invocation held the lock that the handler needs. */
+  readonly isLocked: boolean;
   /** The reads and writes of each state entry, by name and in order. */
   readonly #uses = new Map<string, Step[]>();
 
   constructor(tables: Tables, { row, steps }: History) {
-    this.#state = tables.objects.get(objectKeyOf(row.target))?.state;
+    const object = row.target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(row.target));
+    this.isLocked = row.target.kind === "exclusive" && object?.holder !== undefined;
     for (const step of steps) {
       const { command } = step;
       if (command.type === MessageType.ClearAllState) for (const uses of this.#uses.values()) uses.push(step);
@@ -21,17 +25,35 @@ export class StateCheck {
       const uses = this.#uses.get(command.key) ?? [];
       this.#uses.set(command.key, uses);
       uses.push(step);
+      this.#state.set(command.key, object?.state.get(command.key));
     }
+  }
+
+  get isUsed(): boolean {
+    return this.#uses.size > 0;
+  }
+
+  /** Returns true if every check has the same result for `state`. A value may change, unless it matches one in the journal. */
+  isValidFor(state: ReadonlyMap<string, Uint8Array> | undefined): boolean {
+    for (const [name, uses] of this.#uses) {
+      const current = state?.get(name);
+      if (this.#holds(name, current)) continue;
+      const values = uses.map(({ command, value }) =>
+        command.type === MessageType.SetState ? command.value : value,
+      );
+      if (values.some((value) => this.#holds(name, value) || areEqual(current, value))) return false;
+    }
+    return true;
   }
 
   /**
    * Returns the first command that must be reissued. This is either a read of an entry that other invocations have since
-   * changed, or a write that the handler reversed after position `since`.
+   * changed, or a write that the handler reversed after position `since`. With `rereads`, every entry counts as changed.
    */
-  firstOutdated(since: number): Step | undefined {
+  firstOutdated(since: number, rereads: boolean): Step | undefined {
     const found = [...this.#uses].map(([name, uses]) => {
       const writes = uses.filter(isWrite);
-      if (writes.length === 0) return uses.find(({ value }) => !this.#holds(name, value));
+      if (writes.length === 0) return uses.find(({ value }) => rereads || !this.#holds(name, value));
       const last = writes.at(-1);
       const matters = uses.some(isRead) || last?.command.type !== MessageType.SetState;
       return matters && (last?.issuedAt ?? 0) > since
@@ -61,11 +83,12 @@ export class StateCheck {
   }
 
   #holds(name: string, value: Uint8Array | undefined): boolean {
-    const present = this.#state?.get(name);
-    return present === undefined || value === undefined
-      ? present === value
-      : Buffer.compare(present, value) === 0;
+    return areEqual(this.#state.get(name), value);
   }
+}
+
+function areEqual(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+  return one === undefined || other === undefined ? one === other : Buffer.compare(one, other) === 0;
 }
 
 function isRead({ command: { type } }: Step): boolean {

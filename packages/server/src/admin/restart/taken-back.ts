@@ -53,6 +53,7 @@ export function withoutUndo(steps: readonly Step[]): Undone {
  * other commands, so `withoutUndo` does not match it.
  */
 export function undoWithin(work: readonly Step[], from: number): Step | undefined {
+  if (from >= work.length) return undefined;
   const names = new Set<string | undefined>();
   for (const step of work.filter(isRun)) {
     if (wasRefused(step)) continue;

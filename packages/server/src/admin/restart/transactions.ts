@@ -14,14 +14,12 @@ export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> 
     if (step.command.type !== MessageType.Run) continue;
     const { name = "" } = step.command;
     // Concurrent transactions with the same name continue in the order in which they receive their tickets.
-    const ticket = unused
-      .get(TICKET_PREFIX + name)
-      ?.sort((a, b) => a.doneAt - b.doneAt)
-      .shift();
+    const ticket = unused.get(TICKET_PREFIX + name)?.shift();
     if (ticket !== undefined) found.set(step, ticket);
     else if (name.startsWith(TICKET_PREFIX) && hasSucceeded(step)) {
-      if (!unused.has(name)) unused.set(name, []);
-      unused.get(name)?.push(step);
+      const tickets = unused.get(name) ?? [];
+      unused.set(name, tickets);
+      tickets.splice(tickets.findLastIndex(({ doneAt }) => doneAt <= step.doneAt) + 1, 0, step);
     }
   }
   return found;

@@ -1,12 +1,13 @@
 /** Implements Restate's invocation changes and status codes on top of the actions of Holdfast's admin API. */
 
-import type { Invocation } from "@holdfast/engine";
+import type { Invocation, Work } from "@holdfast/engine";
 import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { invalid } from "../../http/json-request.ts";
 import type { ActionRequest } from "../actions/action-request.ts";
 import { performAction } from "../actions/invocation-actions.ts";
+import { readJournal, withPauses } from "../restart/pausing.ts";
 import { messageOf, RestateRefusal } from "./refusal.ts";
 
 export const CHANGES = [
@@ -74,10 +75,13 @@ export async function changeInvocation(
   options: ChangeOptions = {},
 ): Promise<Changed> {
   try {
+    const { from = 0 } = options;
+    const isPrefix = change === "restart-as-new" && from > 0;
+    const fromCommand = isPrefix ? await withPauses(engine, () => commandAt(engine, row.id, from)) : 0;
     const { outcome, newInvocationId } = await performAction(
       engine,
       row,
-      requestOf(engine, row, change, options),
+      requestOf(change, options, fromCommand),
     );
     return {
       isPending: outcome === "requested" || (change === "pause" && outcome === "done"),
@@ -88,12 +92,7 @@ export async function changeInvocation(
   }
 }
 
-function requestOf(
-  engine: EngineAccess,
-  row: Readonly<Invocation>,
-  change: Change,
-  { deployment, from }: ChangeOptions,
-): ActionRequest {
+function requestOf(change: Change, { deployment }: ChangeOptions, fromCommand: number): ActionRequest {
   const on = deployment === undefined ? {} : { deployment: SPELLED_OTHERWISE.get(deployment) ?? deployment };
   switch (change) {
     case "cancel":
@@ -106,7 +105,7 @@ function requestOf(
     case "resume":
       return { action: "resume", ...on };
     case "restart-as-new":
-      return { action: "restart", fromCommand: commandAt(engine, row, from ?? 0), ...on };
+      return { action: "restart", fromCommand, ...on };
   }
 }
 
@@ -114,15 +113,16 @@ function requestOf(
  * Converts a journal entry index to the index of the last command up to that entry. Restate counts all entries, whereas
  * Holdfast's API counts only commands.
  */
-function commandAt(engine: EngineAccess, row: Readonly<Invocation>, from: number): number {
-  if (from === 0 || row.journalLength === 0) return 0;
+function* commandAt(engine: EngineAccess, id: string, from: number): Work<number> {
+  const row = invocationOf(engine, id);
+  if (row.journalLength === 0) return 0;
   if (from >= row.journalLength) {
     throw new RestateRefusal(
       400,
       `The journal of ${row.id} has no entry ${from}. Its entries are numbered 0 to ${row.journalLength - 1}`,
     );
   }
-  const kept = engine.tables.journal(row, from + 1);
+  const kept = (yield* readJournal(engine.tables, row)).slice(0, from + 1);
   return kept.filter(({ type }) => isCommandType(type)).length - 1;
 }
 

@@ -99,23 +99,25 @@ async function changeAll(
   const createdAt = (id: string): number => engine.tables.invocations.get(id)?.createdAt ?? 0;
   let looked = 0;
   const plan = await planBulk(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), {
-    tables: engine.tables,
+    engine,
     action: actionOf(change),
     repeat: false,
     // Include cancelled invocations, because the request lists each id explicitly.
     includeCancelled: true,
     keepsSends: false,
     // Rejections are handled per invocation, when it is changed.
-    isRefused: () => false,
+    isRefused: () => Promise.resolve(false),
     pause: () => (++looked % SLICE === 0 ? nextTurn() : undefined),
   });
   for (const { id, reason } of plan.leftOut) {
     const error = `Skipped to avoid duplicate work: ${reason}. ${ALONE}`;
     results.set(id, { invocation_id: id, error });
   }
+  // Restarts must be applied in the order of the plan, and each one can take several ticks.
+  const size = change === "restart-as-new" ? 1 : SLICE;
   const changeEach = async (some: readonly string[]): Promise<void> => {
-    for (let at = 0; at < some.length; at += SLICE) {
-      const slice = some.slice(at, at + SLICE);
+    for (let at = 0; at < some.length; at += size) {
+      const slice = some.slice(at, at + size);
       await Promise.all(
         slice.map(async (id) => results.set(id, await changeOne(engine, id, change, options))),
       );

@@ -1,6 +1,6 @@
 /** Finds the invocations that failed permanently on the releases being rolled back, and that need a restart. */
 
-import { restartOf, type Invocation, type Tables } from "@holdfast/engine";
+import { restartOf, type Invocation, type Tables, type Work } from "@holdfast/engine";
 import { shortText, TagTally, withoutValues, type RollBack } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
@@ -8,6 +8,7 @@ import { checkedInvocation } from "../check/check.ts";
 import { eachMatch } from "../invocations/invocation-search.ts";
 import { failureOf } from "../restart/history.ts";
 import { Sends, whyCalledOff } from "../restart/left-out.ts";
+import { withPauses } from "../restart/pausing.ts";
 import type { Leg } from "./roll-back-legs.ts";
 
 /** The maximum number of ids that one filter accepts. */
@@ -24,6 +25,7 @@ export async function failedSinceRelease(
   const { tables } = engine;
   const sends = new Sends(tables);
   const ids = new Set<string>();
+  const checked = new Set<string>();
   const tags = new TagTally();
   const errors = new Map<string, { readonly message: string; count: number }>();
   for (const { service, deployment, since } of legs.flatMap(periodsOf)) {
@@ -32,8 +34,10 @@ export async function failedSinceRelease(
         await engine.pause();
         const row = tables.invocations.get(id);
         if (row === undefined || row.completedAt < since) continue;
-        const top = toRunAgain(tables, row, sends);
-        if (top === undefined || ids.has(top.id) || whyCalledOff(tables, top) !== undefined) continue;
+        const top = await withPauses(engine, () => toRunAgain(tables, row, sends));
+        if (top === undefined || checked.has(top.id)) continue;
+        checked.add(top.id);
+        if ((await withPauses(engine, () => whyCalledOff(tables, top.id))) !== undefined) continue;
         ids.add(top.id);
         tags.add({ ...checkedInvocation(row).tags, ...checkedInvocation(top).tags });
         const message = shortText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
@@ -76,16 +80,16 @@ function periodsOf({
  * charge a customer for an order that remains failed. Returns undefined if a caller handled the failure, is no longer
  * retained, or has already been restarted.
  */
-function toRunAgain(
+function* toRunAgain(
   tables: Tables,
   failed: Readonly<Invocation>,
   sends: Sends,
-): Readonly<Invocation> | undefined {
+): Work<Readonly<Invocation> | undefined> {
   for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
     if (failureOf(row) === undefined || restartOf(row) !== undefined) return undefined;
     let first: Readonly<Invocation> | undefined = row;
     while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
-    if (first?.source.kind !== "invocation" || sends.has(first.source.id, first.id)) return row;
+    if (first?.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;
     row = tables.invocations.get(first.source.id);
   }
   return undefined;

@@ -1,0 +1,45 @@
+/** Encodes the slices of a large restart. The JSON field names are stored on disk. */
+import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
+import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
+import { decodeChunk, encodeChunk } from "./journal-codec.ts";
+import { readResult, writeResult } from "./result-codec.ts";
+
+export function writeRestartSlice(writer: BinaryWriter, { restarts, part }: RestartSliceRecord): void {
+  writer.uint(restarts.length);
+  for (const restart of restarts) writePlannedRestart(writer, restart);
+  writer.bool(part !== undefined);
+  if (part === undefined) return;
+  const { entries, ...fields } = part;
+  writer.string(JSON.stringify(fields));
+  writer.bytes(encodeChunk(entries));
+}
+
+export function readRestartSlice(reader: BinaryReader): RestartSliceRecord {
+  const restarts: PlannedRestart[] = [];
+  for (let left = reader.uint(); left > 0; left--) restarts.push(readPlannedRestart(reader));
+  if (!reader.bool()) return { kind: "restart-slice", restarts };
+  const part = { ...(reader.json() as RestartPart), entries: decodeChunk(reader.bytes()) };
+  return { kind: "restart-slice", restarts, part };
+}
+
+export function writePlannedRestart(writer: BinaryWriter, restart: PlannedRestart): void {
+  const { deployment, input, result, ...record } = restart.record;
+  writer.string(JSON.stringify({ ...restart, record }));
+  writer.optionalString(deployment);
+  writer.bool(input !== undefined);
+  if (input !== undefined) writer.bytes(input);
+  writer.bool(result !== undefined);
+  if (result !== undefined) writeResult(writer, result);
+}
+
+export function readPlannedRestart(reader: BinaryReader): PlannedRestart {
+  const restart = reader.json() as PlannedRestart | null;
+  if (restart === null) throw new DecodeError("A planned restart is null");
+  const record = {
+    ...restart.record,
+    deployment: reader.optionalString(),
+    ...(reader.bool() ? { input: reader.bytes() } : {}),
+    ...(reader.bool() ? { result: readResult(reader) } : {}),
+  };
+  return { ...restart, record };
+}

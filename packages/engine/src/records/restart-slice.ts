@@ -1,0 +1,133 @@
+/**
+ * Applies one slice of a large restart. The server plans each slice (`server/src/admin/restart/sliced-restart.ts`).
+ *
+ * 1. The first slice creates the new invocation with only its input, and stores the plan. The invocation takes its lock or
+ *    its workflow key, but `extras.partial` prevents an attempt.
+ * 2. Each further slice appends a part of the journal, restarts the callees of that part, and waits for them. A callee is
+ *    therefore never restarted without a caller that receives its result and propagates a cancellation to it.
+ * 3. New notifications must follow all copied entries, because a replay depends on their order. They are buffered, and the
+ *    last slices append them. The slice that empties the buffer starts the first attempt.
+ *
+ * If the invocation is cancelled or killed, the remaining slices only discard the buffer.
+ */
+import { decodeMessage, MessageType, type Command, type Failure } from "@holdfast/protocol";
+
+import { assert, must } from "../assert.ts";
+import type { Outcome } from "../effect.ts";
+import type { PlannedRestart, RestartPart, RestartSliceRecord } from "../record.ts";
+import type { Invocation } from "../rows.ts";
+import { setExtras, type Fold } from "../rules/fold.ts";
+import { restartOf } from "../rules/identity.ts";
+import { answer, appendEntry } from "../rules/journal.ts";
+import { startAttempt } from "../rules/next-attempt.ts";
+import { budgetOf } from "../rules/slices.ts";
+import { objectKeyOf, type Tables } from "../tables/tables.ts";
+import { waitForCallee } from "./attempt-messages/call.ts";
+import { waitAgain } from "./restart-waits.ts";
+import { appendKept, createRestart, previewRestart, refuseRestart, restartInvocation } from "./restart.ts";
+
+/** The number of buffered notifications per unit of a record's budget, and the size at which a slice stops taking more. */
+const DRAINED_PER_UNIT = 5;
+const DRAINED_BYTES = 4 * 1024 * 1024;
+
+const STALE: Outcome = {
+  ok: false,
+  code: "state-version-conflict",
+  message: "An invocation or its state has changed since the restart was planned",
+};
+
+const CALLEE_REMOVED: Failure = {
+  code: 404,
+  message: "The callee was removed while its caller was being restarted",
+};
+
+export function applyRestartSlice(fold: Fold, { restarts, part }: RestartSliceRecord): Outcome {
+  const { tables } = fold;
+  if (part !== undefined && !isNext(tables, part)) return STALE;
+  const created = new Set<string>();
+  for (const restart of restarts) {
+    if (!isApplicable(tables, restart, created)) return STALE;
+    created.add(restart.record.newId);
+  }
+  for (const restart of restarts) applyPlanned(fold, restart);
+  if (part === undefined) return { ok: true };
+  if (part.entries.length === 0) drain(fold, part.id);
+  else append(fold, part);
+  return { ok: true };
+}
+
+function inFlight(tables: Tables, id: string): Readonly<Invocation> | undefined {
+  const row = tables.invocations.get(id);
+  return row?.status === "completed" ? undefined : row;
+}
+
+/** Returns false for a duplicate, and for entries that were proposed before the invocation was stopped. */
+function isNext(tables: Tables, { id, position, entries }: RestartPart): boolean {
+  if (!tables.restarts.ids.includes(id)) return false;
+  const row = inFlight(tables, id);
+  return row === undefined ? entries.length === 0 : row.journalLength === position;
+}
+
+/** `created` holds the IDs of the invocations that the slice creates before this one. */
+function isApplicable(
+  tables: Tables,
+  { record, expected, sliced }: PlannedRestart,
+  created: ReadonlySet<string>,
+): boolean {
+  const known = tables.invocations.get(record.id);
+  if (known?.createdAt !== expected.createdAt || (restartOf(known) ?? "") !== expected.restart) return false;
+  const object = known.target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(known.target));
+  if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
+    return false;
+  if (expected.needsLock && object?.holder !== undefined) return false;
+  if (sliced !== undefined) return refuseRestart(tables, known, record) === undefined;
+  const { carryOver } = record;
+  if (carryOver === undefined) return previewRestart(tables, record).ok;
+  const callees = carryOver.callees.filter(([, id]) => !created.has(id));
+  return previewRestart(tables, { ...record, carryOver: { ...carryOver, callees } }).ok;
+}
+
+function applyPlanned(fold: Fold, restart: PlannedRestart): void {
+  const { record, sliced } = restart;
+  if (sliced === undefined) {
+    assert(restartInvocation(fold, record).ok, `the checked restart of ${record.id} was rejected`);
+    return;
+  }
+  const known = must(fold.tables.invocations.get(record.id), "restarted invocation");
+  const input = must(fold.tables.journalPart(known, 0).entries[0], "input");
+  fold.tables.restarts.add(restart);
+  const row = createRestart(fold, known, record, { entries: [input], unanswered: new Map() }, true);
+  for (const index of sliced.signals) row.settledSignals.add(index);
+}
+
+function append(fold: Fold, { id, entries, calls, waits }: RestartPart): void {
+  const row = fold.tables.invocations.edit(id);
+  appendKept(row, entries);
+  row.modifiedAt = fold.at;
+  for (const index of waits) {
+    const { type, body } = must(entries[index], "kept command");
+    waitAgain(fold, row, { command: decodeMessage(type, body) as Command, callee: undefined });
+  }
+  for (const [completionId, calleeId] of calls) {
+    const callee = fold.tables.invocations.get(calleeId);
+    if (callee !== undefined) waitForCallee({ fold, row }, completionId, callee);
+    else
+      answer(fold, row, MessageType.CallCompletion, completionId, {
+        kind: "failure",
+        failure: CALLEE_REMOVED,
+      });
+  }
+}
+
+function drain(fold: Fold, id: string): void {
+  const { tables } = fold;
+  const entries = tables.restarts.drain(id, DRAINED_PER_UNIT * budgetOf(tables.settings), DRAINED_BYTES);
+  if (inFlight(tables, id) === undefined) return;
+  const row = tables.invocations.edit(id);
+  for (const entry of entries) appendEntry(row, entry);
+  row.modifiedAt = fold.at;
+  if (tables.restarts.ids.includes(id)) return;
+  setExtras(row, { partial: undefined });
+  // In any other status, the invocation is still waiting for its lock or its start time.
+  if (row.status === "ready") startAttempt(fold, row);
+}

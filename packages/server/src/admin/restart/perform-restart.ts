@@ -1,0 +1,115 @@
+/** Performs an operator's restart: in one tick if it is small, and otherwise in slices. */
+import { isBeingStopped, type DocumentChange, type Outcome, type Tables, type Work } from "@holdfast/engine";
+import { HoldfastError, type InvocationActionResponse } from "@holdfast/protocol";
+
+import { listed } from "../../base/shown-length.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { refusalOf } from "../../ingress/outcome.ts";
+import type { ActionRequest } from "../actions/action-request.ts";
+import { withoutAudit } from "../audit/audited-engine.ts";
+import { newestOf } from "./history.ts";
+import { withPauses } from "./pausing.ts";
+import { planOf } from "./plan-view.ts";
+import { withPreconditions } from "./preconditions.ts";
+import { prepareRestart } from "./prepare-restart.ts";
+import type { RestartTree } from "./restart-tree.ts";
+import { completeRestart } from "./sliced-restart.ts";
+
+/** The number of times that a restart is planned before concurrent changes make the request fail. */
+const PLANS_MAX = 5;
+/** How long a request waits for an earlier cancellation or kill to reach all callees. After that, it is rejected. */
+const STOP_WAIT_MS = 60_000;
+const POLL_MS = 20;
+
+export type RestartOptions = {
+  /** The documents to store with the record that creates the new invocation. */
+  readonly documents?: readonly DocumentChange[] | undefined;
+  /** Called when all records of a small restart have been proposed. */
+  readonly onProposed?: () => void;
+};
+
+/** Resolves when the last slice is durable. Throws if the restart is rejected, in which case nothing has changed. */
+export async function performRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  options: RestartOptions,
+): Promise<InvocationActionResponse> {
+  for (let waitedMs = 0; waitedMs < STOP_WAIT_MS && hasPendingStop(engine.tables, id); waitedMs += POLL_MS)
+    await engine.delay(POLL_MS);
+  for (let plans = 0; plans < PLANS_MAX; plans++) {
+    const preparing = withPauses(engine, () => prepareRestart(engine, id, request));
+    const tree = preparing instanceof Promise ? await preparing : preparing;
+    if ("outcome" in tree) return tree;
+    const restarts = withPreconditions(engine.tables, tree, request.fromCommand === "all-failed");
+    if (restarts === undefined) continue;
+    const newInvocationId = tree.root.record.newId;
+    const response = { id, action: "restart", outcome: "done", newInvocationId } as const;
+    // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
+    if (!tree.isLarge && tree === preparing) {
+      const outcome = await proposeAll(engine, tree, options);
+      if (!outcome.ok) throw refusalOf(outcome, { invocationId: id });
+      return { ...response, ...reasonOf(tree) };
+    }
+    const { ok } = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
+    if (ok)
+      return { ...response, ...reasonOf(tree, await completeRestart(withoutAudit(engine), newInvocationId)) };
+  }
+  throw new HoldfastError(
+    "restart-unsafe",
+    {
+      invocationId: id,
+      reason: "other requests kept changing its state while the restart was being planned",
+    },
+    { hint: "Nothing was changed. Retry when the object is idle." },
+  );
+}
+
+function hasPendingStop(tables: Tables, id: string): boolean {
+  const row = tables.tasks.hasStops ? tables.invocations.get(id) : undefined;
+  return (
+    row?.status === "completed" && [row, newestOf(tables, row)].some((each) => isBeingStopped(tables, each))
+  );
+}
+
+/** Proposes the callees first and in the same tick, so that the caller's kept calls can attach to them. */
+async function proposeAll(
+  engine: EngineAccess,
+  { root, callees }: RestartTree,
+  { documents, onProposed }: RestartOptions,
+): Promise<Outcome> {
+  const before = callees.map(({ record }) => withoutAudit(engine).propose(record));
+  const own = engine.propose(root.record, documents);
+  onProposed?.();
+  const [outcome] = await Promise.all([own, ...before]);
+  return outcome;
+}
+
+/** Returns the expected result without changing anything, with the plan if it is a dry run. Throws if it is a rejection. */
+export async function previewRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<InvocationActionResponse> {
+  return await withPauses(engine, function* (): Work<InvocationActionResponse> {
+    const tree = yield* prepareRestart(engine, id, request);
+    if ("outcome" in tree) return tree;
+    const response = { id, action: "restart", outcome: "done", ...reasonOf(tree) } as const;
+    if (request.dryRun !== true) return response;
+    const { root, changes } = tree;
+    const plan = yield* planOf(root.history, root.record);
+    return {
+      ...response,
+      outcome: "unchanged",
+      dryRun: true,
+      plan: changes === undefined ? plan : { ...plan, changes },
+    };
+  });
+}
+
+function reasonOf({ root: { reason } }: RestartTree, skipped = 0): Pick<InvocationActionResponse, "reason"> {
+  if (reason === undefined) return {};
+  const except =
+    skipped === 0 ? "" : `. Callees that changed during the restart and remain failed: ${skipped}`;
+  return { reason: listed(reason) + except };
+}
