@@ -8,8 +8,13 @@ const DAY_CHARACTERS = "2026-03-01".length;
 /** Scenarios whose latency and cost are shown for every contender. */
 const IN_DETAIL = new Set(["empty @ 1", "empty @ 50", "steps-10 @ 1", "steps-10 @ 50", "payload @ 50"]);
 
-export function figuresMarkdown(runs: readonly Results[]): string {
-  const scenarios = runs.flatMap((run) => run.scenarios);
+export function figuresMarkdown(allRuns: readonly Results[]): string {
+  // If several runs measured a scenario, the last one in the list replaces the others.
+  const latest = new Map(allRuns.flatMap((run) => run.scenarios).map((each) => [scenarioLabel(each), each]));
+  const scenarios = [...latest.values()];
+  const runs = allRuns
+    .map((run) => ({ ...run, scenarios: run.scenarios.filter((each) => scenarios.includes(each)) }))
+    .filter((run) => run.scenarios.length > 0);
   const isCluster = ({ name }: ScenarioRecord): boolean => name.startsWith("cluster-");
   const isCompared = ({ ratio }: ScenarioRecord): boolean => Object.keys(ratio).length > 0;
   return [

@@ -22,6 +22,12 @@ describe("the report", () => {
     assert.equal(readSection("figures", DOCUMENT), figuresMarkdown(runs), hint);
   });
 
+  it("shows only the last measurement of each scenario", () => {
+    const earlier = readResults(join(RESULTS, readdirSync(RESULTS)[0] ?? ""));
+    const later = { ...structuredClone(earlier), date: "2099-01-01" };
+    assert.equal(figuresMarkdown([earlier, later]), figuresMarkdown([later]));
+  });
+
   it("prints absent contenders and failures", () => {
     const text = scenarioText({
       name: "empty",
