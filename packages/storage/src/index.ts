@@ -38,4 +38,5 @@ export {
   StoreUpgradeError,
 } from "./store/store.ts";
 export { TagTally, textsOfTags } from "./store/tag-counts.ts";
+export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
 export { startWorker } from "./worker-source.ts";

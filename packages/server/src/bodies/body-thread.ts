@@ -5,9 +5,8 @@ import { clearTimeout, setTimeout } from "node:timers";
 import type { Worker } from "node:worker_threads";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { startWorker } from "@holdfast/storage";
+import { copyInSlices, startWorker } from "@holdfast/storage";
 
-import { copyInSlices } from "../base/sliced-copy.ts";
 import type { TaskReply, TaskRequest } from "./body-tasks.ts";
 
 /** The idle time after which the thread exits, which frees the values that it has parsed. */

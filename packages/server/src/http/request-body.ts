@@ -3,8 +3,8 @@
 import type { IncomingMessage } from "node:http";
 
 import { HoldfastError } from "@holdfast/protocol";
+import { COPY_SLICE_BYTES, copyInSlices } from "@holdfast/storage";
 
-import { COPY_SLICE_BYTES, copyInSlices } from "../base/sliced-copy.ts";
 import type { HttpRequest } from "./exchange.ts";
 import { memoryOf, type ReceiveBudget } from "./receive-budget.ts";
 

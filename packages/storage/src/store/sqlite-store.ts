@@ -41,11 +41,8 @@ const DIRECTORY_MODE = 0o700;
 /** How long a copy waits for queries that are reading an older snapshot, and how often it retries, in milliseconds. */
 const COPY_PATIENCE_MS = 60_000;
 const COPY_RETRY_MS = 50;
-/**
- * The number of bytes that a commit sends to the store's thread per event-loop tick. A busy tick adds about this much data.
- * With smaller slices, checkpoints would fall behind while the store's thread is idle.
- */
-const SLICE_BYTES = 1024 * 1024;
+/** A commit yields to the event loop after sending this many bytes to the store's thread, usually in two blocks. */
+const SLICE_BYTES = 384 * 1024;
 
 export type SqliteStoreOptions = {
   readonly dir: string;
@@ -329,7 +326,7 @@ export class SqliteStore implements CheckpointStore {
       for (const block of PackedWrites.of(writes).blocks()) {
         for (const table of FILTERED_TABLES)
           for (const key of keysIn(block, table)) this.#known.add(table, key);
-        thread.write(block);
+        await thread.write(block);
         sentBytes += block.bytes.length;
         if (sentBytes < SLICE_BYTES) continue;
         sentBytes = 0;

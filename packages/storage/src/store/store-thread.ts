@@ -3,6 +3,7 @@ import type { Worker } from "node:worker_threads";
 
 import type { WriteBlock } from "@holdfast/engine/packed-writes";
 
+import { copyInSlices } from "../sliced-copy.ts";
 import { startWorker } from "../worker-source.ts";
 import type { StoreReply, StoreRequest, StoreWorkerOptions } from "./store-worker.ts";
 import { StoreCorruptError } from "./store.ts";
@@ -51,8 +52,8 @@ export class StoreThread {
   }
 
   /** Sends a copy of the block, because the in-memory tables still read the original. */
-  write({ bytes, names }: WriteBlock): void {
-    const copy = bytes.slice();
+  async write({ bytes, names }: WriteBlock): Promise<void> {
+    const copy = await copyInSlices([bytes]);
     this.#post({ kind: "write", block: { bytes: copy, names } }, [copy.buffer]);
   }
 

@@ -58,7 +58,7 @@ function checkRows(check: Check): void {
     const store = await place.open();
     const writes = tables.flatMap((table, index): RowWrite[] => [
       { table, key: "empty", value: new Uint8Array(0) },
-      { table, key: "large", value: new Uint8Array(300_000).fill(index + 1) },
+      { table, key: "large", value: new Uint8Array(600_000).fill(index + 1) },
     ]);
     for (const chunk of ["inv_1/000000000", "inv_1/000000007"])
       writes.push({ table: "journal", key: chunk, value: bytes(`chunk ${chunk}`) });
