@@ -26,6 +26,7 @@ import { setTagPaths } from "./records/set-tag-paths.ts";
 import { sendSignal } from "./records/signal.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { updateDeployment } from "./records/update-deployment.ts";
+import { watchBacklog } from "./rules/backlog-drain.ts";
 import { followDeclaredSchedules } from "./rules/declared-schedules.ts";
 import type { Fold, FoldWatcher } from "./rules/fold.ts";
 import { budgetOf } from "./rules/slices.ts";
@@ -41,7 +42,15 @@ export class Partition {
 
   constructor(tables: Tables, watcher?: FoldWatcher) {
     this.tables = tables;
-    this.#fold = { tables, watcher, at: tables.meta.now, effects: [], budget: 0 };
+    this.#fold = {
+      tables,
+      watcher,
+      at: tables.meta.now,
+      effects: [],
+      budget: 0,
+      backlogged: 0,
+      dequeued: "",
+    };
   }
 
   /** Applies one record. The caller performs the effects once the record is durable, and discards them during replay. */
@@ -50,6 +59,7 @@ export class Partition {
     // The partition's clock never moves backward, even if the system clock does.
     fold.at = Math.max(record.at, this.tables.meta.now);
     fold.effects = [];
+    fold.backlogged = 0;
     fold.budget = budgetOf(this.tables.settings);
     if (fold.at > this.tables.meta.now) this.tables.editMeta().now = fold.at;
     this.tables.begin();
@@ -58,6 +68,7 @@ export class Partition {
     if (this.tables.services !== services) followDeclaredSchedules(fold);
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
       keepDocuments(this.tables, record.documents);
+    watchBacklog(fold);
     this.tables.end();
     return { outcome, effects: fold.effects };
   }

@@ -47,6 +47,8 @@ export type { FoldWatcher } from "./rules/fold.ts";
 export { occupiesAwaitedSlot, type SearchBudget } from "./rules/deadlock.ts";
 export { groupKeyOf } from "./rules/call-groups.ts";
 export { isAnyWaitingForSlot, isMetered, pausesOf, slotsOf } from "./rules/limit-buckets.ts";
+export { isInBacklog, nextRetryOf, waitingForCapacity } from "./rules/backlog.ts";
+export { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, throttleOf } from "./rules/breaker.ts";
 export { limitWaitOf, type LimitWait } from "./rules/limit-places.ts";
 export { bucketName, bucketOfRule, ruleFor, scopeBucketFor } from "./rules/limit-rules.ts";
 export { keptUnclaimedUntil } from "./rules/unclaimed-promises.ts";

@@ -22,6 +22,10 @@ export type FoldSettings = HandlerDurations & {
   readonly inboxMax: number;
   /** The number of invocations that one record processes for a large operation. See `rules/slices.ts`. */
   readonly sliceSize: number;
+  /** The maximum number of concurrent attempts. See `rules/backlog.ts`. */
+  readonly attemptsMax: number;
+  /** The number of rejected invocations at which a deployment's circuit breaker trips. See `rules/breaker.ts`. */
+  readonly rejectionsMax: number;
   /**
    * The highest Restate service protocol version used for new invocations. Absent in records from older servers, which chose
    * a version for each attempt. Replaying those records preserves that behavior and does not pin a version.
@@ -114,6 +118,7 @@ const SIXTH_EDITION = 6;
  * - a large cancellation, kill, completion or deadlock search continues in slices;
  * - an invocation stores the time of its cancellation, and the awaited delayed calls of each object are counted;
  * - a provisional suspension sets a timer that resumes the invocation;
+ * - invocations wait in the backlog while the server is at `attemptsMax` or their deployment rejects attempts;
  * - each record has a budget of `sliceSize`, and larger operations continue in later records;
  * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts.
  */
@@ -161,6 +166,8 @@ export const defaultFoldSettings: FoldSettings = {
   stateBytesMax: 256 * 1024 * 1024,
   inboxMax: 1_000_000,
   sliceSize: 100,
+  attemptsMax: 100_000,
+  rejectionsMax: 10,
   restateVersionMax: 7,
   edition: SEVENTH_EDITION,
 };

@@ -30,6 +30,8 @@ export type EngineStartedRecord = {
   readonly kind: "engine-started";
   readonly epoch: number;
   readonly settings: FoldSettings;
+  /** The number of running invocations, if there are any. Editions before the seventh did not count them. */
+  readonly running?: number;
 };
 
 export type InvokeRecord = {

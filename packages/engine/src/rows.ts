@@ -21,6 +21,8 @@ import type {
   Tags,
 } from "@holdfast/protocol";
 
+import type { BacklogPosition } from "./backlog-rows.ts";
+
 export type Target = {
   readonly service: string;
   readonly handler: string;
@@ -149,6 +151,8 @@ export type InvocationExtras = CallExtras & {
   /** The key of the handler's bucket. Set while the invocation is holding or waiting for a slot in that bucket. */
   readonly handlerBucket?: string;
   readonly claim?: Claim;
+  /** Set while the invocation is in the backlog. See `rules/backlog.ts`. */
+  readonly backlog?: BacklogPosition;
   /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
   readonly stalledOn?: number;
   /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */
@@ -335,8 +339,8 @@ export type BucketRow = {
   /** True if the bucket is excluded from round-robin scheduling because one of its invocations holds a claim. */
   isParked: boolean;
   /**
-   * The number of invocations that hold a slot in this bucket but are still waiting for a slot in their handler's bucket.
-   * The rate limit reserves a start for each of them.
+   * The number of invocations that hold a slot in this bucket but are still waiting for a slot in their handler's bucket,
+   * or in the backlog. The rate limit reserves a start for each of them.
    */
   promised: number;
   debt: Debt | undefined;
@@ -406,7 +410,7 @@ export type TagPathsRow = { paths: readonly TagPath[] };
 export type DocumentRow = { text: string };
 
 /** The operations that proceed in slices (see `rules/slices.ts`). Positions in this list are stored, so only append to it. */
-export const SLICE_KINDS = ["limits", "limit-sweep", "tasks", "deadlock"] as const;
+export const SLICE_KINDS = ["limits", "limit-sweep", "tasks", "deadlock", "backlog", "probe"] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 
 export type TimerRow = {

@@ -7,6 +7,7 @@ import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
+import { withBacklog } from "./world/plan-backlog.ts";
 import { withCancels } from "./world/plan-cancels.ts";
 import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
@@ -25,6 +26,7 @@ export type Theme = {
 };
 
 export const THEMES: Readonly<Record<string, Theme>> = {
+  backlog: { plan: withBacklog },
   cancels: { plan: withCancels },
   since: { plan: withSince },
   rates: { plan: withRates, history: ratesHistory },

@@ -52,6 +52,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["rows.ts", "The stored rows"],
     ["schedule-rows.ts", "The rows and record payloads of schedules"],
     ["task-rows.ts", "The remaining work of large cancellations, kills, completions and deadlock searches"],
+    ["backlog-rows.ts", "The queues of the backlog and the circuit breakers of deployments"],
     ["release-rows.ts", "The release history of a service"],
     ["limits.ts", "The settings and limits of the state machine"],
     ["json-hash.ts", "The hash that binds an idempotency key to its input"],

@@ -1,5 +1,6 @@
 /** Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows. */
 import type { Invocation } from "../rows.ts";
+import { isInBacklog } from "../rules/backlog.ts";
 import { pathTo, slotsOf } from "../rules/limit-buckets.ts";
 import { placeOf } from "../rules/limit-queues.ts";
 import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
@@ -17,6 +18,7 @@ export class BucketCounts {
 
   add(row: Readonly<Invocation>): void {
     this.#count(slotsOf(row), "running");
+    if (isInBacklog(row)) this.#count(slotsOf(row), "promised");
     if (row.status !== "ready" || row.inboxSeq === 0) return;
     this.#count(pathTo(placeOf(row).bucket), "waiting");
     if (row.hasSlot) this.#count(slotsOf(row), "promised");

@@ -5,12 +5,14 @@
  */
 import { isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
+import { isInBacklog } from "../rules/backlog.ts";
 import { isSlice } from "../rules/slices.ts";
 import { isDelivery } from "../rules/tasks.ts";
 import { isUnclaimed } from "../rules/unclaimed-promises.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
 import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { BucketCounts } from "./bucket-counts.ts";
+import { BacklogCheck } from "./check-backlog.ts";
 import { checkReady } from "./check-ready.ts";
 
 export type TableProblem = {
@@ -39,6 +41,7 @@ export function checkTables(tables: Tables): TableReport {
   };
   const byStatus: Record<string, number> = {};
   const buckets = new BucketCounts();
+  const backlog = new BacklogCheck(tables);
   let invocations = 0;
   let journalEntries = 0;
   for (const [id, row] of tables.invocations.all()) {
@@ -47,7 +50,8 @@ export function checkTables(tables: Tables): TableReport {
     journalEntries += row.journalLength;
     buckets.add(row);
     report(id, checkJournal(tables, row));
-    report(id, checkProgress(tables, row));
+    report(id, backlog.add(row));
+    if (!isInBacklog(row)) report(id, checkProgress(tables, row));
     const settled = new Set(
       tables.tasks.of(id).flatMap(({ task }) => (isDelivery(task) ? [task.number] : [])),
     );
@@ -81,6 +85,7 @@ export function checkTables(tables: Tables): TableReport {
     );
   for (const bucket of buckets.wrongIn(tables))
     report(bucket, "has incorrect counts of running or waiting invocations");
+  for (const problem of backlog.problems()) report("the backlog", problem);
   return { invocations, byStatus, objects, timers, journalEntries, problems };
 }
 

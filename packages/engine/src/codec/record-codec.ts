@@ -182,7 +182,7 @@ function encodeBody(writer: BinaryWriter, body: RecordBody): void {
   switch (body.kind) {
     case "engine-started":
       writer.uint(body.epoch);
-      writer.string(JSON.stringify(body.settings));
+      writer.string(JSON.stringify({ ...body.settings, running: body.running }));
       return;
     case "invoke":
       writer.string(body.id);
@@ -425,8 +425,16 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
 
 function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody {
   switch (kind) {
-    case "engine-started":
-      return { kind, epoch: reader.uint(), settings: knownSettings(reader.json() as FoldSettings) };
+    case "engine-started": {
+      const epoch = reader.uint();
+      const { running, ...settings } = reader.json() as FoldSettings & { running?: number };
+      return {
+        kind,
+        epoch,
+        settings: knownSettings(settings),
+        ...(running === undefined ? {} : { running }),
+      };
+    }
     case "invoke":
       return {
         kind,

@@ -4,6 +4,7 @@
  */
 import type { EndpointManifest } from "@holdfast/protocol";
 
+import type { BacklogRow } from "../backlog-rows.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
 import {
   SLICE_KINDS,
@@ -357,6 +358,10 @@ export function decodeJsonRow(value: Uint8Array): unknown {
 
 export function decodeReleaseHistory(value: Uint8Array): ReleaseHistoryRow {
   return open(value, "A release history").json() as ReleaseHistoryRow;
+}
+
+export function decodeBacklog(value: Uint8Array): BacklogRow {
+  return open(value, "The backlog").json() as BacklogRow;
 }
 
 export function encodeMeta(row: MetaRow): Uint8Array {

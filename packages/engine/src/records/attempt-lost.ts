@@ -2,8 +2,10 @@
 import { ErrorBehavior } from "@holdfast/protocol";
 
 import type { Outcome } from "../effect.ts";
+import { isSeventhEdition } from "../limits.ts";
 import type { AttemptLostRecord } from "../record.ts";
 import { failAttempt } from "../rules/attempt-end.ts";
+import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, noteRejection } from "../rules/breaker.ts";
 import type { Fold } from "../rules/fold.ts";
 import { attemptIsOver } from "../rules/refusals.ts";
 
@@ -12,8 +14,14 @@ export function loseAttempt(fold: Fold, record: AttemptLostRecord): Outcome {
   if (known === undefined || known.status !== "running" || known.attempt !== record.attempt) {
     return attemptIsOver(record.id, record.attempt);
   }
-  failAttempt(fold, fold.tables.invocations.edit(record.id), {
-    code: record.code,
+  const row = fold.tables.invocations.edit(record.id);
+  const isBusy = record.code === DEPLOYMENT_BUSY;
+  const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
+  const isRejected = code === DEPLOYMENT_UNAVAILABLE && isSeventhEdition(fold.tables.settings);
+  const isThrottled = isRejected && noteRejection(fold, row, record.message, isBusy);
+  failAttempt(fold, row, {
+    code,
+    isThrottled,
     status: 500,
     message: record.message,
     stacktrace: "",

@@ -1,16 +1,17 @@
 /** Applies the settings that the engine started with. They apply to all later records. */
-import { isFifthEdition, isThirdEdition } from "../limits.ts";
+import { isFifthEdition, isSeventhEdition, isThirdEdition } from "../limits.ts";
 import type { EngineStartedRecord } from "../record.ts";
 import { followDeclaredSchedules } from "../rules/declared-schedules.ts";
 import type { Fold } from "../rules/fold.ts";
 import { reconstructReleases } from "../rules/releases.ts";
 import { limitAllUnclaimed } from "../rules/unclaimed-promises.ts";
 
-export function startEngine(fold: Fold, { epoch, settings }: EngineStartedRecord): void {
+export function startEngine(fold: Fold, { epoch, settings, running }: EngineStartedRecord): void {
   const { tables } = fold;
   const before = tables.settings;
   tables.editMeta().epoch = epoch;
   tables.setSettings(settings);
+  if (running !== undefined && isSeventhEdition(settings)) tables.editBacklog().running = running;
   if (!isThirdEdition(before) && isThirdEdition(settings)) limitAllUnclaimed(fold);
   if (!isFifthEdition(before)) followDeclaredSchedules(fold);
   reconstructReleases(fold);

@@ -7,8 +7,11 @@ import type { Outcome } from "../effect.ts";
 import type { MoveRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { pin } from "../rules/attempt-start.ts";
+import { isInBacklog } from "../rules/backlog.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import type { Fold } from "../rules/fold.ts";
+import { releaseSlot } from "../rules/limit-turns.ts";
+import { startAttempt } from "../rules/next-attempt.ts";
 import { hasCompleted, notFound } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
 import { resumeInvocation } from "./resume.ts";
@@ -19,7 +22,11 @@ export function moveInvocation(fold: Fold, record: MoveRecord): Outcome {
   const { id, deployment } = record;
   const row = fold.tables.invocations.edit(id);
   if (starts(row, record)) return resumeInvocation(fold, { kind: "resume", id, deployment });
+  // Each deployment has its own queues in the backlog.
+  const changesQueue = isInBacklog(row);
+  if (changesQueue) releaseSlot(fold, row);
   pin(fold, row, deployment);
+  if (changesQueue) startAttempt(fold, row);
   return outcome;
 }
 

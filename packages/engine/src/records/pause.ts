@@ -1,6 +1,7 @@
 /** Pauses an invocation until an operator resumes it. */
 import type { Outcome } from "../effect.ts";
 import { pauseInvocation } from "../rules/attempt-end.ts";
+import { isInBacklog } from "../rules/backlog.ts";
 import type { Fold } from "../rules/fold.ts";
 import { notFound, hasCompleted, notStarted } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -24,5 +25,7 @@ export function previewPause(tables: Tables, id: string): Outcome {
   if (known === undefined) return notFound(id);
   if (known.status === "paused") return { ok: true, detail: { unchanged: true } };
   if (known.status === "completed") return hasCompleted(id);
-  return known.attempt === 0 ? notStarted(known, "there is nothing to pause yet") : { ok: true };
+  return known.attempt === 0 && !isInBacklog(known)
+    ? notStarted(known, "there is nothing to pause yet")
+    : { ok: true };
 }

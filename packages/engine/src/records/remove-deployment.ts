@@ -3,6 +3,7 @@ import type { Outcome } from "../effect.ts";
 import { isThirdEdition } from "../limits.ts";
 import type { RemoveDeploymentRecord } from "../record.ts";
 import type { DeploymentRow } from "../rows.ts";
+import { resetBreaker } from "../rules/breaker.ts";
 import type { Fold } from "../rules/fold.ts";
 import { recordReleases } from "../rules/releases.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -15,6 +16,7 @@ export function removeDeployment(fold: Fold, record: RemoveDeploymentRecord): Ou
   const message = record.force ? undefined : describeUse(tables, row);
   if (message !== undefined) return { ok: false, code: "deployment-in-use", message };
   tables.deployments.delete(record.id);
+  resetBreaker(fold, record.id);
   tables.refreshServices();
   recordReleases(fold, { before: row, after: undefined, cause: "removal" });
   fold.effects.push({ kind: "deployments-changed" });

@@ -3,9 +3,13 @@ import type { Outcome } from "../effect.ts";
 import type { ActionRecords } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { pin } from "../rules/attempt-start.ts";
+import { startFromBacklog } from "../rules/backlog-drain.ts";
+import { isInBacklog } from "../rules/backlog.ts";
+import { allowAttempt } from "../rules/breaker.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
 import type { Fold } from "../rules/fold.ts";
+import { releaseSlot } from "../rules/limit-turns.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { notFound, hasCompleted, notStarted } from "../rules/refusals.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -19,10 +23,16 @@ export function resumeInvocation(fold: Fold, record: ActionRecords["resume"]): O
   row.retryCount = 0;
   row.failuresSinceCommand = 0;
   row.lostAttempts = 0;
-  if (deployment !== undefined && deployment !== row.deployment) pin(fold, row, deployment);
+  if (deployment !== undefined && deployment !== row.deployment) {
+    if (isInBacklog(row)) releaseSlot(fold, row);
+    pin(fold, row, deployment);
+  }
   const message = deployment === undefined ? "Resumed" : `Resumed on ${deployment}`;
   addEvent(row, newEvent(fold, row, "resumed", "resumed", message));
-  startAttempt(fold, row);
+  if (isInBacklog(row)) {
+    allowAttempt(fold.tables, row.deployment ?? "");
+    startFromBacklog(fold, row);
+  } else startAttempt(fold, row);
   return outcome;
 }
 
@@ -30,7 +40,8 @@ export function previewResume(tables: Tables, { id, deployment }: ActionRecords[
   const known = tables.invocations.get(id);
   if (known === undefined) return notFound(id);
   if (known.status === "completed") return hasCompleted(id);
-  if (known.attempt === 0) return notStarted(known, "it has not started");
+  if (known.attempt === 0 && known.status !== "paused" && !isInBacklog(known))
+    return notStarted(known, "it has not started");
   if (known.status === "ready" || known.status === "running") return keepDeployment(known, deployment);
   if (deployment === undefined) return { ok: true };
   return refuseDeployment(tables, deployment, known) ?? { ok: true };

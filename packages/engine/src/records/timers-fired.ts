@@ -4,6 +4,7 @@ import { MessageType } from "@holdfast/protocol";
 import { assert, unreachable } from "../assert.ts";
 import type { TimerRow } from "../rows.ts";
 import { becomeDue, expireWaiting } from "../rules/admission.ts";
+import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
 import { deliverPending } from "../rules/deliveries.ts";
 import type { Fold } from "../rules/fold.ts";
@@ -87,6 +88,12 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
       return;
     case "deadlock":
       continueDeadlockSearches(fold);
+      return;
+    case "backlog":
+      drainBacklog(fold);
+      return;
+    case "probe":
+      probeDeployment(fold, timer.id);
       return;
     case "schedule":
       return;

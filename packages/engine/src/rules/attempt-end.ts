@@ -5,6 +5,7 @@ import { assert } from "../assert.ts";
 import { hashText } from "../hash.ts";
 import { isSixthEdition } from "../limits.ts";
 import type { AwaitingSet, Invocation, InvocationEvent } from "../rows.ts";
+import { joinBacklog } from "./backlog.ts";
 import { releaseCancel } from "./cancel-signal.ts";
 import { completeInvocation } from "./completion.ts";
 import { addEvent, newEvent } from "./events.ts";
@@ -52,6 +53,8 @@ export type AttemptFailure = {
   readonly awaiting?: AwaitingSet | undefined;
   /** True if the SDK had received a cancellation before the attempt failed. */
   readonly sawCancel?: boolean;
+  /** True if the deployment rejected the attempt and its breaker has tripped. The retry then waits in the backlog. */
+  readonly isThrottled?: boolean;
 };
 
 /** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
@@ -99,7 +102,10 @@ export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure
   } else if (!failure.counted) {
     row.lostAttempts += 1;
   }
-  if (isWoken) startAttempt(fold, row);
+  if (failure.isThrottled === true) {
+    releaseSlot(fold, row);
+    joinBacklog(fold, row, true);
+  } else if (isWoken) startAttempt(fold, row);
   else scheduleRetry(fold, row, retryDelay(row, failure, retryPolicy), awaiting);
 }
 

@@ -4,6 +4,7 @@ import { flowOf, MessageType, type StartMessage } from "@holdfast/protocol";
 import { randomSeedOf } from "../hash.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
+import { noteStart } from "./breaker.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { addIdentity } from "./identity.ts";
 import { tellOfPassed } from "./passed-entries.ts";
@@ -21,6 +22,7 @@ export function runAttempt(fold: Fold, row: Invocation): void {
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = fold.at;
   if (row.deployment === undefined) pin(fold, row, fold.tables.service(row.target.service)?.deployment);
+  noteStart(fold.tables, row.deployment ?? "");
   row.restateVersion = restateVersionOf(fold, row);
   fold.effects.push({
     kind: "start-attempt",

@@ -1,5 +1,6 @@
 /** The context that is passed to every function of the state machine. */
 import type { Effect } from "../effect.ts";
+import { isSeventhEdition } from "../limits.ts";
 import type { Invocation, InvocationExtras, InvocationStatus } from "../rows.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { noteBreak } from "./breaks.ts";
@@ -30,12 +31,20 @@ export type Fold = {
   budget: number;
   /** Set while a handler's call is being submitted, at which point the caller is not yet a waiter of the callee. */
   newCall?: { readonly caller: string; readonly callee: string } | undefined;
+  /** The number of invocations that the record being applied has added to the backlog. */
+  backlogged: number;
+  /** The id of the invocation that is being started from the backlog, or "". It has precedence over the waiting ones. */
+  dequeued: string;
 };
 
 /** Changes the status of an invocation. All changes go through here, so that the watcher's counts are exact. */
 export function enterStatus(fold: Fold, row: Invocation, status: InvocationStatus): void {
   fold.watcher?.entering(row, status);
   if (row.startedAt !== 0) noteBreak(row, status, fold.at);
+  if ((row.status === "running") !== (status === "running") && isSeventhEdition(fold.tables.settings)) {
+    const backlog = fold.tables.editBacklog();
+    backlog.running = Math.max(0, backlog.running + (status === "running" ? 1 : -1));
+  }
   row.status = status;
   if (row.extras?.isAwaitedDelay !== true) return;
   setExtras(row, { isAwaitedDelay: undefined });

@@ -44,11 +44,11 @@ export function allBucketsOf(target: Target, handlerBucket: string | undefined):
 }
 
 /**
- * Returns the buckets in which the invocation holds a slot. A ready invocation can hold only scope slots. See
+ * Returns the buckets in which the invocation holds a slot. An invocation in a limit queue can hold only scope slots. See
  * `limit-queues.ts`.
  */
-export function slotsOf({ hasSlot, status, target, extras }: Readonly<Invocation>): string[] {
-  return hasSlot ? allBucketsOf(target, status === "ready" ? undefined : extras?.handlerBucket) : [];
+export function slotsOf({ hasSlot, inboxSeq, target, extras }: Readonly<Invocation>): string[] {
+  return hasSlot ? allBucketsOf(target, inboxSeq !== 0 ? undefined : extras?.handlerBucket) : [];
 }
 
 export function isFull(tables: Tables, bucket: string): boolean {

@@ -10,6 +10,7 @@ import { isSixthEdition, SKIPS_PER_UNIT } from "../limits.ts";
 import type { Claim, Invocation } from "../rows.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { runAttempt } from "./attempt-start.ts";
+import { isInBacklog, joinBacklog, leaveBacklog, mustJoinBacklog } from "./backlog.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import {
   allBucketsOf,
@@ -83,6 +84,10 @@ function start(fold: Fold, row: Invocation, missing: readonly string[]): void {
   const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
   takeSlots(fold.tables, missing);
   row.hasSlot = buckets.length > 0;
+  if (mustJoinBacklog(fold, row)) {
+    joinBacklog(fold, row);
+    return;
+  }
   countStart(fold, buckets);
   runAttempt(fold, row);
 }
@@ -93,8 +98,12 @@ function start(fold: Fold, row: Invocation, missing: readonly string[]): void {
  */
 export function releaseSlot(fold: Fold, row: Invocation): void {
   const isQueued = row.status === "ready" && row.inboxSeq !== 0;
-  if (!row.hasSlot && !isQueued) return;
   const opened: Opened = [];
+  if (isInBacklog(row)) {
+    noteClosed(fold.tables, row, opened);
+    leaveBacklog(fold, row);
+  }
+  if (!row.hasSlot && !isQueued) return;
   // Before the sixth edition, leaving a scope's queue used up the scope's round-robin turn, so repeated cancellations
   // starved the scope's other calls.
   const costsTurn =
@@ -117,7 +126,7 @@ function giveBack(tables: Tables, row: Invocation, opened: Opened): void {
  * Adds to `opened` the buckets that the upcoming change might open: the invocation's handler bucket, and the highest closed
  * bucket of its scope.
  */
-function noteClosed(tables: Tables, { target, extras }: Invocation, opened: Opened): void {
+export function noteClosed(tables: Tables, { target, extras }: Invocation, opened: Opened): void {
   const closed = bucketsOf(target).find((bucket) => !isOpen(tables, bucket));
   if (closed !== undefined) opened.push(closed);
   if (extras?.handlerBucket !== undefined) opened.push(extras.handlerBucket);

@@ -10,9 +10,11 @@ import {
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
+import type { BacklogRow } from "../backlog-rows.ts";
 import { chunkKey, decodeChunk, entriesFromEnd } from "../codec/journal-codec.ts";
 import { knownSettings } from "../codec/record-codec.ts";
 import {
+  decodeBacklog,
   decodeDeployment,
   decodeDocument,
   decodeGroup,
@@ -88,6 +90,7 @@ const SEPARATOR = "\u0000";
 const AFTER_PREFIX = "\uffff";
 const META_KEY = "partition";
 const LIMIT_RULES_KEY = "limit-rules";
+const BACKLOG_KEY = "backlog";
 const TAG_PATHS_KEY = "tag-paths";
 /** Precedes the scope in a key. */
 const SCOPE_MARK = "\u0001";
@@ -175,6 +178,9 @@ export class Tables {
   readonly restarts: RestartTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
+  readonly #backlogs: Table<BacklogRow>;
+  /** The only row of `#backlogs`, which is pinned in memory. It is inserted when it first changes. */
+  readonly backlog: Readonly<BacklogRow>;
   readonly #meta: Table<MetaRow>;
   readonly #source: RowSource;
   /** Journal chunks of removed invocations. They are deleted with the next checkpoint. */
@@ -212,6 +218,8 @@ export class Tables {
     this.deadlocks = new DeadlockTables(source);
     this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
     this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
+    this.#backlogs = simpleTable<BacklogRow>(source, "meta", encodeJsonRow, decodeBacklog, () => true);
+    this.backlog = this.#backlogs.get(BACKLOG_KEY) ?? { running: 0, timer: "", queues: [], breakers: [] };
     this.#meta = simpleTable(source, "meta", encodeMeta, decodeMeta, () => true);
     this.#journal = journalTable(source);
     if (this.#meta.get(META_KEY) === undefined) {
@@ -231,6 +239,11 @@ export class Tables {
 
   editMeta(): MetaRow {
     return this.#meta.edit(META_KEY);
+  }
+
+  editBacklog(): BacklogRow {
+    if (this.#backlogs.peek(BACKLOG_KEY) === undefined) this.#backlogs.insert(BACKLOG_KEY, this.backlog);
+    return this.#backlogs.edit(BACKLOG_KEY);
   }
 
   get settings(): FoldSettings {
@@ -451,6 +464,7 @@ export class Tables {
       this.restarts.table,
       this.#limitRules,
       this.#tagPaths,
+      this.#backlogs,
       this.#meta,
     ];
     return tables as unknown as Array<Table<never>>;

@@ -35,6 +35,8 @@ export function dumpTables(tables: Tables): Dump {
   for (const [key, row] of sorted(tables.inbox.all())) dump.set(`inbox ${readable(key)}`, flatten(row));
   for (const [key, row] of sorted(tables.timers.all())) dump.set(`timer ${shortTimer(key)}`, flatten(row));
   for (const [bucket, row] of sorted(bucketRows(tables))) dump.set(`bucket ${bucket}`, flatten(row));
+  const { queues, breakers } = tables.backlog;
+  if (queues.length + breakers.length > 0) dump.set("backlog", flatten(tables.backlog));
   if (tables.tagPaths.length > 0) dump.set("tag paths", flatten({ paths: tables.tagPaths }));
   for (const [pattern, rule] of sorted(tables.limitRules)) dump.set(`limit rule ${pattern}`, flatten(rule));
   for (const [key, row] of documentRows(tables)) dump.set(key, flatten(row));

@@ -162,7 +162,7 @@ export class Engine implements EngineAccess {
       clock: options.clock,
       log: options.log,
       store: options.store,
-      settings: options.settings ?? defaultFoldSettings,
+      settings: { ...(options.settings ?? defaultFoldSettings), attemptsMax: limits.attemptsMax },
       checkpoints: { ...defaultCheckpointThresholds, ...options.checkpoints },
       batchBytesMax: limits.batchBytesMax,
       pendingBytesMax: limits.pendingBytesMax,

@@ -1,7 +1,15 @@
 /** Describes where a ready invocation is queued, and why. */
 
-import { groupKeyOf, limitWaitOf, type Invocation, type LimitWait, type Tables } from "@holdfast/engine";
-import { formatDuration, rateText, shownPattern } from "@holdfast/protocol";
+import {
+  groupKeyOf,
+  isInBacklog,
+  limitWaitOf,
+  throttleOf,
+  type Invocation,
+  type LimitWait,
+  type Tables,
+} from "@holdfast/engine";
+import { formatDuration, shortText, rateText, shownPattern } from "@holdfast/protocol";
 
 export type LimitWaitText = {
   /** A description of the condition that the invocation is waiting for. */
@@ -13,6 +21,7 @@ export type LimitWaitText = {
   readonly invocationId?: string;
 };
 
+const ERROR_LENGTH_MAX = 200;
 const ORDINALS = ["first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth"];
 
 export function ordinal(place: number): string {
@@ -23,6 +32,7 @@ export function ordinal(place: number): string {
 }
 
 export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: number): LimitWaitText {
+  if (isInBacklog(row)) return backlogWaitText(tables, row);
   const wait = limitWaitOf(tables, row, now);
   if (wait === undefined) return outsideOfQueues(tables, row);
   const { rule, scope, startAt } = wait;
@@ -47,6 +57,15 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
     until: startAt,
     sentence: `${place} (${allows}), starts in ${wait.isFull ? "at least" : "about"} ${time}`,
   };
+}
+
+function backlogWaitText(tables: Tables, { deployment = "" }: Readonly<Invocation>): LimitWaitText {
+  const throttle = throttleOf(tables, deployment);
+  const detail =
+    throttle === undefined || (!throttle.isDown && throttle.credit > 0)
+      ? `server capacity (session.attemptsMax is ${tables.settings.attemptsMax})`
+      : `its deployment to accept more attempts (last error: ${shortText(throttle.message.replaceAll(/\s+/g, " "), ERROR_LENGTH_MAX)})`;
+  return { detail, sentence: `waiting for ${detail}` };
 }
 
 function allowedBy({ rule: { concurrency, rate }, isFull }: LimitWait): string {

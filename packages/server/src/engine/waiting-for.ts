@@ -7,6 +7,7 @@
 import {
   ENGINE_CRASHED,
   ENGINE_RESTARTED,
+  isInBacklog,
   newestFailure,
   objectKeyOf,
   reasonOf,
@@ -70,6 +71,7 @@ export function reasonFor(context: WaitContext, row: Readonly<Invocation>): Invo
 
 function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait[] {
   const { now } = context;
+  if (isInBacklog(row)) return [slotWait(context, row), ...deploymentWaits(context, row)];
   switch (row.status) {
     case "scheduled":
       return [
@@ -207,7 +209,11 @@ function aheadOf({ inboxHead, inboxTail, inboxLength }: Readonly<ObjectRow>, pla
 
 function slotWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait {
   const { sentence, until, ...rest } = limitWaitText(tables, row, now);
-  const info = { kind: "limit", ...rest, since: iso(row.modifiedAt) } as const;
+  const info = {
+    kind: row.status === "ready" ? "limit" : "retry",
+    ...rest,
+    since: iso(row.modifiedAt),
+  } as const;
   return { info: until === undefined ? info : { ...info, until: iso(until) }, sentence };
 }
 

@@ -1,6 +1,6 @@
 /** Finds queues that move so slowly that calls wait a long time, and tenants that are starved by another tenant's backlog. */
 
-import { limitWaitOf, objectKeyOf, pausesOf, type Target } from "@holdfast/engine";
+import { isInBacklog, limitWaitOf, objectKeyOf, pausesOf, throttleOf, type Target } from "@holdfast/engine";
 import { counted, formatDuration, MINUTE, sentenceTime, type IncidentSeverity } from "@holdfast/protocol";
 
 import { limitWaitText } from "../engine/limit-wait.ts";
@@ -61,7 +61,13 @@ export async function findBacklogs(
 /** Returns true if another incident explains why the call is waiting, such as a pause or a stuck lock holder. */
 function hasOtherCause({ engine: { tables }, explained, now }: Survey, call: Waiting): boolean {
   if (call.pause !== undefined || explained.has(call.id)) return true;
-  if (call.status === "ready") return false;
+  if (call.status === "ready") {
+    const row = tables.invocations.get(call.id);
+    // A server at capacity and an unreachable deployment have their own incidents. A full deployment has none.
+    return (
+      row !== undefined && isInBacklog(row) && throttleOf(tables, row.deployment ?? "")?.isDown !== false
+    );
+  }
   const holder = tables.invocations.get(tables.objects.get(objectKeyOf(call.target))?.holder ?? "");
   if (holder === undefined || explained.has(holder.id)) return true;
   return pausesOf(tables, holder.target).length > 0 || now - (holder.startedAt || now) >= BLOCKED_MS;
@@ -181,8 +187,7 @@ function adviceOf({ status, target }: Waiting, starvation: Starvation | undefine
 }
 
 /**
- * Reports attempts that are held back by `session.attemptsMax`. They have the status "running", although no handler has
- * received them.
+ * Reports attempts that are held back by `session.attemptsMax`.
  */
 function findAttemptLimit({ engine, now }: Survey): Finding[] {
   const { waitingAttempts = 0, runningAttempts } = engine.health();

@@ -6,11 +6,14 @@
  */
 
 import {
+  DEPLOYMENT_UNAVAILABLE,
   isAnyWaitingForSlot,
   isCancel,
   isMetered,
+  nextRetryOf,
   openSteps,
   usesRestateSdk,
+  waitingForCapacity,
   type DeliverEffect,
   type Effect,
   type Invocation,
@@ -35,6 +38,7 @@ import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
+import { LOSSES_PER_TICK, publicCodeOf, sessionLoss, type Loss } from "./attempt-loss.ts";
 import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
 import { AttemptWatch } from "./attempt-watch.ts";
 import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
@@ -103,15 +107,6 @@ export type InvokerOptions = {
 
 type WaitingAttempt = { readonly effect: StartAttemptEffect; readonly missed: DeliverEffect[] };
 
-type Loss = {
-  readonly code: string;
-  readonly message: string;
-  readonly counted: boolean;
-  readonly pause: boolean;
-  /** Defaults to the delay from the retry policy. */
-  readonly retryDelayMs?: number;
-};
-
 export class Invoker implements AttemptEffects {
   readonly #options: InvokerOptions;
   readonly #attempts = new BusyMap<string, AttemptSession>();
@@ -132,11 +127,18 @@ export class Invoker implements AttemptEffects {
   #closed = false;
   readonly #awaited: AwaitedAnswers;
   readonly #resting: RestingKeys;
+  /** Lost sessions enter `#dirty` gradually, so that they do not delay the messages of other attempts. */
+  readonly #losses: TickQueue<() => void>;
 
   constructor(options: InvokerOptions) {
     this.#options = options;
     const { requestTurn } = options;
     this.#dirty = new TickQueue(MESSAGES_PER_TICK, (attempt) => this.#submitNext(attempt), requestTurn);
+    const handleLoss = (handle: () => void): number => {
+      handle();
+      return 1;
+    };
+    this.#losses = new TickQueue(LOSSES_PER_TICK, handleLoss, requestTurn);
     this.#opener = new SessionOpener(options);
     this.#watch = new AttemptWatch(this.#attempts, {
       ...options,
@@ -180,7 +182,9 @@ export class Invoker implements AttemptEffects {
 
   /** The number of attempts held back by `attemptsMax`. It is 0 while fewer attempts than that are running. */
   get waitingCount(): number {
-    return this.#attempts.size >= this.#options.attemptsMax ? this.#waiting.size : 0;
+    return this.#attempts.size >= this.#options.attemptsMax
+      ? this.#waiting.size + waitingForCapacity(this.#options.tables)
+      : 0;
   }
 
   /** Returns true if any attempt is executing a step. Waiting to retry a step does not count. */
@@ -250,7 +254,7 @@ export class Invoker implements AttemptEffects {
       meters.of(row.target).attempts.lost += 1;
       this.#options.tracer?.attempt(row, tables.journal(row, 1)[0]).failed(wire.reason);
       this.#lose(effect.id, effect.attempt, {
-        code: wire.isGone ? "deployment-not-found" : "deployment-unavailable",
+        code: wire.isGone ? "deployment-not-found" : DEPLOYMENT_UNAVAILABLE,
         message: wire.reason,
         counted: false,
         pause: wire.isGone,
@@ -267,7 +271,7 @@ export class Invoker implements AttemptEffects {
     effect.start.fence = this.#options.position();
     attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
-    const listener = new DigestingListener(this.#options, this.#listener(attempt));
+    const listener = new DigestingListener(this.#options, this.#listener(attempt, wire));
     attempt.session = this.#opener.open(attempt, wire, row, effect, listener);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
@@ -290,35 +294,21 @@ export class Invoker implements AttemptEffects {
     return { isGone: false, reason: `No deployment serves ${target.service}/${target.handler}` };
   }
 
-  #listener(attempt: AttemptSession): SessionListener {
+  #listener(attempt: AttemptSession, wire: Wire): SessionListener {
     return {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
-      onLost: (code, reason, reached, next) => {
-        if (attempt.isOver) return;
-        attempt.end();
-        this.#count(attempt, "lost");
-        attempt.span?.failed(reason);
-        this.#remove(attempt);
-        if (this.#isDraining) return;
-        const isHopeless = next === undefined && code !== "connection-lost";
-        const loss: Loss = {
-          code: reached || code !== "connection-lost" ? code : "deployment-unavailable",
-          message: reason,
-          counted: next?.isCounted ?? (isHopeless || (reached && !this.#onlyWaits(attempt.id))),
-          pause: isHopeless,
-          ...(next?.delayMs === undefined ? {} : { retryDelayMs: next.delayMs }),
-        };
-        this.#loseAfterMessages(attempt, loss, isHopeless ? "engine" : "connection");
-      },
+      onLost: (...report) =>
+        this.#losses.add(() => {
+          if (attempt.isOver) return;
+          const loss = sessionLoss(this.#options.tables.invocations.get(attempt.id), wire, report);
+          attempt.end();
+          this.#count(attempt, "lost");
+          attempt.span?.failed(loss.message);
+          this.#remove(attempt);
+          if (this.#isDraining) return;
+          this.#loseAfterMessages(attempt, loss, loss.pause ? "engine" : "connection");
+        }),
     };
-  }
-
-  /** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */
-  #onlyWaits(id: string): boolean {
-    const open = this.#options.tables.invocations.get(id)?.open;
-    if (open === undefined || open.size === 0) return false;
-    for (const operation of open.values()) if (operation.kind === "run") return false;
-    return true;
   }
 
   #receive(attempt: AttemptSession, { message, body }: Sent, bytes: number): void {
@@ -354,6 +344,7 @@ export class Invoker implements AttemptEffects {
   }
 
   flush(): void {
+    this.#losses.run();
     this.#dirty.run();
     this.#opener.flush();
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
@@ -452,7 +443,7 @@ export class Invoker implements AttemptEffects {
   #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {
     if (this.#closed) return;
     this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
-    this.#logFailure(id, { attempt, by, code: loss.code, message: loss.message, step: "" });
+    this.#logFailure(id, { attempt, by, code: publicCodeOf(loss), message: loss.message, step: "" });
   }
 
   /** Call this after the failure has been applied, because the invocation's status then determines what happens next. */
@@ -460,9 +451,13 @@ export class Invoker implements AttemptEffects {
     const { failureLog, tables, clock } = this.#options;
     const invocation = failureLog === undefined ? undefined : tables.invocations.get(id);
     if (invocation === undefined) return;
-    const { status, nextRetryAt } = invocation;
+    const { status } = invocation;
     const isOver = status === "paused" || status === "completed";
-    const nextTryMs = isOver ? undefined : status === "backing-off" ? nextRetryAt - clock.now() : 0;
+    const nextTryMs = isOver
+      ? undefined
+      : status === "backing-off"
+        ? Math.max(0, nextRetryOf(tables, invocation) - clock.now())
+        : 0;
     failureLog?.write({ ...failure, invocation, nextTryMs });
   }
 

@@ -83,6 +83,7 @@ describe("a checkpoint", () => {
       clock: harness.clock,
     });
     assert.equal(harness.storeMemory.appliedPosition, position);
+    while (stored.processor.isBusy) await turns();
     for (const { id } of bodies) assert.equal(stored.processor.tables.invocations.get(id)?.attempt, 2);
     stored.processor.abandon();
   });

@@ -29,12 +29,12 @@ import { sample, type Sample } from "../metrics/sample.ts";
 import { Batcher, type Batch, type Urgency } from "./batcher.ts";
 import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
 import { Completions, type CompletionListener } from "./completions.ts";
-import { lossOf, planRestarts, runningOf, type CrashRules } from "./crash-suspects.ts";
+import type { CrashRules } from "./crash-suspects.ts";
 import { DurabilityWaits } from "./durability-waits.ts";
 import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
 import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
-import { runningInvocations } from "./running-invocations.ts";
+import { restartAttempts, runningInvocations } from "./running-invocations.ts";
 import { TimerService } from "./timer-service.ts";
 
 /** The time that `close` waits for a shared log. */
@@ -208,36 +208,26 @@ export class PartitionProcessor {
     this.#options.log.onFailed?.((reason) => {
       if (!this.#closing) this.#fail(reason);
     });
+    // Each append also shows the other servers of a shared log that this server is alive.
+    const nextTick = async (): Promise<boolean> =>
+      (await this.#whenDurable(this.#batcher.requestAppend())) && !this.#closing;
     // List these before the timers start, so that invocations started by timers are not restarted.
-    const running = runningInvocations(this.tables, this.#options.store);
+    const running = await runningInvocations(this.tables, this.#options.store, nextTick);
+    this.#recovery = { ...this.#recovery, continued: running.length };
     const started = this.#proposeInternal({
       kind: "engine-started",
       epoch: this.#options.log.epoch,
       settings: this.#options.settings,
+      ...(running.length === 0 ? {} : { running: running.length }),
     });
-    this.#startAnew(running, wasCrash);
+    restartAttempts(running, {
+      afterCrash: wasCrash ? this.#options.afterCrash : undefined,
+      record: (body) => this.#record(body),
+      onWarning: this.#options.onWarning,
+      nextTick,
+    }).catch((error: unknown) => this.#fail(asError(error)));
     this.#timers.start();
     await started;
-  }
-
-  #startAnew(ids: ReadonlySet<string>, wasCrash: boolean): void {
-    const { afterCrash } = this.#options;
-    const rows = [...ids].flatMap((id) => this.tables.invocations.get(id) ?? []);
-    const running = rows.filter(({ status }) => status === "running");
-    this.#recovery = { ...this.#recovery, continued: running.length };
-    const plan = wasCrash ? planRestarts(running.map(runningOf), afterCrash) : undefined;
-    for (const { id, attempt } of running) {
-      const restart = plan?.get(id);
-      this.#record({ kind: "attempt-lost", id, attempt, counted: false, ...lossOf(restart) });
-      if (restart?.kind === "pause") this.#warnOfPause(id);
-    }
-  }
-
-  #warnOfPause(id: string): void {
-    const target = this.tables.invocations.get(id)?.target;
-    this.#options.onWarning(
-      `${id} (${target?.service}/${target?.handler}) was paused because it was running during each of the recent crashes: see its events`,
-    );
   }
 
   get recovery(): Recovery {

@@ -1,11 +1,65 @@
-import type { Tables } from "@holdfast/engine";
+/** Finds the invocations that were running when the last process exited, and gives them new attempts. */
+import type { RecordBody, Tables, Target } from "@holdfast/engine";
 import { placeOf, storeDamage, type CheckpointStore, type InvocationPlace } from "@holdfast/storage";
+
+import { lossOf, planRestarts, runningOf, type CrashRules, type Running } from "./crash-suspects.ts";
 
 /** The number of invocations to read from the store at a time. */
 const RECOVERY_PAGE = 1_000;
+const RESTARTS_PER_TICK = 200;
 
-/** Returns the ids of the invocations that were running when the last process exited. */
-export function runningInvocations(tables: Tables, store: CheckpointStore): Set<string> {
+/** Lets other work run. Resolves with false if the partition has stopped. */
+type NextTick = () => Promise<boolean>;
+
+type Interrupted = Running & { readonly attempt: number; readonly target: Target };
+
+/** No record may be applied until the result is available. */
+export async function runningInvocations(
+  tables: Tables,
+  store: CheckpointStore,
+  nextTick: NextTick,
+): Promise<Interrupted[]> {
+  const running: Interrupted[] = [];
+  let read = 0;
+  for (const id of candidates(tables, store)) {
+    const row = tables.invocations.get(id);
+    if (row?.status === "running")
+      running.push({ ...runningOf(row), attempt: row.attempt, target: row.target });
+    if (++read % RECOVERY_PAGE === 0) await nextTick();
+  }
+  return running;
+}
+
+type RestartOptions = {
+  /** Undefined after a clean shutdown. */
+  readonly afterCrash: CrashRules | undefined;
+  readonly record: (body: RecordBody) => void;
+  readonly onWarning: (message: string) => void;
+  readonly nextTick: NextTick;
+};
+
+/**
+ * Ends the interrupted attempts in slices. If another record ends one of them first, the state machine rejects the loss as
+ * stale. If the process exits first, the remaining invocations are still running, so the next process finds them.
+ */
+export async function restartAttempts(
+  running: readonly Interrupted[],
+  { afterCrash, record, onWarning, nextTick }: RestartOptions,
+): Promise<void> {
+  const plan = afterCrash === undefined ? undefined : planRestarts(running, afterCrash);
+  for (const [index, { id, attempt, target }] of running.entries()) {
+    if (index > 0 && index % RESTARTS_PER_TICK === 0 && !(await nextTick())) return;
+    const restart = plan?.get(id);
+    record({ kind: "attempt-lost", id, attempt, counted: false, ...lossOf(restart) });
+    if (restart?.kind !== "pause") continue;
+    onWarning(
+      `${id} (${target.service}/${target.handler}) was paused because it was running during each of the recent crashes: see its events`,
+    );
+  }
+}
+
+/** Reads the index without yielding, because a checkpoint could otherwise change the store between two pages. */
+function candidates(tables: Tables, store: CheckpointStore): Set<string> {
   const ids = new Set<string>();
   // Skip rows that are held in encoded form ("at rest"), because they are never running.
   for (const [id, row] of tables.invocations.loaded(() => false)) if (row?.status === "running") ids.add(id);

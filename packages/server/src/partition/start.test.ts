@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { Effect } from "@holdfast/engine";
+import { decodeRecords, type Effect } from "@holdfast/engine";
 
 import { PartitionHarness, turns } from "./testing/partition-harness.ts";
 
@@ -25,6 +25,19 @@ describe("starting after a crash", () => {
     await using harness = await crashed.reopen();
     await turns();
     assert.deepEqual(startsIn(harness.performed).toSorted(), [`${stored.id}#2`, `${logged.id}#2`].toSorted());
+  });
+
+  it("restarts many invocations in several batches", async () => {
+    const crashed = await PartitionHarness.open();
+    crashed.propose(Array.from({ length: 1_100 }, () => crashed.invoke()));
+    await crashed.processor.checkpoint();
+    const before = crashed.processor.durablePosition;
+    await using harness = await crashed.reopen();
+    while (harness.processor.isBusy) await turns();
+    assert.equal(new Set(startsIn(harness.performed)).size, 1_100);
+    assert.equal(harness.processor.tables.backlog.running, 1_100);
+    for await (const { payload } of harness.log.read(before + 1))
+      assert.ok(decodeRecords(payload).length <= 201);
   });
 
   it("starts an invocation only once if a timer wakes it during startup", async () => {

@@ -78,6 +78,7 @@ export class RecoveryMonitor implements Monitor {
 function isSame(a: Tables, b: Tables): boolean {
   if (!isSameValue(a.meta, b.meta) || !isSameRows(a.deployments, b.deployments)) return false;
   if (!isSameValue(a.limitRules, b.limitRules) || !isSameRows(bucketsOf(a), bucketsOf(b))) return false;
+  if (!isSameValue(a.backlog, b.backlog)) return false;
   if (!isSameValue(documentRows(a), documentRows(b))) return false;
   if (!isSameValue(taskRows(a), taskRows(b))) return false;
   if (!isSameValue(releaseRows(a), releaseRows(b))) return false;

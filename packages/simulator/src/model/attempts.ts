@@ -215,7 +215,8 @@ function failed(state: ModelState, invocation: ModelInvocation, message: ErrorMe
 
 export function attemptLost(state: ModelState, record: AttemptLost): void {
   const invocation = runningAttempt(state, record.id, record.attempt);
-  const { code, message, retryDelayMs } = record;
+  const { message, retryDelayMs } = record;
+  const code = record.code === "deployment-busy" ? "deployment-unavailable" : record.code;
   const as = record.pause ? "pause" : record.counted ? "counted" : "lost";
   const delayMs = retryDelayMs < 0 ? undefined : retryDelayMs;
   failAttempt(state, invocation, {

@@ -52,8 +52,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "running-attempts-forgotten",
     breaks: "A restarted engine does not resume invocations that were running.",
     file: PROCESSOR,
-    find: "this.#startAnew(running, wasCrash);",
-    replace: "",
+    find: "restartAttempts(running, {",
+    replace: "restartAttempts([], {",
   },
   {
     name: "timers-not-loaded",

@@ -1,6 +1,7 @@
 /** The seeded bugs that test the simulator itself. Each is a mistake that a developer could plausibly make. */
 
 import type { Mutant } from "./mutant.ts";
+import { backlogMutants } from "./mutants-backlog.ts";
 import { bucketMutants } from "./mutants-buckets.ts";
 import { cancelMutants } from "./mutants-cancels.ts";
 import { clusterMutants } from "./mutants-cluster.ts";
@@ -23,4 +24,5 @@ export const mutants: readonly Mutant[] = [
   ...sdkMutants,
   ...cancelMutants,
   ...TREE_MUTANTS,
+  ...backlogMutants,
 ];

@@ -74,6 +74,8 @@ export function drawTuning(random: Random): Tuning {
     retentionIntervalMs: random.pick([10 * 60_000, HOUR]),
     fold: {
       ...defaultFoldSettings,
+      // The model has no circuit breakers. The theme `backlog` tests them.
+      rejectionsMax: Number.MAX_SAFE_INTEGER,
       retryPolicy: {
         initialIntervalMs: random.pick([50, 500, 5_000]),
         factor: random.pick([1, 2, 10]),

@@ -26,6 +26,7 @@ import { isFifthEdition, isSeventhEdition, isSixthEdition } from "../../limits.t
 import type { AttemptMessagesRecord, SessionMessage } from "../../record.ts";
 import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
 import { failAttempt, noteProgress, suspend } from "../../rules/attempt-end.ts";
+import { noteResponse } from "../../rules/breaker.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import type { Fold, Refusal } from "../../rules/fold.ts";
 import {
@@ -69,20 +70,25 @@ export function applyAttemptMessages(fold: Fold, record: AttemptMessagesRecord):
     return OK;
   }
   const row = fold.tables.invocations.edit(record.id);
+  applyMessages(fold, row, record);
+  noteResponse(fold, row.deployment ?? "", row.status !== "running" || row.attempt !== record.attempt);
+  return OK;
+}
+
+function applyMessages(fold: Fold, row: Invocation, record: AttemptMessagesRecord): void {
   const { messages, childIds: ids } = record;
   const context: RecordContext = { fold, row, ids, nextId: 0, messages, hasOverfilled: false };
   for (const sent of messages) {
     const refusal = applyMessage(context, sent);
     if (refusal !== undefined) {
       refuse(fold, row, refusal);
-      return OK;
+      return;
     }
     // Stop if the message has ended its own attempt, either directly or through a change that propagated to this invocation.
-    if (row.status !== "running" || row.attempt !== record.attempt) return OK;
+    if (row.status !== "running" || row.attempt !== record.attempt) return;
   }
   if (context.hasOverfilled && openSteps(row).length === 0)
     refuse(fold, row, journalTooLong(fold.tables.settings, row));
-  return OK;
 }
 
 function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | undefined {

@@ -2,6 +2,7 @@
 
 import {
   newestFailure,
+  nextRetryOf,
   type Invocation,
   type InvocationEvent as EngineEvent,
   type Target,
@@ -69,7 +70,7 @@ export function summaryOf(
     ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
     attempt: row.attempt,
     retryCount: row.retryCount,
-    ...at("nextRetryAt", row.nextRetryAt),
+    ...at("nextRetryAt", nextRetryOf(context.tables, row)),
     ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure, lengthMax) }),
     ...(reason === undefined ? {} : { reason }),
     ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),

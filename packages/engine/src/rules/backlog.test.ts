@@ -1,0 +1,312 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import type { RuleLimits } from "@holdfast/protocol";
+import fc from "fast-check";
+
+import { defaultFoldSettings, type FoldSettings } from "../limits.ts";
+import { playHistory } from "../testing/any-history.ts";
+import { service } from "../testing/handlers.ts";
+import type { HistoryTheme } from "../testing/history-theme.ts";
+import { ratesHistory } from "../testing/rates-history.ts";
+import { World, type WorldWatcher, type InvokeOptions } from "../testing/world.ts";
+import { waitingForCapacity } from "./backlog.ts";
+import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE } from "./breaker.ts";
+import { pausesOf } from "./limit-buckets.ts";
+
+const MAIL = [service("mail", ["send"])];
+/** Four invocations can be running. */
+const SMALL = { attemptsMax: 2, sliceSize: 2 };
+
+function runningIn(tables: World["tables"]): string[] {
+  return [...tables.invocations.all()].flatMap(([id, { status }]) => (status === "running" ? id : []));
+}
+
+class Site extends World {
+  constructor(settings: Partial<FoldSettings> = {}) {
+    super({ settings: { sliceSize: 4, rejectionsMax: 1, ...settings } });
+    this.register(MAIL, { id: "mail-1" });
+    this.register([service("shop", ["buy"])], { id: "shop-1" });
+  }
+
+  send(count: number, address = "mail/send", options: InvokeOptions = {}): string[] {
+    return Array.from({ length: count }, () => this.invoke(address, options));
+  }
+
+  running(): string[] {
+    return runningIn(this.tables);
+  }
+
+  status(id = ""): string | undefined {
+    return this.tables.invocations.get(id)?.status;
+  }
+
+  finish(ids = this.running()): string[] {
+    for (const id of ids) this.attempt(id).return("done");
+    this.advance(0);
+    return ids;
+  }
+
+  /** Rejects every attempt for a period, and returns the number of attempts. */
+  outage(ms: number): number {
+    let attempts = 0;
+    for (let left = ms; left > 0; left -= 100) {
+      this.advance(100);
+      for (const id of this.running()) attempts += Number(this.lose(id, { code: DEPLOYMENT_UNAVAILABLE }).ok);
+    }
+    return attempts;
+  }
+
+  rule(pattern: string, limits: Partial<RuleLimits>): void {
+    const rule = { concurrency: undefined, description: "", disabled: false, ...limits };
+    this.must({ kind: "change-limit-rules", changes: [{ pattern, rule, expectedVersion: -1 }] });
+    this.advance(0);
+  }
+}
+
+function unreachable(settings: Partial<FoldSettings> = {}): Site {
+  const site = new Site(settings);
+  site.send(1);
+  site.outage(5_000);
+  return site;
+}
+
+describe("a server at attemptsMax", () => {
+  it("keeps waiting calls out of memory, and starts them in order after a restart", () => {
+    const site = new Site(SMALL);
+    const ids = site.send(20);
+    site.checkpoint();
+    assert.deepEqual(
+      ids.filter((id) => site.tables.invocations.peek(id)),
+      ids.slice(0, 4),
+    );
+    assert.deepEqual([site.nextDue(), waitingForCapacity(site.tables)], [undefined, 16]);
+    site.restart();
+    for (const [index, id] of ids.entries()) {
+      assert.deepEqual(new Set(site.running()), new Set(ids.slice(index, index + 4)));
+      site.finish([id]);
+    }
+  });
+
+  it("does not queue other handlers and resumed invocations behind a handler's new calls", () => {
+    const site = new Site(SMALL);
+    const sleeper = site.attempt(site.invoke("mail/send"));
+    sleeper.suspend([sleeper.sleep(10)]);
+    site.send(30);
+    const [other] = site.send(1, "shop/buy");
+    site.advance(10);
+    assert.deepEqual([site.status(sleeper.id), site.status(other)], ["ready", "ready"]);
+    site.finish();
+    assert.deepEqual([site.status(sleeper.id), site.status(other)], ["running", "running"]);
+  });
+
+  it("does not queue a tenant behind another tenant's backlog", () => {
+    const site = new Site(SMALL);
+    site.send(30, "mail/send", { scope: "acme" });
+    const other = site.invoke("mail/send", { scope: "globex" });
+    site.finish();
+    assert.equal(site.status(other), "running");
+  });
+
+  it("expires a waiting call", () => {
+    const site = new Site(SMALL);
+    site.rule("handler:mail/*", { queueing: { expireAfterMs: 1_000 } });
+    const last = site.send(5).at(-1);
+    site.advance(1_000);
+    assert.deepEqual([site.status(last), site.tables.backlog.queues], ["completed", []]);
+  });
+
+  it("does not accumulate starts beyond the burst of a rate limit", () => {
+    const site = new Site(SMALL);
+    site.rule("handler:mail/*", { rate: { limit: 1, periodMs: 1_000, burst: 1 } });
+    site.send(4, "shop/buy");
+    site.send(5);
+    site.advance(60_000);
+    site.finish();
+    for (let second = 0; second < 5; second++) {
+      assert.deepEqual([site.finish().length, site.running()], [1, []]);
+      site.advance(1_000);
+    }
+  });
+
+  for (const concurrency of [0, 1]) {
+    it(`applies a concurrency limit of ${concurrency} that was set while calls were waiting`, () => {
+      const site = new Site(SMALL);
+      site.send(4, "shop/buy");
+      site.send(8, "mail/send", { scope: "acme" });
+      site.rule("acme", { concurrency });
+      site.finish();
+      assert.equal(site.running().length, concurrency);
+    });
+  }
+
+  it("skips cancelled calls", () => {
+    const site = new Site(SMALL);
+    const ids = site.send(120);
+    for (const id of ids.slice(4, -1).reverse()) site.must({ kind: "cancel", id });
+    site.finish();
+    assert.deepEqual(site.running(), ids.slice(-1));
+  });
+
+  it("moves the excess running invocations of an earlier edition to the backlog", () => {
+    const site = new Site({ ...SMALL, edition: 6 });
+    const ids = site.send(10);
+    assert.equal(site.running().length, 10);
+    site.must({
+      kind: "engine-started",
+      epoch: 2,
+      settings: { ...defaultFoldSettings, ...SMALL },
+      running: 10,
+    });
+    for (const id of ids) {
+      const loss = { code: "engine-restarted", message: "", counted: false, pause: false, retryDelayMs: 0 };
+      site.must({ kind: "attempt-lost", id, attempt: 1, ...loss });
+    }
+    site.restart();
+    assert.deepEqual([site.finish().length, site.finish().length, site.finish().length], [4, 4, 2]);
+  });
+});
+
+describe("an unreachable deployment", () => {
+  it("gets one probe every two seconds, whatever the size of its backlog", () => {
+    const site = unreachable();
+    assert.equal(site.outage(20_000), 10);
+    const ids = site.send(50);
+    site.checkpoint();
+    site.restart();
+    assert.equal(site.outage(20_000), 10);
+    assert.ok(ids.every((id) => site.status(id) === "backing-off" && site.attempt(id).number === 0));
+    assert.equal(waitingForCapacity(site.tables), 0);
+    assert.equal(site.status(site.invoke("shop/buy")), "running");
+  });
+
+  it("gets its backlog at an increasing pace when it responds", () => {
+    const site = unreachable();
+    site.send(20);
+    site.advance((site.nextDue() ?? 0) - site.now);
+    for (const id of site.running()) site.attempt(id).run("slow");
+    const counts = Array.from({ length: 7 }, () => {
+      site.advance(100);
+      return site.running().length;
+    });
+    assert.deepEqual(counts, [4, 8, 12, 16, 20, 21, 21]);
+    assert.deepEqual([site.tables.backlog.breakers, site.nextDue()], [[], undefined]);
+  });
+
+  it("recovers if the probe is killed and no handler sends a message", () => {
+    const site = unreachable();
+    site.send(10);
+    site.advance(2_000);
+    for (const id of site.running()) site.must({ kind: "kill", id });
+    site.advance(10_000);
+    assert.equal(site.running().length, 10);
+  });
+
+  it("does not keep the concurrency slots of a scope", () => {
+    const site = unreachable();
+    site.rule("acme", { concurrency: 1 });
+    site.send(5, "mail/send", { scope: "acme" });
+    assert.equal(site.status(site.invoke("shop/buy", { scope: "acme" })), "running");
+  });
+
+  it("loses the calls that have not started to a new deployment", () => {
+    const site = unreachable();
+    const ids = site.send(10);
+    site.register(MAIL, { id: "mail-2" });
+    site.advance(0);
+    assert.deepEqual(new Set(site.running()), new Set(ids));
+    assert.deepEqual(
+      ["mail-1", "mail-2"].map((id) => site.tables.deployments.get(id)?.live),
+      [1, 10],
+    );
+  });
+
+  it("can be removed, and its calls start when the handler is served again", () => {
+    const site = unreachable();
+    const ids = site.send(10);
+    site.must({ kind: "remove-deployment", id: "mail-1", force: true });
+    site.outage(5_000);
+    site.register(MAIL, { id: "mail-2" });
+    site.advance(0);
+    assert.deepEqual(new Set(site.running()), new Set(ids));
+  });
+
+  it("lets an operator pause, retry and redirect a waiting call", () => {
+    const site = unreachable();
+    const [paused = "", retried = "", redirected = ""] = site.send(3);
+    site.must({ kind: "pause", id: paused });
+    site.must({ kind: "resume", id: retried, deployment: undefined });
+    assert.deepEqual([site.status(paused), site.running()], ["paused", [retried]]);
+    site.must({ kind: "resume", id: paused, deployment: undefined });
+    assert.equal(site.status(paused), "backing-off");
+    site.register(MAIL, { id: "mail-2" });
+    site.must({ kind: "resume", id: redirected, deployment: "mail-2" });
+    assert.equal(site.status(redirected), "running");
+  });
+});
+
+describe("a deployment that rejects some attempts", () => {
+  it("gets a new attempt for each one that ends while it is full", () => {
+    const site = new Site();
+    const ids = site.send(20);
+    for (const id of ids.slice(3)) site.lose(id, { code: DEPLOYMENT_BUSY });
+    assert.equal(site.tables.invocations.get(ids[3] ?? "")?.lastFailure?.code, DEPLOYMENT_UNAVAILABLE);
+    assert.deepEqual(
+      Array.from({ length: 7 }, () => site.finish().length),
+      [3, 3, 3, 3, 3, 3, 2],
+    );
+  });
+
+  it("drains its backlog although every second connection fails", () => {
+    const site = unreachable();
+    const ids = site.send(60);
+    let attempts = 0;
+    for (let ms = 0; ms < 8_000; ms += 20) {
+      site.advance(20);
+      for (const id of site.running())
+        if (attempts++ % 2 === 0) site.lose(id, { code: DEPLOYMENT_UNAVAILABLE });
+        else site.finish([id]);
+    }
+    assert.ok(ids.every((id) => site.status(id) === "completed"));
+  });
+});
+
+const outages: HistoryTheme = {
+  step(world, draws) {
+    ratesHistory.step(world, draws);
+    if (draws.below(6) !== 0) return;
+    const code = draws.oneOf([DEPLOYMENT_UNAVAILABLE, DEPLOYMENT_BUSY]);
+    for (const id of runningIn(world.tables)) world.lose(id, { code });
+    world.advance(draws.oneOf([0, 0, 100, 2_000]));
+  },
+  end(world) {
+    ratesHistory.end?.(world);
+    for (let round = 0; world.tables.backlog.breakers.some(({ throttle }) => throttle); round++) {
+      assert.ok(round < 1_000, "a breaker is never reset");
+      for (const id of runningIn(world.tables)) world.apply({ kind: "kill", id });
+      world.advance(2_000);
+    }
+  },
+};
+
+it("in random histories with outages, running invocations are bounded, pauses hold and no call is forgotten", () => {
+  const applied: WorldWatcher["applied"] = (_record, { effects }, tables) => {
+    const { attemptsMax, sliceSize } = tables.settings;
+    assert.equal(tables.backlog.running, runningIn(tables).length);
+    assert.ok(tables.backlog.running <= attemptsMax + 2 * sliceSize);
+    for (const effect of effects) {
+      const row = effect.kind === "start-attempt" ? tables.invocations.get(effect.id) : undefined;
+      if (row !== undefined) assert.deepEqual(pausesOf(tables, row.target), []);
+    }
+  };
+  const histories = fc.array(fc.nat(100_000), { minLength: 400, maxLength: 1_200, size: "max" });
+  const small = fc.integer({ min: 1, max: 3 });
+  fc.assert(
+    fc.property(
+      histories,
+      fc.record({ sliceSize: small, attemptsMax: small, rejectionsMax: small }),
+      (numbers, settings) => playHistory(numbers, { settings, watcher: { applied } }, outages),
+    ),
+    { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 10), endOnFailure: true },
+  );
+});

@@ -1,0 +1,44 @@
+/** Classifies attempts that ended without a final message from their handler. */
+import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, type Invocation } from "@holdfast/engine";
+
+import type { SessionListener, Wire } from "./wire.ts";
+
+export type Loss = {
+  readonly code: string;
+  readonly message: string;
+  readonly counted: boolean;
+  readonly pause: boolean;
+  /** Defaults to the delay from the retry policy. */
+  readonly retryDelayMs?: number;
+};
+
+/** The maximum number of lost sessions that are handled in one tick. A broken connection loses all of its sessions at once. */
+export const LOSSES_PER_TICK = 100;
+
+export function sessionLoss(
+  row: Readonly<Invocation> | undefined,
+  wire: Wire,
+  [code, message, reached, next]: Parameters<SessionListener["onLost"]>,
+): Loss {
+  const isHopeless = next === undefined && code !== "connection-lost";
+  const rejection = wire.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
+  return {
+    code: reached || code !== "connection-lost" ? code : rejection,
+    message,
+    counted: next?.isCounted ?? (isHopeless || (reached && !onlyWaits(row))),
+    pause: isHopeless,
+    ...(next?.delayMs === undefined ? {} : { retryDelayMs: next.delayMs }),
+  };
+}
+
+/** Returns the error code that operators see. */
+export function publicCodeOf({ code }: Loss): string {
+  return code === DEPLOYMENT_BUSY ? DEPLOYMENT_UNAVAILABLE : code;
+}
+
+/** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */
+function onlyWaits(row: Readonly<Invocation> | undefined): boolean {
+  if (row === undefined || row.open.size === 0) return false;
+  for (const operation of row.open.values()) if (operation.kind === "run") return false;
+  return true;
+}

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { checkTables, throttleOf } from "@holdfast/engine";
+import { serve, service } from "@holdfast/sdk";
+import { freePort, until } from "@holdfast/testkit";
+
+import { reasonFor } from "../engine/waiting-for.ts";
+import { inProcess, overRequests, SessionWorld } from "./testing/session-harness.ts";
+
+/** Returns a service whose calls complete after `release`. */
+function mailer() {
+  const { promise, resolve: release } = Promise.withResolvers<void>();
+  const mail = service("mail", {
+    send: async (ctx, n: number) => ctx.run("send", () => promise.then(() => n)),
+  });
+  const send = (world: SessionWorld, count: number): Promise<string[]> =>
+    Promise.all(
+      Array.from({ length: count }, async (_, n) => (await world.client.send(mail.send, n)).invocationId),
+    );
+  return { services: [mail], send, release };
+}
+
+function reason(world: SessionWorld, id = ""): string {
+  const { engine } = world;
+  const unreachable = new Set(engine.health().deploymentsUnreachable);
+  const found = reasonFor(
+    { tables: engine.tables, now: engine.now(), unreachable, awaited: new Map() },
+    world.row(id),
+  );
+  return `${found?.kind}: ${found?.text}`;
+}
+
+function isDown({ engine: { tables } }: SessionWorld): boolean | undefined {
+  return throttleOf(tables, tables.service("mail")?.deployment ?? "")?.isDown;
+}
+
+async function completion(world: SessionWorld, ids: readonly string[]): Promise<void> {
+  await until(() => ids.every((id) => world.status(id) === "completed"));
+  assert.deepEqual([checkTables(world.engine.tables).problems, world.failures], [[], []]);
+}
+
+it("calls beyond attemptsMax are reported as waiting, and complete after a crash", async () => {
+  const { services, send, release } = mailer();
+  await using world = await SessionWorld.open(await inProcess(services), {
+    limits: { attemptsMax: 2 },
+    settings: { sliceSize: 3 },
+  });
+  const ids = await send(world, 20);
+  assert.equal(world.engine.health().waitingAttempts, 18);
+  assert.match(reason(world, ids.at(-1)), /^limit: .*session\.attemptsMax is 2/);
+  await world.crash();
+  release();
+  await completion(world, ids);
+});
+
+it("calls to a stopped process wait without attempts, and complete when it returns", async () => {
+  const { services, send, release } = mailer();
+  const options = { services, port: await freePort(), drainTimeout: "1ms" } as const;
+  let served = await serve(options);
+  await using world = await SessionWorld.open({ url: served.url, close: () => served.close() });
+  await served.close();
+  const ids = await send(world, 10);
+  await until(() => isDown(world) === true);
+  ids.push(...(await send(world, 50)));
+  assert.equal(world.row(ids.at(-1) ?? "").attempt, 0);
+  assert.match(reason(world, ids.at(-1)), /^no-process: deployment .* is unreachable/);
+  release();
+  served = await serve(options);
+  await completion(world, ids);
+});
+
+for (const http of ["1.1", "2"] as const) {
+  it(`calls to a stopped HTTP/${http} endpoint wait without attempts`, async () => {
+    const { services, send } = mailer();
+    const { close, ...reach } = await overRequests(http)(services);
+    await using world = await SessionWorld.open(reach);
+    await close?.();
+    await send(world, 10);
+    await until(() => isDown(world) === true);
+    assert.equal(world.row((await send(world, 50)).at(-1) ?? "").attempt, 0);
+  });
+}
+
+it("calls to a process at sessionsMax wait until it has capacity", async () => {
+  const { services, send, release } = mailer();
+  const served = await serve({ services, port: 0, drainTimeout: "1ms", sessionsMax: 2 });
+  await using world = await SessionWorld.open({ url: served.url, close: () => served.close() });
+  const ids = await send(world, 15);
+  await until(() => isDown(world) === false);
+  ids.push(...(await send(world, 50)));
+  await until(() => /^limit: .*sessionsMax/.test(reason(world, ids.at(-1))));
+  release();
+  await completion(world, ids);
+});

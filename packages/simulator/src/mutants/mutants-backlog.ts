@@ -1,0 +1,22 @@
+/** Seeded bugs in the backlog and the circuit breakers. */
+
+import type { Mutant } from "./mutant.ts";
+
+export const backlogMutants: readonly Mutant[] = [
+  {
+    name: "backlog-stops-after-one-slice",
+    theme: "backlog",
+    breaks: "The backlog keeps the key of a timer that has fired, so no further slice is scheduled.",
+    file: "packages/engine/src/rules/backlog-drain.ts",
+    find: 'fold.tables.editBacklog().timer = "";',
+    replace: "",
+  },
+  {
+    name: "backlog-keeps-reserved-start",
+    theme: "backlog",
+    breaks: "An invocation that leaves the backlog keeps its reserved start, which blocks a rate limit.",
+    file: "packages/engine/src/rules/backlog.ts",
+    find: "promiseStart(fold, slotsOf(row), -1);",
+    replace: "",
+  },
+];
