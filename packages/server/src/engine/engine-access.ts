@@ -39,7 +39,7 @@ export interface EngineAccess {
    * Lets long-running background work yield to request processing. Call it between small units of work, and await the
    * promise if it returns one. See `SpareTime`.
    */
-  pause(): Promise<void> | undefined;
+  pause(priority?: "urgent"): Promise<void> | undefined;
   /** Resolves after `ms` milliseconds on the engine's clock. Does not keep the process alive. */
   delay(ms: number): Promise<void>;
   /**

@@ -229,8 +229,8 @@ export class Engine implements EngineAccess {
     });
   }
 
-  pause(): Promise<void> | undefined {
-    return this.#spareTime.pause();
+  pause(priority?: "urgent"): Promise<void> | undefined {
+    return this.#spareTime.pause(priority);
   }
 
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {

@@ -37,7 +37,10 @@ class Thread {
   }
 }
 
-function start(): { readonly thread: Thread; readonly work: (steps: number) => { done: number } } {
+function start(priority?: "urgent"): {
+  readonly thread: Thread;
+  readonly work: (steps: number) => { done: number };
+} {
   const thread = new Thread();
   const spare = new SpareTime({ clock: thread.clock, progress: () => thread.progress });
   /** Starts work that runs in steps of a quarter of a millisecond. */
@@ -45,7 +48,7 @@ function start(): { readonly thread: Thread; readonly work: (steps: number) => {
     const state = { done: 0 };
     void (async () => {
       for (; state.done < steps; state.done++) {
-        await spare.pause();
+        await spare.pause(priority);
         thread.time += 0.25;
       }
     })();
@@ -68,6 +71,16 @@ describe("background work", () => {
       done.every((steps) => steps > 15),
       `${done}`,
     );
+  });
+
+  it("reserves no time for calls after an urgent slice, but still ends the slice", async () => {
+    const { thread, work } = start("urgent");
+    const long = work(400);
+    for (let turns = 0; turns < 20; turns++) {
+      thread.progress += 1;
+      await thread.turn(0.2);
+    }
+    assert.ok(long.done >= 40 && long.done <= 80, `${long.done}`);
   });
 
   it("leaves four fifths of the thread to calls while there are any, and still finishes", async () => {

@@ -25,6 +25,8 @@ export class SpareTime {
   #isCalled = false;
   #isInSlice = false;
   #begun = 0;
+  /** True if the task that has the current slice is urgent. */
+  #isUrgent = false;
   /** The value of `progress` when the last slice started. */
   #progress = 0;
   /** The thread is reserved for calls until this time. */
@@ -34,15 +36,21 @@ export class SpareTime {
     this.#options = options;
   }
 
-  /** Call this between steps. If the slice is used up, it returns a promise that the caller must await. */
-  pause(): Promise<void> | undefined {
+  /**
+   * Call this between steps. If the slice is used up, it returns a promise that the caller must await. No time is reserved
+   * after the slice of an urgent task, so it can get a slice in every tick.
+   */
+  pause(priority?: "urgent"): Promise<void> | undefined {
     const { clock } = this.#options;
     if (this.#isInSlice) {
       if (clock.elapsed() - this.#begun < SLICE_MS) return undefined;
       this.#endSlice();
     }
     return new Promise((resolve) => {
-      this.#waiting.push(resolve);
+      this.#waiting.push(() => {
+        this.#isUrgent = priority === "urgent";
+        resolve();
+      });
       this.#callNext();
     });
   }
@@ -50,7 +58,7 @@ export class SpareTime {
   #endSlice(): void {
     const now = this.#options.clock.elapsed();
     this.#isInSlice = false;
-    this.#callsUntil = now + CALLS_SHARE * (now - this.#begun);
+    this.#callsUntil = this.#isUrgent ? now : now + CALLS_SHARE * (now - this.#begun);
   }
 
   /** Schedules the next slice for a later tick, once the time reserved for calls has passed. */

@@ -251,8 +251,10 @@ export class BulkActions {
         const hasGoneOn = found.get(id) !== "completed" && this.#hasGoneOn(job, id);
         return !hasGoneOn && (await this.#isRefused(job, id, reasons, tally));
       },
-      pause: () =>
-        ++looked % SLICE === 0 || order.request.action === "restart" ? this.#engine.pause() : undefined,
+      pause: () => {
+        if (++looked % SLICE === 0) return this.#engine.pause();
+        return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
+      },
     });
     if (reasons.size > 0) progress.reasons = mostFrequent(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
@@ -380,7 +382,7 @@ export class BulkActions {
   async #restartEach(job: Job, ids: readonly string[], offset: number): Promise<void> {
     const restarts: Array<Promise<void>> = [];
     for (const [index, id] of ids.entries()) {
-      await this.#engine.pause();
+      await this.#engine.pause("urgent");
       if (job.progress.stopped !== undefined) break;
       const proposed = Promise.withResolvers<void>();
       restarts.push(this.#perform(job, id, offset + index + 1, 0, proposed.resolve));

@@ -29,7 +29,7 @@ export type BulkPlan = {
 };
 
 export type PlanOptions = {
-  readonly engine: Pick<EngineAccess, "tables" | "pause">;
+  readonly engine: EngineAccess;
   readonly action: InvocationAction;
   /** For "restart": restarts an invocation even if that would repeat work. */
   readonly repeat: boolean;

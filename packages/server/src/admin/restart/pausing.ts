@@ -3,8 +3,9 @@ import type { Invocation, JournalEntry, Tables, Work } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../engine/engine-access.ts";
 
-/** The cost that may accumulate between two pauses, per unit of `sliceSize`. The default amounts to a few milliseconds. */
-const COST_PER_UNIT = 50;
+/** The cost that may accumulate before the first pause and between later pauses, per unit of `sliceSize`. */
+const FIRST_COST = 50;
+const LATER_COST = 5;
 /** The number of bytes that cost as much as one journal entry. */
 export const BYTES_PER_COST = 4_096;
 
@@ -22,12 +23,12 @@ class JournalRemoved extends Error {
  * while it is being read, so it must look up its rows itself.
  */
 export function withPauses<Result>(
-  engine: Pick<EngineAccess, "tables" | "pause">,
+  engine: Pick<EngineAccess, "tables" | "pause" | "whenDurable">,
   start: () => Work<Result>,
 ): Result | Promise<Result> {
   const work = retrying(start);
-  const costMax = COST_PER_UNIT * engine.tables.settings.sliceSize;
-  const advance = (): IteratorResult<number, Result> => {
+  const { sliceSize } = engine.tables.settings;
+  const advance = (costMax: number): IteratorResult<number, Result> => {
     for (let cost = 0; ;) {
       const step = work.next();
       if (step.done === true) return step;
@@ -37,12 +38,20 @@ export function withPauses<Result>(
   };
   const rest = async (): Promise<Result> => {
     for (;;) {
-      await engine.pause();
-      const step = advance();
+      // Urgent, because a request is waiting and the restart may hold a lock.
+      const paused = engine.pause("urgent");
+      if (paused !== undefined) {
+        await paused;
+        // Let the calls that are waiting for the log proceed first.
+        await new Promise<unknown>((resolve) => {
+          engine.whenDurable(() => resolve(undefined), resolve);
+        });
+      }
+      const step = advance(LATER_COST * sliceSize);
       if (step.done === true) return step.value;
     }
   };
-  const first = advance();
+  const first = advance(FIRST_COST * sliceSize);
   return first.done === true ? first.value : rest();
 }
 

@@ -17,7 +17,7 @@ import {
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { BYTES_PER_COST, filter, find, passOver } from "./pausing.ts";
+import { BYTES_PER_COST, find, passOver } from "./pausing.ts";
 import type { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 import { transactionsIn } from "./transactions.ts";
@@ -80,18 +80,23 @@ export function* restartPointOf(
   const horizon = results.reduce((least, at) => Math.min(least, at), cause.since);
   const reached = work.find(({ issuedAt }) => issuedAt > horizon)?.index ?? work.length;
   const kept = work.slice(0, reached);
-  const calls = new Set(
-    yield* filter(kept, ROW_COST, (step) => hasFailedCallee(tables, history, step, again.has(step))),
-  );
+  const calls = new Set<Step>();
+  let lost: Step | undefined;
+  for (const step of kept) {
+    const isAgain = again.has(step);
+    if (step.doneAt < Infinity && !isAgain) continue;
+    yield ROW_COST;
+    const callee = step.callee === undefined ? undefined : tables.invocations.get(step.callee);
+    const hasFailed = hasFailedCallee(history, step, callee, isAgain);
+    if (hasFailed) calls.add(step);
+    if (isLost(tables, step, callee, { isAgain, hasFailed, isLocked: state.isLocked })) lost ??= step;
+  }
   const limits = [
     {
       step: kept.find((step) => takenBack.has(step) && step.command.type !== MessageType.Run),
       why: "was undone",
     },
-    {
-      step: yield* find(kept, ROW_COST, (step) => isLost(tables, state, step, again, calls)),
-      why: "must run again",
-    },
+    { step: lost, why: "must run again" },
     {
       step: yield* firstWithId(kept, idsOf(history.row, calls)),
       why: "passes an ID that changes on restart",
@@ -169,30 +174,30 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
 }
 
 /** Returns true for a call that failed because its callee failed, or that was still waiting when its callee failed. */
-function hasFailedCallee(tables: Tables, { cancelled }: History, step: Step, isAgain: boolean): boolean {
+function hasFailedCallee(
+  { cancelled }: History,
+  step: Step,
+  row: Readonly<Invocation> | undefined,
+  isAgain: boolean,
+): boolean {
   const { command, callee = "", doneAt, failure } = step;
-  if (command.type !== MessageType.Call || (doneAt < Infinity && !isAgain)) return false;
-  const row = tables.invocations.get(callee);
   const ended = row === undefined ? undefined : failureOf(row);
-  if (ended === undefined) return false;
+  if (command.type !== MessageType.Call || ended === undefined) return false;
   if (doneAt === Infinity) return !cancelled.has(callee) || isAgain || row?.cancelledInAttempt === 0;
   return ended.message === failure?.message;
 }
 
-/** Returns true if a command needs a new result, and can get one only by being reissued. */
+/** Returns true if a command that needs a new result can get one only by being reissued. `row` is its callee. */
 function isLost(
   tables: Tables,
-  { isLocked }: StateCheck,
-  step: Step,
-  again: ReadonlySet<Step>,
-  calls: ReadonlySet<Step>,
+  { index, command, callee }: Step,
+  row: Readonly<Invocation> | undefined,
+  { isAgain, hasFailed, isLocked }: Readonly<Record<"isAgain" | "hasFailed" | "isLocked", boolean>>,
 ): boolean {
-  const { index, command, callee, doneAt } = step;
-  if (doneAt < Infinity && !again.has(step)) return false;
-  if (!canWaitAgain(tables, { index, command, callee, completionId: 0 })) return true;
-  const row = callee === undefined ? undefined : tables.invocations.get(callee);
-  if (row === undefined) return false;
-  if (!calls.has(step)) return again.has(step);
+  if (command.type !== MessageType.Call)
+    return !canWaitAgain(tables, { index, command, callee, completionId: 0 });
+  if (row === undefined) return true;
+  if (!hasFailed) return isAgain;
   const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
   // If the callee were restarted now, it would run while its caller is still waiting for the object's lock.
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";

@@ -2,6 +2,7 @@
 import {
   checkedJournal,
   keepsOnlyInput,
+  keptJournal,
   refuseRestart,
   refuseUnseeded,
   restartOf,
@@ -96,7 +97,12 @@ function requireAccepted({ id, deployment }: RestartRecord, outcome: Outcome | u
 function* checked(tables: Tables, history: History, record: RestartRecord): Work<Restart> {
   const { row, journal } = history;
   requireAccepted(record, refuseRestart(tables, row, record));
-  const kept = keepsOnlyInput(record) ? { entries: [] } : yield* checkedJournal(tables, journal, record);
+  // A plan that inherits the seed comes from `restartPointOf`, which has already read every callee.
+  const copy =
+    record.carryOver?.inherited.seedId === undefined
+      ? checkedJournal(tables, journal, record)
+      : keptJournal(journal, record);
+  const kept = keepsOnlyInput(record) ? { entries: [] } : yield* copy;
   if ("ok" in kept) requireAccepted(record, kept);
   const signals: number[] = [];
   for (const { type, body } of "entries" in kept ? kept.entries : []) {

@@ -98,7 +98,7 @@ class SlicedRestart {
     if (!tables.restarts.ids.includes(id)) return 0;
     const source = await withPauses(this.#engine, () => this.#readSource());
     for (let units = tables.settings.sliceSize; tables.restarts.ids.includes(id);) {
-      await this.#engine.pause();
+      await this.#engine.pause("urgent");
       const row = tables.invocations.get(id);
       const position = row?.journalLength ?? 0;
       if (
