@@ -1,4 +1,3 @@
-import type { RestartRecord } from "@holdfast/engine";
 /**
  * Checks the idempotency keys that steps pass to external systems (docs/concepts/idempotency.md).
  *
@@ -7,6 +6,8 @@ import type { RestartRecord } from "@holdfast/engine";
  * - OPS-3: A restart keeps the key of a step whose outcome is unknown. A restart from the failed step also keeps the key of
  *   a step that succeeded, unless that step was undone.
  */
+
+import type { RestartRecord } from "@holdfast/engine";
 import { MessageType, type NotificationResult } from "@holdfast/protocol";
 
 import type { Account, DurableFold, Step } from "./durable-fold.ts";
