@@ -10,6 +10,11 @@ it("finds an integer whose digits JavaScript would change", () => {
     assert.equal(find(`{"a\\\\":[true,1.5,${integer}]}`), integer);
 });
 
+it("finds the shortest such integer at any offset", () => {
+  for (let offset = 0; offset < 40; offset++)
+    assert.equal(find(`${" ".repeat(offset)}9007199254740993`), "9007199254740993");
+});
+
 it("ignores strings, fractions and every number that JavaScript writes", () => {
   const written = JSON.stringify([2 ** 53, 2 ** 60, -(2 ** 63), 1e21, 0.1 + 0.2, 1e-7]);
   const strings = '["9007199254740993", "\\" 9007199254740993"]';

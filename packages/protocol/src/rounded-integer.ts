@@ -18,11 +18,12 @@ const LENGTH_MAX = 320;
  * approximate anyway.
  */
 export function roundedInteger(json: Uint8Array): string | undefined {
+  if (!hasLongDigitRun(json)) return undefined;
   for (let at = 0; at < json.length; at++) {
     const code = json[at] ?? 0;
     if (code === QUOTE) {
       for (at++; at < json.length && json[at] !== QUOTE; at++) if (json[at] === BACKSLASH) at++;
-    } else if (code === MINUS || (code >= ZERO && code <= NINE)) {
+    } else if (code === MINUS || isDigit(code)) {
       const start = at;
       while (isInNumber(json[at + 1] ?? 0)) at++;
       if (at + 1 - start < DIGITS_MIN) continue;
@@ -40,13 +41,26 @@ export function roundedIntegerMessage(subject: string, integer: string): string 
   return `${subject} contains the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${shown}"}.`;
 }
 
+/** Returns true if `json` has `DIGITS_MIN` consecutive digits. Sampling one byte in every `DIGITS_MIN` finds any such run. */
+function hasLongDigitRun(json: Uint8Array): boolean {
+  for (let at = DIGITS_MIN - 1; at < json.length; at += DIGITS_MIN) {
+    if (!isDigit(json[at] ?? 0)) continue;
+    let start = at;
+    let end = at + 1;
+    while (start > 0 && isDigit(json[start - 1] ?? 0)) start--;
+    while (end < json.length && isDigit(json[end] ?? 0)) end++;
+    if (end - start >= DIGITS_MIN) return true;
+  }
+  return false;
+}
+
+function isDigit(code: number): boolean {
+  return code >= ZERO && code <= NINE;
+}
+
 function isInNumber(code: number): boolean {
   return (
-    (code >= ZERO && code <= NINE) ||
-    code === POINT ||
-    code === PLUS ||
-    code === MINUS ||
-    (code | LOWER_CASE) === LETTER_E
+    isDigit(code) || code === POINT || code === PLUS || code === MINUS || (code | LOWER_CASE) === LETTER_E
   );
 }
 
