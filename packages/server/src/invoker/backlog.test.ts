@@ -6,7 +6,7 @@ import { serve, service } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 
 import { reasonFor } from "../engine/waiting-for.ts";
-import { inProcess, overRequests, SessionWorld } from "./testing/session-harness.ts";
+import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
 
 /** Returns a service whose calls complete after `release`. */
 function mailer() {
@@ -49,6 +49,15 @@ it("calls beyond attemptsMax are reported as waiting, and complete after a crash
   const ids = await send(world, 20);
   assert.equal(world.engine.health().waitingAttempts, 18);
   assert.match(reason(world, ids.at(-1)), /^limit: .*session\.attemptsMax is 2/);
+  await world.crash();
+  release();
+  await completion(world, ids);
+});
+
+it("more attempts than fit in one tick resume after a crash", async () => {
+  const { services, send, release } = mailer();
+  await using world = await SessionWorld.open(await overSocket(services));
+  const ids = await send(world, 1_200);
   await world.crash();
   release();
   await completion(world, ids);

@@ -29,8 +29,12 @@ const SPREAD_MS = 1_000;
 const HOME_WAIT_MS = 2_000;
 /** The maximum number of connections to one deployment. Additional replicas get no work. */
 const INSTANCES_MAX = 100;
-/** The maximum number of entries in `#homes`. Beyond this, the oldest are dropped and their next attempts go to any process. */
+/** The number of entries that `#homes` keeps. Older ones are dropped and their next attempts go to any process. */
 const HOMES_MAX = 10_000;
+/** Entries are evicted in batches, because each new iteration of a `Map` passes over the recently deleted entries. */
+const HOMES_EVICTED = 1_000;
+/** The maximum number of pending sessions that are opened in one tick. */
+const PLACED_PER_TICK = 500;
 /** The id used for a process whose SDK sends none. */
 const UNNAMED = "";
 
@@ -85,6 +89,7 @@ export class NativeWire implements Wire {
   #isUsed = false;
   /** True if searching is suspended until the next session is opened. */
   #isResting = false;
+  #isPlacingLater = false;
   #isReachable = true;
   #isClosed = false;
   #refusal: string | undefined;
@@ -185,16 +190,30 @@ export class NativeWire implements Wire {
   }
 
   #placePending(): void {
+    if (this.#isPlacingLater) return;
+    let placed = 0;
     for (const pending of this.#pending) {
       const { start, journal, listener, backlog } = pending;
       const connection = this.#connectionFor(start);
       if (connection === undefined) continue;
+      if (placed++ === PLACED_PER_TICK) {
+        this.#placeLater();
+        return;
+      }
       this.#pending.delete(pending);
       const session = this.#begin(connection, start, journal, listener);
       pending.session = session;
       for (const call of backlog) call(session);
     }
     if (this.#pending.size > 0) this.#seek();
+  }
+
+  #placeLater(): void {
+    this.#isPlacingLater = true;
+    this.#options.clock.soon(() => {
+      this.#isPlacingLater = false;
+      if (!this.#isClosed) this.#place();
+    });
   }
 
   /** Starts a search for processes, and the timer that limits the wait. Call this when sessions are waiting for a connection. */
@@ -313,10 +332,10 @@ export class NativeWire implements Wire {
   #remember(invocationId: string, instance: string): void {
     this.#homes.delete(invocationId);
     this.#homes.set(invocationId, instance);
-    if (this.#homes.size <= HOMES_MAX) return;
+    if (this.#homes.size <= HOMES_MAX + HOMES_EVICTED) return;
     for (const oldest of this.#homes.keys()) {
       this.#homes.delete(oldest);
-      return;
+      if (this.#homes.size === HOMES_MAX) return;
     }
   }
 
