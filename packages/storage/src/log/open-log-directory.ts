@@ -73,7 +73,9 @@ export function openLogDirectory(options: LogWriterOptions): OpenedDirectory {
   // 2. Remove the spare files of an earlier process.
   for (const fileName of survey.spares) disk.unlink(join(directory, fileName));
 
-  // 3. Start the segment of the new epoch, with the unproven batches in it.
+  // 3. Start the segment of the new epoch, with the unproven batches in it. Its header refers to the previous segment, whose
+  //    name must be durable first. A process that was killed before it appended to that segment may not have synced the name.
+  if (recovery.segments.at(-1)?.header.durable === recovery.tail) disk.syncDirectory(directory);
   const unproven = [...readUnproven(disk, directory, crc32, recovery)];
   const { active, fileName } = startSegment(options, recovery, unproven);
 
