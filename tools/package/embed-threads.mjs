@@ -37,6 +37,8 @@ export function embedThreads(build, options, inputs = new Set()) {
       ...options,
       entryPoints: [entry],
       bundle: true,
+      // A thread that starts from a string would resolve packages from the working directory, where they may be missing.
+      external: [],
       // Node evaluates a worker's source string only as CommonJS.
       format: "cjs",
       platform: "node",
