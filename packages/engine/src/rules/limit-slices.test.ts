@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { checkTables } from "../check/check-tables.ts";
 import { playHistory } from "../testing/any-history.ts";
 import { object, service } from "../testing/handlers.ts";
+import { MemoryRows } from "../testing/memory-rows.ts";
 import { ratesHistory } from "../testing/rates-history.ts";
 import { World } from "../testing/world.ts";
 import { pausesOf } from "./limit-buckets.ts";
@@ -209,4 +210,32 @@ test("in random histories with small slices, no paused call starts and no call i
     ),
     { numRuns: Number(process.env["HOLDFAST_HISTORIES"] ?? 15), endOnFailure: true },
   );
+});
+
+test("a new call does not wait in a former queue that was emptied and refilled during a sweep", () => {
+  const q = new Queues();
+  let keys = 0;
+  const add = () => q.w.invoke(`cart/k${keys++}/add`);
+  q.limit("handler:cart/add", 1);
+  const [running, ...queued] = Array.from({ length: 20 }, add);
+  q.limit("handler:cart/vip/*", 1, [running]);
+  for (let slice = 0; slice < 4; slice++) q.w.fireDue();
+  for (const id of queued) q.w.must({ kind: "cancel", id });
+  add();
+  const vip = q.w.invoke("cart/vip/add");
+  q.w.finishSlices();
+  assert.deepEqual(q.started, [running, vip]);
+});
+
+test("skipping many gaps reads each stored row only a few times", (t) => {
+  const q = new Queues({ sliceSize: 100 });
+  q.limit("s", 0);
+  const ids = q.send(70 * 40, inScope);
+  q.w.checkpoint();
+  for (const [at, id] of ids.entries()) if (at % 70 !== 0) q.w.must({ kind: "cancel", id });
+  const scan = t.mock.method(MemoryRows.prototype, "scan");
+  q.limit("s", undefined);
+  assert.equal(q.started.length, 40);
+  const read = scan.mock.calls.reduce((sum, { result }) => sum + result.length, 0);
+  assert.ok(read <= 8 * ids.length, `${read} rows`);
 });

@@ -77,10 +77,14 @@ export function queueingBucketOf(
 function awaitsMove(tables: Tables, row: Readonly<Invocation>, handlerBucket: string | undefined): boolean {
   const { bucket, line } = placeUnder(row, handlerBucket);
   const known = tables.buckets.get(bucket);
-  if (known === undefined || !linesOf(known).some(([name]) => name === line)) return false;
+  const places = known && linesOf(known).find(([name]) => name === line)?.[1];
+  if (places === undefined) return false;
   return pathTo(bucket).some((top) => {
     const sweep = tables.buckets.get(top)?.sweep;
-    return sweep !== undefined && (sweep.repeat?.moves === true || (sweep.moves && sweep.bucket <= bucket));
+    if (sweep?.repeat?.moves === true) return true;
+    if (sweep?.moves !== true) return false;
+    // The sequence numbers of an emptied line can restart, so its tail may precede the sweep's position.
+    return sweep.bucket === bucket ? (sweep.next[line] ?? 0) <= places.tail : sweep.bucket < bucket;
   });
 }
 
