@@ -3,7 +3,7 @@
  * complete. Safety is checked throughout, and liveness at the end.
  */
 
-import type { Tables } from "@holdfast/engine";
+import { checkTables, type Tables } from "@holdfast/engine";
 
 import type { RestFacts } from "./invariants/monitor.ts";
 import type { WorldEvent } from "./invariants/world-event.ts";
@@ -151,6 +151,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
       throw new Error(`INV-1: the limit of ${EVENTS_MAX} events was reached within ${lookMs} ms`);
     const tables = world.engine?.engine?.tables;
     if (tables === undefined) continue;
+    requireServedBacklog(tables);
     const unfinished = unfinishedIn(tables);
     // Cancel invocations that can never finish: those that always fail, and those whose journal is too full to accept a
     // signal.
@@ -220,6 +221,12 @@ function requireNoLostSession(world: World): void {
     throw new Error(
       `SDK-3: ${runningAttempts} attempts are running, but the handlers have ${open} open sessions`,
     );
+}
+
+/** Checks a backlog early. The probes for a stuck one would exhaust the event budget before the final liveness check. */
+function requireServedBacklog(tables: Tables): void {
+  const [found] = tables.backlog.queues.length === 0 ? [] : checkTables(tables).problems;
+  if (found !== undefined) throw new Error(`INV-1: ${found.subject} ${found.problem}`);
 }
 
 type Unfinished = {

@@ -14,6 +14,8 @@ export type Loss = {
 
 /** The maximum number of lost sessions that are handled in one tick. A broken connection loses all of its sessions at once. */
 export const LOSSES_PER_TICK = 100;
+/** The delay between two such ticks. Without it, checkpoints fall behind, which delays all new calls. */
+export const LOSSES_PAUSE_MS = 10;
 
 export function sessionLoss(
   row: Readonly<Invocation> | undefined,

@@ -63,6 +63,19 @@ it("more attempts than fit in one tick resume after a crash", async () => {
   await completion(world, ids);
 });
 
+it("more attempts than fit in one tick resume after their process stops", async () => {
+  const { services, send, release } = mailer();
+  const options = { services, port: await freePort(), drainTimeout: "1ms" } as const;
+  let served = await serve(options);
+  await using world = await SessionWorld.open({ url: served.url, close: () => served.close() });
+  await served.close();
+  const ids = await send(world, 350);
+  await until(() => world.engine.health().runningAttempts === 0);
+  release();
+  served = await serve(options);
+  await completion(world, ids);
+});
+
 it("calls to a stopped process wait without attempts, and complete when it returns", async () => {
   const { services, send, release } = mailer();
   const options = { services, port: await freePort(), drainTimeout: "1ms" } as const;

@@ -38,7 +38,7 @@ import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
-import { LOSSES_PER_TICK, publicCodeOf, sessionLoss, type Loss } from "./attempt-loss.ts";
+import { LOSSES_PAUSE_MS, LOSSES_PER_TICK, publicCodeOf, sessionLoss, type Loss } from "./attempt-loss.ts";
 import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
 import { AttemptWatch } from "./attempt-watch.ts";
 import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
@@ -121,6 +121,7 @@ export class Invoker implements AttemptEffects {
   readonly #capacities = new WeakMap<Wire, readonly Capacity[]>();
   /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`, by invocation id, oldest first. */
   readonly #waiting = new Map<string, WaitingAttempt>();
+  #areLossesPaused = false;
   #isDraining = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
@@ -343,8 +344,14 @@ export class Invoker implements AttemptEffects {
     }
   }
 
-  flush(): void {
+  #handleLosses(): void {
     this.#losses.run();
+    this.#areLossesPaused = !this.#losses.isEmpty && !this.#closed;
+    if (this.#areLossesPaused) this.#options.clock.after(LOSSES_PAUSE_MS, () => this.#handleLosses());
+  }
+
+  flush(): void {
+    if (!this.#areLossesPaused) this.#handleLosses();
     this.#dirty.run();
     this.#opener.flush();
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
