@@ -120,6 +120,7 @@ const SIXTH_EDITION = 6;
  * - a provisional suspension sets a timer that resumes the invocation;
  * - invocations wait in the backlog while the server is at `attemptsMax` or their deployment rejects attempts;
  * - each record has a budget of `sliceSize`, and larger operations continue in later records;
+ * - an invocation whose journal was purged is not due again until its retention ends;
  * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts.
  */
 const SEVENTH_EDITION = 7;

@@ -1,6 +1,6 @@
 /** Removes completed invocations when their retention has passed, or to free space. */
 import type { Outcome } from "../effect.ts";
-import { KEPT_FOR_HEIR_MS } from "../limits.ts";
+import { isSeventhEdition, KEPT_FOR_HEIR_MS } from "../limits.ts";
 import type { ExpireRecord } from "../record.ts";
 import type { Invocation } from "../rows.ts";
 import { forgetInvocation } from "../rules/completion.ts";
@@ -41,7 +41,12 @@ function expire(fold: Fold, known: Readonly<Invocation>, budget: boolean): boole
     forgetInvocation(fold, row);
     return true;
   }
-  if (row.journalLength === 0) return false;
+  if (row.journalLength === 0) {
+    // An operator has purged the journal. If the row stayed due, every sweep would find it again.
+    if (row.nextRemovalAt <= fold.at && isSeventhEdition(fold.tables.settings))
+      fold.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
+    return false;
+  }
   removeJournal(fold, row.id);
   fold.tables.invocations.edit(row.id).nextRemovalAt = row.keptUntil;
   return true;

@@ -141,11 +141,13 @@ export class Engine implements EngineAccess {
       store: options.store,
       budgetBytes: limits.diskBudgetBytes,
       intervalMs: options.retentionIntervalMs ?? RETENTION_INTERVAL_MS,
+      stepRows: (options.settings ?? defaultFoldSettings).sliceSize,
       holdsKeys: options.hasOutbox === true,
       invocation: (id) => processor.tables.invocations.get(id),
       expire: (ids, budget) => processor.propose({ kind: "expire", ids, budget }),
       checkpoint: () => processor.checkpoint(),
     });
+    processor.meters.onCompleting = (row) => this.#retention.noteCompletion(row);
   }
 
   /** Recovers the partition, registers the in-process handlers, and starts the engine. */

@@ -97,6 +97,8 @@ export class HandlerMeters implements FoldWatcher {
     const handlers = this.#meters.get(service);
     return handlers !== undefined && (handler === ALL_HANDLERS || handlers.has(handler));
   });
+  /** Called while the record that completes an invocation is applied. It must not modify or retain the row. */
+  onCompleting: ((row: Readonly<Invocation>) => void) | undefined;
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   readonly #other = new HandlerMeter(OTHER, OTHER);
   readonly #suspensions: Record<EventKind, number> = {
@@ -154,6 +156,7 @@ export class HandlerMeters implements FoldWatcher {
     if (status === "completed") {
       if (row.result !== undefined) meter.ended[outcomeOf(row.result)] += 1;
       this.dropped.noteEnd(row);
+      this.onCompleting?.(row);
       if (hasExpired(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")
         addLatest(meter.latest, row.completedAt - row.startedAt);

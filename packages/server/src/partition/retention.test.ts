@@ -65,6 +65,7 @@ describe("retention by time", () => {
       clock,
       store,
       budgetBytes: 0,
+      stepRows: 200,
       intervalMs: 1_000,
       expire: async (ids) => {
         if (did.length === 0) {
@@ -110,6 +111,17 @@ describe("retention by time", () => {
     assert.equal(await engine.handle(invocationId).attach(), "done");
     await engine.advance("23h");
     assert.equal(journalLength(engine, invocationId), undefined);
+  });
+
+  it("does not keep proposing an invocation whose journal was purged", async () => {
+    await using engine = await createTestEngine({ services: [work] });
+    const { invocationId: id } = await engine.send(work.brief, undefined, { idempotencyKey: "k" });
+    await engine.advance("1s");
+    assert.ok((await engine.engine.propose({ kind: "purge", id, journalOnly: true })).ok);
+    await engine.advance("4h");
+    const { appliedPosition } = engine.engine.health();
+    await engine.advance("4h");
+    assert.equal(engine.engine.health().appliedPosition, appliedPosition);
   });
 
   it("of zero removes an invocation on completion, after its caller has received the response", async () => {
@@ -166,6 +178,32 @@ describe("retention by disk budget", () => {
     await engine.advance("26h");
     assert.equal(journalLength(engine, keyed.invocationId), undefined);
     assert.equal(journalLength(engine, run.invocationId), undefined);
+  });
+
+  it("neither writes nor scans while only needed results are left, even after a restart", async (t) => {
+    const first = await createTestEngine({ services: [work], limits: { diskBudgetBytes: 1 } });
+    for (let i = 0; i < 20; i++) await first.call(work.go, 1, { idempotencyKey: `k${i}` });
+    await first.advance("2h");
+    await using engine = await first.restart();
+    const { appliedPosition } = engine.engine.health();
+    await engine.advance("2h");
+    const find = t.mock.method(engine.engine.store, "findInvocations");
+    await engine.advance("3h");
+    assert.equal(engine.engine.health().appliedPosition, appliedPosition);
+    await engine.call(work.go, 1);
+    await engine.advance("2h");
+    assert.equal(find.mock.calls.flatMap(({ result }) => result).length, 1, "only the new call is read");
+    assert.equal(remaining(engine), 20);
+  });
+
+  it("removes an old invocation that completes after newer ones were examined", async () => {
+    const slow = service("slow", { go: async (ctx) => ctx.sleep("5h") });
+    await using engine = await createTestEngine({ services: [work, slow], limits: { diskBudgetBytes: 1 } });
+    const { invocationId } = await engine.send(slow.go);
+    await engine.advance("1s");
+    await engine.call(work.go, 1, { idempotencyKey: "k" });
+    await engine.advance("8h");
+    assert.equal(journalLength(engine, invocationId), undefined);
   });
 
   it("never removes in-flight invocations, however large they are", async () => {

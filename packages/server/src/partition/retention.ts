@@ -8,22 +8,26 @@
  */
 
 import type { Invocation, Outcome } from "@holdfast/engine";
-import { placeOf, type CheckpointStore, type InvocationHit, type InvocationPlace } from "@holdfast/storage";
+import { placeOf, type CheckpointStore, type InvocationPlace } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
 
-/** The maximum number of rows that one record removes. */
-const STEP = 200;
-/** A step also ends after this many bytes, because the state machine holds all of the step's rows in memory. */
-const STEP_BYTES = 32 * 1024 * 1024;
+/** A step ends after this many bytes, because the state machine decodes all of the step's rows. */
+const STEP_BYTES = 4 * 1024 * 1024;
+/** The estimated size of an invocation without its journal. */
+const ROW_BYTES = 500;
 /** The maximum expected delay between selecting invocations and timestamping the record that expires them. */
 const PROPOSAL_MS = 1_000;
+/** The maximum size of `#lateCompletions`. If more invocations complete between two sweeps, the scan starts over. */
+const LATE_COMPLETIONS_MAX = 100_000;
 
 export type RetentionDeps = {
   readonly clock: Clock;
   readonly store: CheckpointStore;
   /** The disk budget for completed invocations, or 0 for no budget. */
   readonly budgetBytes: number;
+  /** The maximum number of invocations that one step reads, and that one record removes. */
+  readonly stepRows: number;
   /** The delay between sweeps. The steps of one sweep are only one tick apart. */
   readonly intervalMs: number;
   /** If true, keys expire only up to the time passed to `releaseKeys`. */
@@ -32,6 +36,8 @@ export type RetentionDeps = {
   readonly expire: (ids: readonly string[], budget: boolean) => Promise<Outcome>;
   readonly checkpoint: () => Promise<void>;
 };
+
+type Candidate = { readonly id: string; readonly columns: { readonly size: number } };
 
 export class Retention {
   readonly #deps: RetentionDeps;
@@ -44,6 +50,19 @@ export class Retention {
    * reads each invocation with an unreleased key only once.
    */
   #heldAfter: InvocationPlace | undefined;
+  /**
+   * The position at which the scan for the budget resumes. The invocations before it have nothing more to free until their
+   * retention ends, except those that completed late. A new process starts at the beginning.
+   */
+  #budgetAfter: InvocationPlace | undefined;
+  /** The scan includes only invocations that were created by this time. */
+  #horizon = -Infinity;
+  /** The invocations that completed after the scan may have passed their position. */
+  readonly #lateCompletions: Array<Candidate & { readonly createdAt: number }> = [];
+  /** The late completions that the scan had in fact passed. They are expired before the scan resumes. */
+  #passed: Candidate[] = [];
+  /** False if the scan has reached its end and nothing has completed since. */
+  #hasCandidates = true;
 
   constructor(deps: RetentionDeps) {
     this.#deps = deps;
@@ -52,6 +71,13 @@ export class Retention {
 
   releaseKeys(until: number): void {
     this.#releasedUntil = Math.max(this.#releasedUntil, until);
+  }
+
+  /** Call this while the record that completes the invocation is applied. */
+  noteCompletion({ id, createdAt, journalBytes }: Readonly<Invocation>): void {
+    this.#hasCandidates = true;
+    if (createdAt <= this.#horizon && this.#lateCompletions.length < LATE_COMPLETIONS_MAX)
+      this.#lateCompletions.push({ id, createdAt, columns: { size: ROW_BYTES + journalBytes } });
   }
 
   start(): void {
@@ -96,7 +122,7 @@ export class Retention {
         status: ["completed"],
         expiredAt: time,
         order: "expiry",
-        limit: STEP,
+        limit: this.#deps.stepRows,
         ...(after === undefined ? {} : { after }),
       });
       const due = worthBytes(found, STEP_BYTES);
@@ -112,53 +138,96 @@ export class Retention {
   }
 
   async #byBudget(): Promise<void> {
-    const { store, budgetBytes, checkpoint } = this.#deps;
-    let after: InvocationPlace | undefined;
-    while (budgetBytes > 0 && !this.#closed) {
-      let excess = store.completedBytes() - budgetBytes;
-      if (excess <= 0) return;
-      while (excess > 0) {
-        const oldest = store.findInvocations({
-          status: ["completed"],
-          order: "oldest",
-          limit: STEP,
-          ...(after === undefined ? {} : { after }),
-        });
-        const chosen = worthBytes(oldest, Math.min(excess, STEP_BYTES));
-        const last = chosen.at(-1);
-        if (last === undefined) return;
-        after = placeOf("oldest", last.id, last.columns);
-        await this.#expire(chosen, true);
-        for (const { columns } of chosen) excess -= columns.size;
-      }
-      // Take a checkpoint to find out how much was freed. The estimate can be too high, because invocations that are still
-      // needed are not removed.
+    const { store, budgetBytes, checkpoint, clock } = this.#deps;
+    const excess = (): number =>
+      this.#closed || budgetBytes === 0 ? 0 : store.completedBytes() - budgetBytes;
+    if (!this.#hasCandidates || excess() <= 0) return;
+    if (this.#lateCompletions.length + this.#passed.length >= LATE_COMPLETIONS_MAX) {
+      this.#budgetAfter = undefined;
+      this.#passed = [];
+    }
+    const scannedUntil = this.#budgetAfter?.createdAt ?? -Infinity;
+    for (const late of this.#lateCompletions.splice(0))
+      if (late.createdAt <= scannedUntil) this.#passed.push(late);
+    this.#horizon = clock.now();
+    this.#hasCandidates = false;
+    let isExhausted = false;
+    try {
+      // After this checkpoint, each completed invocation up to the horizon is in the store or in `#lateCompletions`.
       await checkpoint();
+      while (!isExhausted && excess() > 0) {
+        isExhausted = await this.#free(excess());
+        // Find out how much was freed. The estimate can be too high, because results that are still needed are kept.
+        if (!this.#closed) await checkpoint();
+      }
+    } finally {
+      if (!isExhausted) this.#hasCandidates = true;
     }
   }
 
-  /** Returns the number of invocations whose row or journal was removed. */
-  async #expire(hits: readonly InvocationHit[], budget: boolean): Promise<number> {
+  /** Expires the oldest candidates with a total size of `bytes`. Returns true if it runs out of candidates first. */
+  async #free(bytes: number): Promise<boolean> {
+    const { store, stepRows } = this.#deps;
+    for (let left = bytes; left > 0 && !this.#closed;) {
+      const after = this.#budgetAfter;
+      const stepBytes = Math.min(left, STEP_BYTES);
+      const late = worthBytes(this.#passed.slice(0, stepRows), stepBytes);
+      const found =
+        late.length > 0
+          ? []
+          : store.findInvocations({
+              status: ["completed"],
+              order: "oldest",
+              createdBefore: this.#horizon + 1,
+              limit: stepRows,
+              ...(after === undefined ? {} : { after }),
+            });
+      const hits = worthBytes(found, stepBytes);
+      const chosen = [...late, ...hits];
+      if (chosen.length === 0) return true;
+      const shrinkable = chosen.filter(({ id }) => this.#canShrink(id));
+      await this.#expire(shrinkable, true);
+      this.#passed.splice(0, late.length);
+      const last = hits.at(-1);
+      if (last !== undefined) this.#budgetAfter = placeOf("oldest", last.id, last.columns);
+      for (const { columns } of shrinkable) left -= columns.size;
+    }
+    return false;
+  }
+
+  /** Returns false if the invocation is gone, or if only the result that its key needs is left. */
+  #canShrink(id: string): boolean {
+    const row = this.#deps.invocation(id);
+    return row !== undefined && (row.journalLength > 0 || !hasKey(row));
+  }
+
+  /** Returns the number of invocations whose row or journal was removed. Rejects if the record is not accepted. */
+  async #expire(hits: readonly Candidate[], budget: boolean): Promise<number> {
     const ids = hits.map(({ id }) => id).filter((id) => !this.#isHeld(id));
     if (ids.length === 0) {
       await new Promise<void>((resolve) => this.#deps.clock.soon(resolve));
       return 0;
     }
     const outcome = await this.#deps.expire(ids, budget);
-    return outcome.ok ? (outcome.detail?.removed ?? 0) : 0;
+    if (!outcome.ok) throw new Error(outcome.message);
+    return outcome.detail?.removed ?? 0;
   }
 
   /** Returns true if an `expire` record could remove a key that has not been released yet. */
   #isHeld(id: string): boolean {
     const { holdsKeys, invocation, clock } = this.#deps;
     const row = holdsKeys ? invocation(id) : undefined;
-    if (row === undefined || (row.idempotencyKey === undefined && row.target.kind !== "run")) return false;
+    if (row === undefined || !hasKey(row)) return false;
     return row.keptUntil > this.#releasedUntil && row.keptUntil <= clock.now() + PROPOSAL_MS;
   }
 }
 
+function hasKey(row: Readonly<Invocation>): boolean {
+  return row.idempotencyKey !== undefined || row.target.kind === "run";
+}
+
 /** Returns the shortest prefix of `hits` whose total size reaches `bytes`, or all of them if they are smaller. */
-function worthBytes(hits: readonly InvocationHit[], bytes: number): readonly InvocationHit[] {
+function worthBytes<Hit extends Candidate>(hits: readonly Hit[], bytes: number): readonly Hit[] {
   let sum = 0;
   const enough = hits.findIndex(({ columns }) => {
     sum += columns.size;
