@@ -7,6 +7,7 @@ import { idleCells, memoryAfterCells } from "./idle.ts";
 import { loadCells } from "./load-cells.ts";
 import { longJournalCells } from "./long-journal.ts";
 import { openLoopCells } from "./open-loop-cells.ts";
+import { overloadCells } from "./overload.ts";
 import { pageCells } from "./pages.ts";
 import { sendCells } from "./sends.ts";
 import { sleeperCells } from "./sleepers.ts";
@@ -29,6 +30,7 @@ export const allCells: readonly Cell[] = [
   ...storedCells,
   ...pageCells,
   ...stallCells,
+  ...overloadCells,
   ...clusterCells,
   ...memoryAfterCells,
 ];

@@ -56,6 +56,11 @@ export interface ConnectOptions {
    * implementation that has no timeout and does not follow redirects.
    */
   readonly fetch?: typeof fetch;
+  /**
+   * How many times to retry a request that the ingress rejects with `overloaded`. Each retry waits for at least the time in
+   * `Retry-After`. Default: 2.
+   */
+  readonly overloadRetries?: number;
 }
 
 /** Options for `call`. */
@@ -108,7 +113,11 @@ export class Client {
     const transport = (urls: string | readonly string[], token: string | undefined): Transport => {
       const authorization: Readonly<Record<string, string>> =
         token === undefined ? {} : { authorization: `Bearer ${token.trim()}` };
-      return new Transport({ servers: new Servers(urls, send), headers: { ...headers, ...authorization } });
+      return new Transport({
+        servers: new Servers(urls, send),
+        headers: { ...headers, ...authorization },
+        overloadRetries: options.overloadRetries,
+      });
     };
     this.#transport = transport(options.url ?? URL_DEFAULT, options.token);
     const admin = new AdminClient(transport(options.adminUrl ?? ADMIN_URL_DEFAULT, options.adminToken));

@@ -22,6 +22,7 @@ export interface ClientErrorDetails {
   readonly source: ErrorSource | "client";
   readonly details?: Readonly<Record<string, unknown>>;
   readonly invocationId?: string | undefined;
+  readonly retryAfterMs?: number | undefined;
   readonly cause?: unknown;
 }
 
@@ -37,6 +38,8 @@ export class HoldfastClientError extends MarkedError {
   readonly source: ErrorSource | "client";
   readonly details: Readonly<Record<string, unknown>>;
   readonly invocationId: string | undefined;
+  /** The delay that the `Retry-After` header of the response requests, in milliseconds. */
+  readonly retryAfterMs: number | undefined;
 
   constructor(message: string, details: ClientErrorDetails) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
@@ -46,6 +49,7 @@ export class HoldfastClientError extends MarkedError {
     this.source = details.source;
     this.details = details.details ?? {};
     this.invocationId = details.invocationId;
+    this.retryAfterMs = details.retryAfterMs;
   }
 }
 
@@ -87,6 +91,7 @@ export async function errorFromResponse(response: Response): Promise<HoldfastCli
         hint: "The response may have come from a proxy or another program. Check the URL.",
         source: "client",
         invocationId,
+        retryAfterMs: retryAfterMs(response),
       },
     );
   }
@@ -97,10 +102,17 @@ export async function errorFromResponse(response: Response): Promise<HoldfastCli
     hint,
     source,
     invocationId,
+    retryAfterMs: retryAfterMs(response),
     ...(details === undefined ? {} : { details }),
   };
   if (source !== "invocation") return new HoldfastClientError(message, rest);
   return new InvocationFailedError(message, { ...rest, ...(metadata === undefined ? {} : { metadata }) });
+}
+
+/** Returns the delay in a `Retry-After` header that has a number of seconds, which is the form that Holdfast sends. */
+export function retryAfterMs({ headers }: Response): number | undefined {
+  const seconds = headers.get("retry-after") ?? "";
+  return /^\d{1,5}$/.test(seconds) ? 1_000 * Number(seconds) : undefined;
 }
 
 const BODY_SHOWN_MAX = 200;

@@ -2,10 +2,13 @@
 import { decodeValue, encodeValue } from "@holdfast/protocol";
 
 import { errorFromResponse } from "./errors.ts";
+import { retryOverloaded } from "./overload.ts";
 import type { Servers } from "./servers.ts";
 
 export interface TransportOptions {
   readonly servers: Servers;
+  /** See the option of `connect`. */
+  readonly overloadRetries?: number | undefined;
   /** Headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -57,7 +60,8 @@ export class Transport {
       ...(signal === undefined ? {} : { signal }),
     };
     const path = pathOf(segments) + queryOf(request.query ?? {});
-    return this.#options.servers.ask({ path, init, isRepeatable });
+    const { servers, overloadRetries } = this.#options;
+    return retryOverloaded(() => servers.ask({ path, init, isRepeatable }), signal, overloadRetries);
   }
 
   /** Sends a request and decodes the value in the response. */

@@ -93,6 +93,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["admin", "Admin requests for deployments, invocations, state, limits and SQL"],
     ["promise-handle.ts", "Reads and settles the promises of a workflow"],
     ["transport.ts", "Sends requests and converts responses to values and errors"],
+    ["overload.ts", "Retries requests that an overloaded server has rejected"],
     ["servers.ts", "Sends a request to an available server among the configured addresses"],
     ["address.ts", "The paths and headers of calls"],
     ["errors.ts", "Client errors"],

@@ -1,10 +1,13 @@
 import type { ReceiveBudget } from "../http/receive-budget.ts";
+import type { Admission } from "./admission.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
 
 /** Settings of the ingress. */
 export type IngressSettings = {
   readonly bodyBytesMax: number;
   readonly budget: ReceiveBudget;
+  /** Without it, every request starts immediately. */
+  readonly admission?: Admission;
   readonly keyBytesMax: number;
   readonly idempotencyKeyBytesMax: number;
   readonly jsonDepthMax: number;

@@ -2,6 +2,7 @@
 
 import { IngressHeader } from "@holdfast/protocol";
 
+import { andThen, catchErrors } from "../bodies/body-processor.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, isOriginAllowed, type AccessRules } from "../http/access.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts";
@@ -18,6 +19,7 @@ const EXPOSED_HEADERS = [
   IngressHeader.invocationId,
   IngressHeader.errorSource,
   IngressHeader.idempotencyExpires,
+  "retry-after",
 ].join(", ");
 const PREFLIGHT_MAX_AGE_S = "600";
 
@@ -43,23 +45,26 @@ export function createIngress(
     onDefect,
     principal: undefined,
   };
-  const { authenticate } = settings;
+  const { authenticate, admission } = settings;
   return (req, res) => {
     const refuse = (error: unknown): void => {
       engine.meters.rejected.note(error);
       sendError(res, error, "ingress", onDefect);
     };
+    const start = (): void => {
+      // The client has disconnected while the request was queued.
+      if (res.destroyed) return;
+      catchErrors(() => {
+        if (authenticate === undefined) return route(context, req, res);
+        // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.
+        return andThen(authenticate(req), (principal) => route({ ...context, principal }, req, res));
+      }, refuse);
+    };
     try {
       checkAccess(rules, req);
       if (settings.corsOrigins.length > 0 && answerCors(rules, req, res)) return;
-      if (authenticate === undefined) {
-        route(context, req, res);
-        return;
-      }
-      // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.
-      const caller = authenticate(req);
-      if (typeof caller === "string") route({ ...context, principal: caller }, req, res);
-      else caller.then((principal) => route({ ...context, principal }, req, res)).catch(refuse);
+      if (admission === undefined || req.url === "/restate/health") start();
+      else admission.admit({ bytes: "body" in req ? req.body.length : 0, start, reject: refuse });
     } catch (error) {
       refuse(error);
     }

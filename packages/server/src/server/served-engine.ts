@@ -18,6 +18,7 @@ import { EngineHistory } from "../history/engine-history.ts";
 import { allowedHosts, isLoopbackAddress, type AccessRules } from "../http/access.ts";
 import type { HttpHandler } from "../http/exchange.ts";
 import { IncidentWatch } from "../incidents/incident-watch.ts";
+import { Admission } from "../ingress/admission.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
@@ -68,9 +69,11 @@ export async function serveEngine(
   opened.defer(() => outbox?.close());
   const admin = await serveOperators(engine, { ...parts, outbox, versions }, opened);
   const { budget } = listeners;
+  const admission = new Admission(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
+  opened.defer(() => admission.close());
   const ingress = createIngress(
     engine,
-    { ...ingressSettings(config.values), authenticate, budget },
+    { ...ingressSettings(config.values), authenticate, budget, admission },
     log.defect,
   );
   return { ingress, admin };

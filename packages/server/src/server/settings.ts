@@ -160,6 +160,11 @@ export const settings = {
     "body-invalid-json",
   ),
   "ingress.connectionsMax": count(10_000, "Maximum number of open connections to the ingress", "overloaded"),
+  "ingress.queuedRequestsMax": count(
+    2_500,
+    "Number of requests that can wait for the server to process them. If more wait for five seconds, the oldest are rejected",
+    "overloaded",
+  ),
   "ingress.waitingCallsMax": count(
     100_000,
     "Maximum number of calls that wait for their result concurrently",
