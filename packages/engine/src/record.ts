@@ -349,6 +349,11 @@ export type PatchStateRecord = {
   readonly expectedVersion: number;
   /** Replaces the whole state. */
   readonly entries: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
+  /**
+   * The same entries as a map, which the proposer can build in slices. It is not stored. The state machine takes ownership of
+   * the map, so a record that has one must be applied only once.
+   */
+  readonly prebuilt?: Map<string, Uint8Array>;
 };
 
 /**

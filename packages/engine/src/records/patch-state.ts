@@ -41,7 +41,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
   }
   const { stateValueBytesMax, stateBytesMax } = fold.tables.settings;
   // If a name occurs twice, the last value wins.
-  const state = new Map(record.entries);
+  const state = record.prebuilt ?? new Map(record.entries);
   let total = 0;
   for (const [name, value] of state) {
     if (value.length > stateValueBytesMax) {

@@ -88,17 +88,19 @@ export async function editedEntries(
   engine: EngineAccess,
   edits: Uint8Array,
   base: Iterable<Entry> = [],
-): Promise<Entry[]> {
-  const entries = new Map<string, Entry>();
+): Promise<{ readonly entries: readonly Entry[]; readonly prebuilt: Map<string, Uint8Array> }> {
+  const state = new Map<string, Uint8Array>();
   let steps = 0;
   for (const source of [base, eachEdit(edits)]) {
     for (const [name, value] of source) {
-      if (value === undefined) entries.delete(name);
-      else entries.set(name, [name, value]);
+      if (value === undefined) state.delete(name);
+      else state.set(name, value);
       if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
     }
   }
-  return [...entries.values()];
+  const entries: Entry[] = [];
+  for (const entry of state) if (entries.push(entry) % ENTRIES_PER_STEP === 0) await engine.pause();
+  return { entries, prebuilt: state };
 }
 
 export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -123,12 +125,12 @@ async function change(
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
     // If the state changes while this pauses, its version changes too, and the record is rejected.
-    const entries = await editedEntries(engine, edits, isPatch ? row?.state : undefined);
+    const edited = await editedEntries(engine, edits, isPatch ? row?.state : undefined);
     const outcome = await engine.propose({
       kind: "patch-state",
       ...address,
       expectedVersion: version,
-      entries,
+      ...edited,
     });
     if (outcome.ok) {
       const body: StateChangeResponse = { version: outcome.detail?.version ?? version + 1 };

@@ -8,7 +8,8 @@ import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
 
 import { isJson } from "../base/json-syntax.ts";
 import { prepareInput, checkValue } from "./call-input.ts";
-import { inspectJson } from "./json-inspection.ts";
+import { failureResponse } from "./failure-response.ts";
+import { extractValue, inspectJson } from "./json-inspection.ts";
 import { promiseResponse } from "./promise-response.ts";
 import { readRejection } from "./rejection.ts";
 import { readRestateState, readStateChange } from "./state-change.ts";
@@ -16,6 +17,8 @@ import { readRestateState, readStateChange } from "./state-change.ts";
 type Tasks = {
   readonly checkValue: typeof checkValue;
   readonly digestInput: typeof digestInput;
+  readonly extractValue: typeof extractValue;
+  readonly failureResponse: typeof failureResponse;
   readonly inspectJson: typeof inspectJson;
   readonly isJson: typeof isJson;
   readonly prepareInput: typeof prepareInput;
@@ -34,6 +37,8 @@ const TASKS: {
 } = {
   checkValue,
   digestInput,
+  extractValue,
+  failureResponse,
   inspectJson,
   isJson,
   prepareInput,

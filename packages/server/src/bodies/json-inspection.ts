@@ -6,7 +6,7 @@
 import { HoldfastError, roundedInteger } from "@holdfast/protocol";
 
 import { decodeUtf8 } from "../base/strict-json.ts";
-import { invalid, parseBody } from "../http/json-request.ts";
+import { invalid, parseBody, rejectRounded, storable } from "../http/json-request.ts";
 
 /** The maximum number of keys and values in a request. The largest input of a schedule has fewer. */
 export const REQUEST_VALUES_MAX = 200_000;
@@ -41,6 +41,19 @@ export function parseInspected(
   if (inspection.values > valuesMax)
     throw invalid(`it has more than ${valuesMax} keys and values`, { limit: valuesMax });
   return body.length === 0 ? undefined : JSON.parse(decodeUtf8(body) ?? "");
+}
+
+/** Returns the field "value" of a request as JSON, and the request with null in its place. */
+export function extractValue(
+  body: Uint8Array,
+  contentType: string | undefined,
+): { readonly rest: Uint8Array; readonly value?: Uint8Array } {
+  const request = parseBody(body, contentType);
+  rejectRounded(roundedInteger(body));
+  if (typeof request !== "object" || request === null || !("value" in request)) return { rest: body };
+  const value = Buffer.from(JSON.stringify(storable(request.value, "value")));
+  // Serializing would turn a number that is too large into null, which counts as an absent field.
+  return { value, rest: Buffer.from(JSON.stringify(storable({ ...request, value: null }, "body"))) };
 }
 
 function countValues(value: unknown): number {

@@ -93,3 +93,13 @@ test("a task that crashes the thread does not affect the next task", async () =>
   await assert.rejects(Promise.resolve(crashing), TypeError);
   assert.equal(await next, true);
 });
+
+test("a failure with large data reaches the caller", async (t) => {
+  const harness = await IngressHarness.start(() => LIMITS);
+  t.after(() => harness.close());
+  const json = { code: 422, message: "no", metadata: [["holdfast.data", JSON.stringify(NUMBERS)]] };
+  const response = await harness.request("/Greeter/fail", { json });
+  assert.deepEqual(assertProblem(response, 422, "invocation-failed", "invocation").details, {
+    data: NUMBERS,
+  });
+});

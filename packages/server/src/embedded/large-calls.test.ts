@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { hashJson } from "@holdfast/engine";
-import { object, service } from "@holdfast/sdk";
-import { temporaryDirectory } from "@holdfast/testkit";
+import { handler, object, service } from "@holdfast/sdk";
+import { temporaryDirectory, until } from "@holdfast/testkit";
 
+import { createAdmin } from "../admin/admin.ts";
+import { adminSettings } from "../admin/testing/admin-harness.ts";
+import { HttpServer } from "../http/http-server.ts";
+import { listenOptions, send } from "../ingress/testing/ingress-harness.ts";
 import { Holdfast } from "./holdfast.ts";
 
 test("a handler's large calls are hashed in a thread, and keep their order and their hash", async (t) => {
@@ -40,4 +44,23 @@ test("a handler's large calls are hashed in a thread, and keep their order and t
     hashJson(Buffer.from(JSON.stringify(large))),
   );
   assert.equal((await Promise.all(run.mock.calls.map(({ result }) => Promise.resolve(result)))).length, 3);
+});
+
+test("an operator can complete a step with a result that has many values", async (t) => {
+  const go = handler({ retry: { attempts: 1 } }, (ctx) =>
+    ctx.run("load", () => Promise.reject(new Error("down"))),
+  );
+  const job = service("job", { go });
+  await using holdfast = await Holdfast.open({ dir: temporaryDirectory(t), services: [job], log: () => {} });
+  const admin = createAdmin(holdfast.engine, { ...adminSettings, bodyBytesMax: 1024 * 1024 });
+  const server = await HttpServer.listen(listenOptions(admin));
+  t.after(() => server.close());
+  const sent = await holdfast.send(job.go);
+  await until(() => holdfast.engine.tables.invocations.get(sent.invocationId)?.status === "paused");
+  const value = Array.from({ length: 250_000 }, () => 1);
+  const response = await send(`${server.url}/invocations/${sent.invocationId}/complete-step`, {
+    json: { value },
+  });
+  assert.ok(response.status < 300, response.text);
+  assert.deepEqual(await sent.attach(), value);
 });

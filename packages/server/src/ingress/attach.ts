@@ -19,7 +19,7 @@ export function attach(context: IngressContext, res: HttpResponse, sought: Sough
   context.waiting.requirePlace();
   const type = outputOf(context, row);
   context.waiting.wait(res, id, (result) => {
-    sendResult(res, id, result, type);
+    sendResult(context, res, id, result, type);
   });
 }
 
@@ -81,7 +81,7 @@ function sendStored(
   const type = outputOf(context, row);
   if (result === undefined) throw missing();
   engine.whenDurable(() => {
-    sendResult(res, id, result, type, headers);
+    sendResult(context, res, id, result, type, headers);
   }, failed);
 }
 

@@ -189,7 +189,7 @@ function call(
   let early: Result | undefined;
   const wait = (): (() => void) =>
     context.waiting.wait(res, id, (result) => {
-      if (isAccepted) sendResult(res, id, result, output);
+      if (isAccepted) sendResult(context, res, id, result, output);
       else early = result;
     });
   const stopWaiting = wait();
@@ -199,7 +199,7 @@ function call(
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
       context.engine.whenDurable(
-        () => sendResult(res, id, result, output),
+        () => sendResult(context, res, id, result, output),
         (error) => sendError(res, error, "ingress", context.onDefect),
       );
     } else if (!res.destroyed) wait();
@@ -215,7 +215,7 @@ function call(
     const stored = outcome.ok ? outcome.detail?.result : undefined;
     if (stored !== undefined) {
       stopWaiting();
-      sendResult(res, id, stored, output, expiryHeader(context.engine, id));
+      sendResult(context, res, id, stored, output, expiryHeader(context.engine, id));
     } else if (early !== undefined) answerPresent(early);
   };
   // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.

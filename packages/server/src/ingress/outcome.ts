@@ -2,7 +2,6 @@
 
 import type { Outcome } from "@holdfast/engine";
 import {
-  errorCatalogue,
   HoldfastError,
   IngressHeader,
   isErrorCode,
@@ -11,16 +10,20 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import type { SchemaProblem } from "../bodies/input-check.ts";
+import { andThen, catchErrors } from "../bodies/body-processor.ts";
+import { INTERNAL_PREFIX } from "../bodies/failure-response.ts";
+import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpResponse } from "../http/exchange.ts";
-import { failureProblem, sendProblem, type FailureKind, type RawHeaders } from "../http/response.ts";
+import { sendError, sendProblem, type RawHeaders } from "../http/response.ts";
 import type { OutputType } from "./restate-rules.ts";
 
-/** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
-const INTERNAL_PREFIX = "holdfast.";
+const DATA_NAME = `${INTERNAL_PREFIX}data`;
+
+type ResultContext = { readonly engine: EngineAccess; readonly onDefect: (error: unknown) => void };
 
 /** Responds to a call or attach with the handler's output, or with its failure. */
 export function sendResult(
+  context: ResultContext,
   res: HttpResponse,
   id: string,
   result: Result,
@@ -30,7 +33,7 @@ export function sendResult(
   if (res.headersSent || res.destroyed) return;
   headers.push(IngressHeader.invocationId, id);
   if (result.kind === "failure") {
-    sendFailure(res, result.failure, headers);
+    sendFailure(context, res, result.failure, headers);
     return;
   }
   const body = result.kind === "value" ? result.value : undefined;
@@ -67,69 +70,21 @@ export function publicFailure({ code, message, metadata = [] }: Failure): object
   return { code, message, ...(own.length === 0 ? {} : { metadata: Object.fromEntries(own) }) };
 }
 
-function sendFailure(res: HttpResponse, failure: Failure, headers: RawHeaders): void {
-  // Use a Map, because handlers choose the names, and "__proto__" would not become a key of a plain object.
-  const metadata = new Map<string, string>();
-  const internal = new Map<string, string>();
-  for (const [name, value] of failure.metadata ?? []) {
-    if (name.startsWith(INTERNAL_PREFIX)) internal.set(name.slice(INTERNAL_PREFIX.length), value);
-    else metadata.set(name, value);
-  }
-  const details = failureDetails(internal);
-  const chosen = internal.get("code");
-  const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
-  sendProblem(
-    res,
-    failureProblem(httpStatusOf(failure), kind, {
-      error: chosen ?? kind,
-      message: failure.message,
-      ...(Object.keys(details).length === 0 ? {} : { details }),
-      ...(metadata.size === 0 ? {} : { metadata: Object.fromEntries(metadata) }),
-    }),
-    headers,
+function sendFailure(
+  { engine, onDefect }: ResultContext,
+  res: HttpResponse,
+  failure: Failure,
+  headers: RawHeaders,
+): void {
+  // The error's data can be as large as a result, and is parsed for the response.
+  const metadata = failure.metadata?.filter(([name]) => name !== DATA_NAME) ?? [];
+  const data = failure.metadata?.findLast(([name]) => name === DATA_NAME)?.[1];
+  const rest = { failure: { ...failure, metadata }, hasData: data !== undefined };
+  catchErrors(
+    () =>
+      andThen(engine.bodies.run("failureResponse", Buffer.from(data ?? ""), rest), ({ json, ...problem }) =>
+        sendProblem(res, problem, headers, json),
+      ),
+    (error) => sendError(res, error, "ingress", onDefect, headers),
   );
-}
-
-/** Returns the failure's code if it is an HTTP error status, and 500 otherwise. */
-export function httpStatusOf(failure: Failure): number {
-  return Number.isInteger(failure.code) && failure.code >= 400 && failure.code <= 599 ? failure.code : 500;
-}
-
-/** Returns the name and data of the error. The data is in its stored JSON form. */
-function failureDetails(internal: ReadonlyMap<string, string>): Record<string, unknown> {
-  const details: Record<string, unknown> = {};
-  const name = internal.get("name");
-  const data = internal.get("data");
-  if (name !== undefined) details["name"] = name;
-  if (data === undefined) return details;
-  try {
-    details["data"] = JSON.parse(data);
-  } catch {
-    details["data"] = data; // Holdfast's SDK did not write this data, so show it unchanged.
-  }
-  if (internal.get("code") === "input-invalid") details["problems"] = problemsOf(details["data"]);
-  return details;
-}
-
-/** Converts the problems that the handler found in its input to the format of the ingress's own check. */
-function problemsOf(data: unknown): readonly SchemaProblem[] {
-  const { issues } = (data ?? {}) as { readonly issues?: unknown };
-  if (!Array.isArray(issues)) return [];
-  return issues.map((issue: { readonly path?: unknown; readonly message?: unknown } | null) => ({
-    at: Array.isArray(issue?.path) ? issue.path.map(pointerPart).join("") : "",
-    message: String(issue?.message),
-  }));
-}
-
-/** Escapes a segment of a JSON pointer (RFC 6901). */
-function pointerPart(part: unknown): string {
-  return `/${String(part).replaceAll("~", "~0").replaceAll("/", "~1")}`;
-}
-
-/** Classifies a failure that has no code of its own: either an engine failure or a handler's plain error. */
-function kindOf(failure: Failure, name: string | undefined): FailureKind {
-  const isEngines = failure.code === errorCatalogue.cancelled.status && name === undefined;
-  if (isEngines && failure.message === "killed") return "killed";
-  if (name === "CancelledError" || (isEngines && /^cancell?ed$/i.test(failure.message))) return "cancelled";
-  return "invocation-failed";
 }

@@ -51,6 +51,8 @@ export type ActionRequest = {
   readonly repeat?: boolean;
   /** For a move, the verdicts from `judgeMoves`. Never stored. */
   readonly verdicts?: Verdicts;
+  /** For a large step result, the JSON that replaces `value`. Never stored. */
+  readonly encodedValue?: Uint8Array | undefined;
 } & {
   readonly [
     Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]

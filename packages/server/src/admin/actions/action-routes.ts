@@ -10,11 +10,18 @@ import {
 
 import { boolean, count, invalid, oneOf, readFields, required } from "../../http/json-request.ts";
 import { pathNotFound } from "../../http/request-path.ts";
-import { exactJsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
+import {
+  exactJsonOf,
+  withInspection,
+  param,
+  readQuery,
+  type AdminAnswer,
+  type AdminExchange,
+} from "../exchange.ts";
 import { requireInvocation, withWholeIds } from "../invocations/invocation-lookup.ts";
 import { readFilter } from "../invocations/invocation-search.ts";
 import { requireRole } from "../route-roles.ts";
-import { actionShape, readAction } from "./action-request.ts";
+import { actionShape, readAction, type ActionRequest } from "./action-request.ts";
 import { actOn } from "./judge-moves.ts";
 
 const BULK_LIMIT_DEFAULT = 1_000_000;
@@ -40,11 +47,7 @@ export async function actOnInvocation(exchange: AdminExchange): Promise<AdminAns
   const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
   const response = await actOn(exchange.engine, id, {
     ...query,
-    // A step result or a new input can be as large as any other payload.
-    ...readAction(
-      action,
-      exactJsonOf(exchange, action === "complete-step" || action === "restart" ? Infinity : undefined),
-    ),
+    ...(await requestOf(exchange, action)),
   });
   return { status: response.outcome === "requested" ? 202 : 200, body: response };
 }
@@ -117,4 +120,16 @@ export async function stopBulk(exchange: AdminExchange): Promise<AdminAnswer> {
 function fieldsWhere(value: unknown, isWanted: (name: string) => boolean): unknown {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).filter(([name]) => isWanted(name)));
+}
+
+/** Reads an action. A step result or a new input is a payload, so the limit on the number of values does not apply to it. */
+async function requestOf(exchange: AdminExchange, action: ActionRequest["action"]): Promise<ActionRequest> {
+  const { engine, body, req, inspection } = exchange;
+  if (action !== "complete-step" || inspection === undefined)
+    return readAction(action, exactJsonOf(exchange, action === "restart" ? Infinity : undefined));
+  const { rest, value } = await engine.bodies.runOrReject("extractValue", body, req.headers["content-type"]);
+  return {
+    ...readAction(action, exactJsonOf(await withInspection({ ...exchange, body: rest }))),
+    encodedValue: value,
+  };
 }

@@ -30,7 +30,7 @@ export function prepareCompleteStep(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
-  const value = new TextEncoder().encode(JSON.stringify(request.value));
+  const value = request.encodedValue ?? new TextEncoder().encode(JSON.stringify(request.value));
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
   // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };

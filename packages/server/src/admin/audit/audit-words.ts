@@ -162,12 +162,23 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
   const before = tables.objects.get(objectKeyOf(body))?.state ?? new Map<string, Uint8Array>();
   // An audit entry has room for only the first names, so the rest of a large state is not compared.
   const changed: Array<readonly [string, Uint8Array]> = [];
+  // A patch keeps the order of the names, so most of them match without a lookup.
+  const inOrder = before.entries();
+  let expected = inOrder.next().value;
+  const after = body.prebuilt ?? new Map(body.entries);
+  const removed: string[] = [];
+  const skipRemoved = (name?: string): void => {
+    for (; expected !== undefined && expected[0] !== name; expected = inOrder.next().value)
+      if (removed.length < STATE_NAMES_MAX && !after.has(expected[0])) removed.push(expected[0]);
+  };
   for (const [name, value] of body.entries) {
-    const old = before.get(name);
+    skipRemoved(name);
+    const old = expected?.[1] ?? before.get(name);
+    expected = inOrder.next().value;
     const isSame = old === value || (old !== undefined && Buffer.compare(old, value) === 0);
     if (!isSame && changed.push([name, value]) === STATE_NAMES_MAX) break;
   }
-  const removed = changed.length < STATE_NAMES_MAX ? removedNames(before, body.entries) : [];
+  if (changed.length < STATE_NAMES_MAX) skipRemoved();
   const values = changed.map(([name, value]) => `${name}=${beginningOf(value)}`);
   return {
     action: body.entries.length === 0 ? "clear state" : "set state",
@@ -179,21 +190,6 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
     ),
     ...(values.length === 0 ? {} : { value: values.join(", ") }),
   };
-}
-
-function removedNames(
-  before: ReadonlyMap<string, Uint8Array>,
-  after: Of<"patch-state">["entries"],
-): string[] {
-  // A patch keeps the order of the names, so most of them match without a lookup.
-  let matched = 0;
-  const unmatched: string[] = [];
-  for (const name of before.keys()) {
-    if (after[matched]?.[0] === name) matched += 1;
-    else unmatched.push(name);
-  }
-  const others = new Map(after.slice(matched));
-  return unmatched.filter((name) => !others.has(name)).slice(0, STATE_NAMES_MAX);
 }
 
 /** Omits header values, which are secrets. */

@@ -31,7 +31,7 @@ export async function modifyState(exchange: RestateExchange): Promise<RestateAns
     key,
     ...scope,
     expectedVersion: given.version === undefined ? ANY_VERSION : versionOf(given.version),
-    entries: await editedEntries(engine, given.edits),
+    ...(await editedEntries(engine, given.edits)),
   });
   if (!outcome.ok) throw refusalOf(outcome, { service, key, ...scope });
   return { status: 202 };

@@ -1,0 +1,81 @@
+/** Builds the response to a call whose invocation has failed. */
+
+import { errorCatalogue, type Failure, type ProblemJson } from "@holdfast/protocol";
+
+import { failureProblem, type FailureKind } from "../http/response.ts";
+import type { SchemaProblem } from "./input-check.ts";
+
+/** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
+export const INTERNAL_PREFIX = "holdfast.";
+
+export type FailureResponse = Pick<ProblemJson, "code" | "error" | "source"> & { readonly json: Uint8Array };
+
+/** `data` is the data of the handler's error, which the caller has removed from the metadata. */
+export function failureResponse(
+  data: Uint8Array,
+  { failure, hasData }: { readonly failure: Failure; readonly hasData: boolean },
+): FailureResponse {
+  // Use a Map, because handlers choose the names, and "__proto__" would not become a key of a plain object.
+  const metadata = new Map<string, string>();
+  const internal = new Map<string, string>();
+  for (const [name, value] of failure.metadata ?? []) {
+    if (name.startsWith(INTERNAL_PREFIX)) internal.set(name.slice(INTERNAL_PREFIX.length), value);
+    else metadata.set(name, value);
+  }
+  if (hasData) internal.set("data", new TextDecoder().decode(data));
+  const details = failureDetails(internal);
+  const chosen = internal.get("code");
+  const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
+  const problem = failureProblem(httpStatusOf(failure), kind, {
+    error: chosen ?? kind,
+    message: failure.message,
+    ...(Object.keys(details).length === 0 ? {} : { details }),
+    ...(metadata.size === 0 ? {} : { metadata: Object.fromEntries(metadata) }),
+  });
+  const { code, error, source } = problem;
+  return { code, error, source, json: Buffer.from(JSON.stringify(problem)) };
+}
+
+/** Returns the failure's code if it is an HTTP error status, and 500 otherwise. */
+function httpStatusOf(failure: Failure): number {
+  return Number.isInteger(failure.code) && failure.code >= 400 && failure.code <= 599 ? failure.code : 500;
+}
+
+/** Returns the name and data of the error. The data is in its stored JSON form. */
+function failureDetails(internal: ReadonlyMap<string, string>): Record<string, unknown> {
+  const details: Record<string, unknown> = {};
+  const name = internal.get("name");
+  const data = internal.get("data");
+  if (name !== undefined) details["name"] = name;
+  if (data === undefined) return details;
+  try {
+    details["data"] = JSON.parse(data);
+  } catch {
+    details["data"] = data; // Holdfast's SDK did not write this data, so show it unchanged.
+  }
+  if (internal.get("code") === "input-invalid") details["problems"] = problemsOf(details["data"]);
+  return details;
+}
+
+/** Converts the problems that the handler found in its input to the format of the ingress's own check. */
+function problemsOf(data: unknown): readonly SchemaProblem[] {
+  const { issues } = (data ?? {}) as { readonly issues?: unknown };
+  if (!Array.isArray(issues)) return [];
+  return issues.map((issue: { readonly path?: unknown; readonly message?: unknown } | null) => ({
+    at: Array.isArray(issue?.path) ? issue.path.map(pointerPart).join("") : "",
+    message: String(issue?.message),
+  }));
+}
+
+/** Escapes a segment of a JSON pointer (RFC 6901). */
+function pointerPart(part: unknown): string {
+  return `/${String(part).replaceAll("~", "~0").replaceAll("/", "~1")}`;
+}
+
+/** Classifies a failure that has no code of its own: either an engine failure or a handler's plain error. */
+function kindOf(failure: Failure, name: string | undefined): FailureKind {
+  const isEngines = failure.code === errorCatalogue.cancelled.status && name === undefined;
+  if (isEngines && failure.message === "killed") return "killed";
+  if (name === "CancelledError" || (isEngines && /^cancell?ed$/i.test(failure.message))) return "cancelled";
+  return "invocation-failed";
+}
