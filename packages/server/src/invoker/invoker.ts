@@ -110,7 +110,7 @@ type WaitingAttempt = { readonly effect: StartAttemptEffect; readonly missed: De
 export class Invoker implements AttemptEffects {
   readonly #options: InvokerOptions;
   readonly #attempts = new BusyMap<string, AttemptSession>();
-  /** Attempts with messages or a loss to propose. */
+  /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
   readonly #dirty: TickQueue<AttemptSession>;
   /** Attempts whose messages need several records. Each rejoins `#dirty` once its previous record is durable. */
   readonly #continued = new Set<AttemptSession>();
@@ -308,7 +308,7 @@ export class Invoker implements AttemptEffects {
           this.#remove(attempt);
           if (this.#isDraining) return;
           this.#loseAfterMessages(attempt, loss, loss.pause ? "engine" : "connection");
-        }),
+        }, attempt.meter),
     };
   }
 
@@ -327,7 +327,7 @@ export class Invoker implements AttemptEffects {
       attempt.id,
       inEngineTime(boundFailure(message, body), clock),
     );
-    if (attempt.add(sent, bytes, clock.elapsed())) this.#dirty.add(attempt);
+    if (attempt.add(sent, bytes, clock.elapsed())) this.#dirty.add(attempt, attempt.meter);
     if (!attempt.isOver) return;
     if (message.type === MessageType.End && attempt.leavesSteps) this.#resting.add(attempt.target);
     this.#count(attempt, outcomeOf(message));
@@ -390,7 +390,8 @@ export class Invoker implements AttemptEffects {
       this.#options.submit(taken.record, () => {
         attempt.session?.consumed(taken.bytes);
         called?.();
-        if (continues && this.#continued.delete(attempt) && !this.#closed) this.#dirty.add(attempt);
+        if (continues && this.#continued.delete(attempt) && !this.#closed)
+          this.#dirty.add(attempt, attempt.meter);
       });
       if (continues) this.#continued.add(attempt);
       if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
@@ -444,7 +445,7 @@ export class Invoker implements AttemptEffects {
   /** The attempt's earlier messages are still valid and must be recorded before the loss. */
   #loseAfterMessages(attempt: AttemptSession, loss: Loss, by?: "connection" | "engine"): void {
     attempt.proposeLoss = () => this.#lose(attempt.id, attempt.attempt, loss, by);
-    if (!attempt.hasPending) this.#dirty.add(attempt);
+    if (!attempt.hasPending) this.#dirty.add(attempt, attempt.meter);
   }
 
   #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {

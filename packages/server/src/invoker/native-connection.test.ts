@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { FrameWriter, MessageType, type SdkMessage } from "@holdfast/protocol";
+import { decodeMessage, FrameDecoder, FrameWriter, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import { fakeConnection } from "./testing/fake-connection.ts";
 import { START } from "./testing/scripted-endpoint.ts";
@@ -27,5 +27,31 @@ it("a recorded message retains at most twice its size in memory, regardless of t
     assert.equal(body.at(-1), index);
     assert.ok(body.buffer.byteLength <= 2 * body.length, `${body.buffer.byteLength} for ${body.length}`);
   }
+  connection.close("over");
+});
+
+it("an SDK that does not announce its limit is suspended early only provisionally, and its limit is estimated", () => {
+  const decoder = new FrameDecoder();
+  const requests = [];
+  const { socket, connection } = fakeConnection((bytes) => {
+    for (const { type, session } of decoder.push(bytes))
+      if (type === MessageType.SuspendRequest) requests.push(session);
+    return true;
+  });
+  const recorded = [];
+  const listener = { onMessage: ({ type }, body) => recorded.push(decodeMessage(type, body)), onLost() {} };
+  const [first, second] = [1, 2, 3].map(() => connection.open(START, [], listener, false));
+  first.suspendEarly("if-blocked");
+  second.suspendEarly("provisional");
+  connection.send();
+  assert.deepEqual(requests, [2]);
+
+  const writer = new FrameWriter();
+  const suspension = { type: MessageType.Suspension, completions: [1], signals: [], namedSignals: [] };
+  writer.appendCloseSession(3, "full");
+  for (const session of [1, 2]) writer.appendMessage(session, suspension);
+  socket.emit("data", writer.take());
+  assert.deepEqual(recorded, [suspension, { ...suspension, isProvisional: true }]);
+  assert.equal(connection.sessionsMax, 2);
   connection.close("over");
 });

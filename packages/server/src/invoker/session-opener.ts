@@ -70,7 +70,7 @@ export class SessionOpener {
       return entries.slice(index - first);
     };
     const session = new LoadingSession({ length, isStreamed: wire.streamsJournal === true, read, open });
-    this.#loading.add([attempt, session]);
+    this.#loading.add([attempt, session], attempt.meter);
     return session;
   }
 
@@ -78,7 +78,7 @@ export class SessionOpener {
     if (attempt.isOver) return 1;
     attempt.noteActivity(this.#options.clock.elapsed());
     const cost = session.loadSlice();
-    if (session.isLoading) this.#loading.add([attempt, session]);
+    if (session.isLoading) this.#loading.add([attempt, session], attempt.meter);
     return cost;
   }
 

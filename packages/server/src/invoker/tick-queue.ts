@@ -1,9 +1,17 @@
-/** Spreads work over event-loop ticks. Items are served in order, so an item that is added again waits for all others. */
+/**
+ * Spreads work over event-loop ticks. Each item belongs to a group. The groups are served in rotation and the items of a group
+ * in order, so a burst in one group does not delay the others.
+ */
+
+/** `front` holds the oldest items in reverse order, because `shift` takes linear time on a long array. */
+type Group<Item> = { front: Item[]; back: Item[] };
+
 export class TickQueue<Item> {
   readonly #budget: number;
   readonly #serve: (item: Item) => number;
   readonly #requestTurn: () => void;
-  #items: Item[] = [];
+  /** The groups that have items, least recently served first. */
+  readonly #groups = new Map<unknown, Group<Item>>();
 
   /**
    * @param serve Does a bounded amount of work, and returns its cost in the unit of `budget`.
@@ -16,28 +24,35 @@ export class TickQueue<Item> {
   }
 
   get isEmpty(): boolean {
-    return this.#items.length === 0;
+    return this.#groups.size === 0;
   }
 
+  /** The waiting items, in no particular order. */
   get items(): readonly Item[] {
-    return this.#items;
+    return [...this.#groups.values()].flatMap(({ front, back }) => front.concat(back));
   }
 
-  add(item: Item): void {
-    this.#items.push(item);
+  add(item: Item, key: unknown): void {
+    const group = this.#groups.get(key);
+    if (group === undefined) this.#groups.set(key, { front: [], back: [item] });
+    else group.back.push(item);
     this.#requestTurn();
   }
 
-  /** Serves items until the budget is spent. Items that are added in the meantime wait for the next call. */
+  /** Serves items until the budget is spent. */
   run(): void {
-    if (this.isEmpty) return;
-    const items = this.#items;
-    this.#items = [];
-    let served = 0;
-    for (let cost = 0; cost < this.#budget && served < items.length; served++)
-      cost += this.#serve(items[served] as Item);
-    if (served === items.length) return;
-    this.#items = items.slice(served).concat(this.#items);
-    this.#requestTurn();
+    let cost = 0;
+    // The iteration also visits the groups that are inserted again.
+    for (const [key, group] of this.#groups) {
+      if (cost >= this.#budget) return this.#requestTurn();
+      if (group.front.length === 0) {
+        group.front = group.back.toReversed();
+        group.back = [];
+      }
+      const item = group.front.pop() as Item;
+      this.#groups.delete(key);
+      if (group.front.length + group.back.length > 0) this.#groups.set(key, group);
+      cost += Math.max(1, this.#serve(item));
+    }
   }
 }

@@ -97,3 +97,16 @@ it("a tick queue stops at its budget and serves its items in rotation", () => {
   queue.run();
   assert.equal(served.join(""), "abca");
 });
+
+it("a burst in one group of a tick queue does not delay another group", () => {
+  const served = [];
+  const queue = new TickQueue(
+    4,
+    (item) => (served.push(item), 1),
+    () => {},
+  );
+  for (const item of range(100)) queue.add(item, "burst");
+  queue.add("small", "other");
+  queue.run();
+  assert.deepEqual(served, [0, "small", 1, 2]);
+});

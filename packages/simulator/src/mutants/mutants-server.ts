@@ -173,8 +173,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "step-acknowledged-before-durable",
     breaks: "A step's result is acknowledged to the handler before it is durable.",
     file: INVOKER,
-    find: "clock.elapsed())) this.#dirty.add(attempt);",
-    replace: `clock.elapsed())) this.#dirty.add(attempt);
+    find: "clock.elapsed())) this.#dirty.add(attempt, attempt.meter);",
+    replace: `clock.elapsed())) this.#dirty.add(attempt, attempt.meter);
       if (message.type === MessageType.ProposeRunCompletion) attempt.session?.ackRun(message.completionId);`,
   },
   {

@@ -63,6 +63,14 @@ describe("a Restate protocol session", () => {
     assert.deepEqual(exchange.log, ["write", "write", "end"]);
   });
 
+  it("requests an early suspension by ending the request", async () => {
+    const { exchange, session, begin } = open();
+    begin();
+    session.suspendEarly();
+    await turn();
+    assert.deepEqual(exchange.log, ["write", "end"]);
+  });
+
   it("stops writing under backpressure and resumes where it stopped", async () => {
     const large = entry({ type: MessageType.Input, headers: [], value: new Uint8Array(100_000) });
     const { exchange, session, begin } = open([
