@@ -18,6 +18,8 @@ import { Http2Exchange } from "./http2-exchange.ts";
 
 /** The maximum number of connections. It is high because an endpoint may allow only one stream per connection. */
 const CONNECTIONS_MAX = 256;
+/** The highest capacity that is reported. The pool accepts more streams, but idle ones use memory at both ends. */
+const EXPECTED_STREAMS_MAX = 10_000;
 /** The number of concurrent streams at which a second connection is opened. */
 const SPREAD_STREAMS_MIN = 4;
 /**
@@ -75,7 +77,9 @@ export class Http2Transport implements Transport {
 
   get exchangesMax(): number | undefined {
     const [oldest] = this.#connections;
-    return oldest === undefined ? undefined : oldest.streamsMax * CONNECTIONS_MAX;
+    return oldest === undefined
+      ? undefined
+      : Math.min(oldest.streamsMax * CONNECTIONS_MAX, EXPECTED_STREAMS_MAX);
   }
 
   open(request: ExchangeRequest, listener: ExchangeListener): Exchange {
