@@ -151,7 +151,7 @@ async function settle(world: World, observers: readonly Observer[], plan: Plan):
       throw new Error(`INV-1: the limit of ${EVENTS_MAX} events was reached within ${lookMs} ms`);
     const tables = world.engine?.engine?.tables;
     if (tables === undefined) continue;
-    requireServedBacklog(tables);
+    if (lookMs === MINUTE || tables.backlog.queues.length > 0) requireConsistentTables(tables);
     const unfinished = unfinishedIn(tables);
     // Cancel invocations that can never finish: those that always fail, and those whose journal is too full to accept a
     // signal.
@@ -223,9 +223,9 @@ function requireNoLostSession(world: World): void {
     );
 }
 
-/** Checks a backlog early. The probes for a stuck one would exhaust the event budget before the final liveness check. */
-function requireServedBacklog(tables: Tables): void {
-  const [found] = tables.backlog.queues.length === 0 ? [] : checkTables(tables).problems;
+/** Detects stuck queues early, because their timers could exhaust the event budget before the final liveness check. */
+function requireConsistentTables(tables: Tables): void {
+  const [found] = checkTables(tables).problems;
   if (found !== undefined) throw new Error(`INV-1: ${found.subject} ${found.problem}`);
 }
 
