@@ -63,7 +63,7 @@ import { spanExporterOf } from "./tracing-settings.ts";
  * The highest record edition that this program supports. Increase it whenever an older program would derive different tables
  * from the same records.
  */
-export const EDITION = 3;
+export const EDITION = 4;
 const FILE_MODE = 0o600;
 /** How long startup waits for the shared log's backend, and the retry interval. */
 const PATIENCE_MS = 10_000;

@@ -61,7 +61,20 @@ async function backupOf(t: Cleaning, fixture: string): Promise<Buffer> {
   return all(await backUpStopped(directoryOf(t, fixture), "1.2.3"));
 }
 
-for (const fixture of ["3", "3-busy", "4", "4-busy", "5", "5-busy", "6", "6-busy", "7", "7-busy"]) {
+for (const fixture of [
+  "3",
+  "3-busy",
+  "4",
+  "4-busy",
+  "5",
+  "5-busy",
+  "6",
+  "6-busy",
+  "7",
+  "7-busy",
+  "8",
+  "8-busy",
+]) {
   test(`a stopped directory of format ${fixture} is backed up and restored with its log`, async (t) => {
     const before = await inspectDataDirectory(directoryOf(t, fixture));
     const backup = await backupOf(t, fixture);
@@ -200,7 +213,7 @@ for (const [what, damage] of Object.entries({
     writeFileSync(join(directory, "checkpoint.db"), "x".repeat(8192)),
 }))
   test(`a directory that ${what} is not backed up`, async (t) => {
-    const directory = directoryOf(t, "7");
+    const directory = directoryOf(t, "8");
     await damage(directory);
     await assert.rejects(backUpStopped(directory, "1"), { name: "DirectoryDamagedError" });
   });

@@ -46,7 +46,7 @@ describe("a store of format 3", () => {
     for (const { status, result } of counts) assert.equal(result, status === "completed" ? "success" : "");
     const longest = store.findInvocations({ order: "longest", limit: 10_000 });
     assert.equal(longest.length, 301 * 2);
-    assert.match(notices.join("\n"), /from format 3.*\nUpgraded .* to format 7/);
+    assert.match(notices.join("\n"), /from format 3.*\nUpgraded .* to format 8/);
     assert.ok(readdirSync(dir).every((name) => !name.includes("upgrade")));
   });
 
@@ -91,7 +91,7 @@ describe("a store of format 3", () => {
         SqliteStore.open({ dir, fileBytesMax: 200_000 }),
         (error) =>
           error instanceof StoreUpgradeError &&
-          /from format 3 to format 7: the disk is full. The upgrade requires about \d+ MiB/.test(
+          /from format 3 to format 8: the disk is full. The upgrade requires about \d+ MiB/.test(
             error.message,
           ),
       ),
@@ -124,7 +124,7 @@ describe("a store of format 3", () => {
   }
 });
 
-for (const format of [5, 6])
+for (const format of [5, 6, 7])
   describe(`a store of format ${format}`, () => {
     let dir = "";
     let file = "";
@@ -146,9 +146,9 @@ for (const format of [5, 6])
       const options = { dir, onNotice: (notice: string) => notices.push(notice) };
       await (await SqliteStore.open(options)).close();
       await (await SqliteStore.open(options)).close();
-      assert.equal(formatOf(file), 7);
+      assert.equal(formatOf(file), 8);
       assert.deepEqual({ ino: statSync(file).ino, pages: readFileSync(file).subarray(100) }, before);
-      assert.deepEqual(notices, [`Upgraded ${file} to format 7. Older versions of Holdfast cannot open it`]);
+      assert.deepEqual(notices, [`Upgraded ${file} to format 8. Older versions of Holdfast cannot open it`]);
     });
 
     it("has the new number on disk as soon as it is open, even while another connection reads it", async () => {
@@ -158,7 +158,7 @@ for (const format of [5, 6])
       using crashed = new TemporaryDirectory();
       for (const name of ["checkpoint.db", "checkpoint.db-wal"])
         copyFileSync(join(dir, name), crashed.file(name));
-      assert.equal(formatOf(crashed.file("checkpoint.db")), 7);
+      assert.equal(formatOf(crashed.file("checkpoint.db")), 8);
     });
 
     it("keeps its format number if it is damaged", async () => {
