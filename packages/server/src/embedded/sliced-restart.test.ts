@@ -363,3 +363,34 @@ test("a restart waits until an earlier kill has reached all callees", async () =
   await site.engine.advance("1s");
   await site.assertPaid((await response).newInvocationId);
 });
+
+for (const [which, name] of ["callee", "callee's restart"].entries()) {
+  test(`after a kill between slices, a payment is not repeated if the ${name} has been removed`, async () => {
+    const body = async (ctx, { payAll }) => {
+      await ctx.state.get("runs");
+      await payAll(ctx, ACCOUNTS);
+    };
+    await using site = await failed({ body });
+    beforeSlice(site, 2, async (id) => {
+      await site.engine.settle();
+      await request(site.engine, { kind: "kill", id });
+    });
+    await site.restart();
+    await site.finish();
+    assert.ok(site.bank.charged.includes("a"));
+    await request(site.engine, { kind: "purge", id: site.paymentsOf("a")[which].id, journalOnly: false });
+    // The changed state makes the next restart issue its calls again.
+    const entries = [["runs", Buffer.from("5")]];
+    await request(site.engine, {
+      kind: "patch-state",
+      service: "shop",
+      key: "k",
+      expectedVersion: -1,
+      entries,
+    });
+    const { code } = await site.restart().catch((error) => error);
+    await site.finish();
+    assert.deepEqual(site.bank.charged, [...new Set(site.bank.charged)]);
+    assert.equal(code, "restart-unsafe");
+  });
+}

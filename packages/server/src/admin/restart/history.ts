@@ -194,6 +194,13 @@ export function newestOf(tables: Tables, row: Readonly<Invocation>): Readonly<In
   }
 }
 
+/** Throws UnsafeRestart if a failed callee has a restart that has been removed. That restart may have done the work. */
+export function refuseRemovedRestart(tables: Tables, callee: Readonly<Invocation>): void {
+  const restart = restartOf(callee);
+  if (restart !== undefined && tables.invocations.get(restart) === undefined)
+    throw new UnsafeRestart(`the callee was already restarted as ${restart}, which is no longer retained`);
+}
+
 export function failureOf({ result }: Readonly<Invocation>): Failure | undefined {
   return result?.kind === "failure" ? result.failure : undefined;
 }

@@ -4,7 +4,9 @@
  */
 import {
   fingerprintOf,
+  isAbortedRestart,
   keptKeysOf,
+  restartOf,
   ROW_COST,
   type Inheritance,
   type InheritedCall,
@@ -31,13 +33,14 @@ import {
   newestOf,
   readHistory,
   readsClock,
+  refuseRemovedRestart,
   UnsafeRestart,
   wasRefused,
   type History,
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
-import { filter, passOver } from "./pausing.ts";
+import { filter, find, passOver } from "./pausing.ts";
 import { diagnose, repeatedFrom, type Diagnosis } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { undoWithin, withoutUndo } from "./taken-back.ts";
@@ -77,6 +80,7 @@ export function* inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): 
   const isNew = (step: Step): boolean => takenBack.has(step) || (failed.has(step) && wasRefused(step));
   const repeated = yield* filter(work.slice(cut.before), 1, (step) => hasEffect(step) && !isNew(step));
   refuseSecondCommit(work, repeated, cut.before);
+  yield* refuseRemovedCallee(tables, history.row, repeated);
   yield passOver(work);
   const undo = undoWithin(work, cut.before);
   if (undo !== undefined)
@@ -91,6 +95,7 @@ export function* inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): 
     const isOpen = failed.has(step) || (step.command.type === MessageType.Call && step.doneAt === Infinity);
     if (!isOpen || failureOf(callee) === undefined)
       return { callee: callee.id, inherited: yield* sameWorkAs(tables, step, callee, cut) };
+    refuseRemovedRestart(tables, callee);
     if (callee.journalLength === 0) return { inherited: yield* sameWorkAs(tables, step, callee, cut) };
     const found = yield* diagnose(yield* readHistory(tables, callee), takesAll);
     new StateCheck(tables, found.history).requireRepeatable(repeatedFrom(found, 0));
@@ -139,6 +144,32 @@ function* sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut:
   );
   spend(cut, keys.steps.length + calls.length);
   return { keys, calls, seedId: row.seedId };
+}
+
+/**
+ * After an aborted restart, only the callees show which failed calls have succeeded since. Throws UnsafeRestart if one of them
+ * has been removed, because issuing its call again could repeat its work with different keys.
+ */
+function* refuseRemovedCallee(
+  tables: Tables,
+  row: Readonly<Invocation>,
+  repeated: readonly Step[],
+): Work<void> {
+  const earlier = tables.invocations.get(restartOf(row) ?? "");
+  if (earlier === undefined || !isAbortedRestart(earlier)) return;
+  const call = yield* find(
+    repeated,
+    ROW_COST,
+    (step) =>
+      step.command.type === MessageType.Call &&
+      step.callee !== undefined &&
+      !hasSucceeded(step) &&
+      tables.invocations.get(step.callee) === undefined,
+  );
+  if (call !== undefined)
+    throw new UnsafeRestart(
+      `an earlier restart may have completed ${nameOf(call)}, whose callee is no longer retained`,
+    );
 }
 
 /** Returns the cut for a callee that is created when its call is reissued. */

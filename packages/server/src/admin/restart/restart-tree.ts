@@ -2,14 +2,13 @@
 import {
   keepsOnlyInput,
   objectKeyOf,
-  restartOf,
   ROW_COST,
   type Invocation,
   type Tables,
   type Work,
 } from "@holdfast/engine";
 
-import { failureOf, nameOf, newestOf, UnsafeRestart } from "./history.ts";
+import { failureOf, nameOf, newestOf, refuseRemovedRestart, UnsafeRestart } from "./history.ts";
 import { DEPTH_MAX } from "./inheritance.ts";
 import { BYTES_PER_COST } from "./pausing.ts";
 import { restartFromFailure, type How, type Planner, type Restart } from "./restart-records.ts";
@@ -80,9 +79,7 @@ export class TreePlanner {
   /** Returns the ID of the invocation that a call to `newest` must wait for, or undefined if `newest` needs a restart. */
   successorOf(newest: Readonly<Invocation>): string | undefined {
     if (failureOf(newest) === undefined || this.#preceding?.isNew(newest) === true) return newest.id;
-    const restart = restartOf(newest);
-    if (restart !== undefined && this.#engine.tables.invocations.get(restart) === undefined)
-      throw new UnsafeRestart(`the callee was already restarted as ${restart}, which is no longer retained`);
+    refuseRemovedRestart(this.#engine.tables, newest);
     return this.#newIds.get(newest.id) ?? this.#preceding?.newIds.get(newest.id);
   }
 
