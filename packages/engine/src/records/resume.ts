@@ -31,7 +31,7 @@ export function resumeInvocation(fold: Fold, record: ActionRecords["resume"]): O
   addEvent(row, newEvent(fold, row, "resumed", "resumed", message));
   if (isInBacklog(row)) {
     allowAttempt(fold.tables, row.deployment ?? "");
-    startFromBacklog(fold, row);
+    startFromBacklog(fold, row, deployment);
   } else startAttempt(fold, row);
   return outcome;
 }

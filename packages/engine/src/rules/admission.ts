@@ -7,6 +7,7 @@ import type { Failure, Queueing } from "@holdfast/protocol";
 import { must } from "../assert.ts";
 import { isSixthEdition } from "../limits.ts";
 import type { Invocation } from "../rows.ts";
+import { isInBacklog } from "./backlog.ts";
 import { dropEmptyGroup, editGroup, groupKeyOf } from "./call-groups.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
@@ -65,8 +66,8 @@ export function becomeDue(fold: Fold, row: Invocation): void {
   else enterGroup(fold, row, key, queueing);
   const { expireAfterMs } = queueing;
   if (expireAfterMs === undefined || !mayExpire || row.attempt > 0 || row.status === "completed") return;
-  // A postponed attempt has left the queues. See `postponeForStop`.
-  if (row.status === "backing-off") return;
+  // A call that is postponed (see `postponeForStop`) or in the backlog has already passed its limits.
+  if (row.status === "backing-off" || isInBacklog(row)) return;
   if (expireAfterMs === 0) {
     expireWaiting(fold, row);
     return;

@@ -8,6 +8,7 @@ import { must } from "../assert.ts";
 import type { BacklogQueue } from "../backlog-rows.ts";
 import type { Invocation } from "../rows.ts";
 import type { Tables } from "../tables/tables.ts";
+import { pin } from "./attempt-start.ts";
 import { freeCapacity, idInBacklog, joinBacklog, leaveBacklog } from "./backlog.ts";
 import { endInterval, throttleOf } from "./breaker.ts";
 import type { Fold } from "./fold.ts";
@@ -64,7 +65,7 @@ export function probeDeployment(fold: Fold, deployment: string): void {
   if (throttle?.isDown !== true) return;
   for (let probes = throttle.credit; probes > 0 && spend(fold); probes--) {
     const queues = tables.backlog.queues.filter((each) => each.deployment === deployment);
-    // Prefer an invocation that is already pinned, because an attempt pins a new one permanently and removes its expiry.
+    // Prefer an invocation that is already pinned, because an attempt pins a new one permanently.
     const queue = queues.find(({ isNew }) => wasRejected && !isNew) ?? queues[0];
     if (queue === undefined) return;
     takeStep(fold, queue, "start");
@@ -82,14 +83,18 @@ function takeStep(fold: Fold, queue: BacklogQueue, step: Step): void {
   } else startFromBacklog(fold, row);
 }
 
-/** Takes an invocation out of the backlog and starts it. The limits are checked again, because the rules may have changed. */
-export function startFromBacklog(fold: Fold, row: Invocation): void {
+/**
+ * Takes an invocation out of the backlog and starts it, on `deployment` if that is given. The limits are checked again,
+ * because the rules may have changed.
+ */
+export function startFromBacklog(fold: Fold, row: Invocation, deployment?: string): void {
   const { tables } = fold;
   const opened: string[] = [];
   const isOverLimit = (bucket: string): boolean =>
     (tables.buckets.get(bucket)?.running ?? 0) > concurrencyIn(tables.limitRules, bucket);
   if (row.hasSlot) noteClosed(tables, row, opened);
   leaveBacklog(fold, row);
+  if (deployment !== undefined) pin(fold, row, deployment);
   if (slotsOf(row).some(isOverLimit)) releaseSlot(fold, row);
   fold.dequeued = row.id;
   startAttempt(fold, row);

@@ -108,13 +108,17 @@ describe("a server at attemptsMax", () => {
     assert.equal(site.status(other), "running");
   });
 
-  it("expires a waiting call", () => {
-    const site = new Site(SMALL);
-    site.rule("handler:mail/*", { queueing: { expireAfterMs: 1_000 } });
-    const last = site.send(5).at(-1);
-    site.advance(1_000);
-    assert.deepEqual([site.status(last), site.tables.backlog.queues], ["completed", []]);
-  });
+  for (const expireAfterMs of [0, 1_000]) {
+    it(`does not expire a call that its limits have admitted (expireAfter: ${expireAfterMs})`, () => {
+      const site = new Site(SMALL);
+      site.rule("handler:mail/*", { concurrency: 5, queueing: { expireAfterMs } });
+      const [admitted, excess] = site.send(6).slice(4);
+      site.advance(1_000);
+      assert.deepEqual([site.status(admitted), site.status(excess)], ["ready", "completed"]);
+      site.finish();
+      assert.deepEqual(site.running(), [admitted]);
+    });
+  }
 
   it("does not accumulate starts beyond the burst of a rate limit", () => {
     const site = new Site(SMALL);
@@ -200,6 +204,22 @@ describe("an unreachable deployment", () => {
     for (const id of site.running()) site.must({ kind: "kill", id });
     site.advance(10_000);
     assert.equal(site.running().length, 10);
+  });
+
+  it("does not expire the calls that move from a limit queue to its backlog", () => {
+    const site = new Site();
+    site.rule("handler:mail/*", { concurrency: 1, queueing: { expireAfterMs: 10_000 } });
+    const ids = site.send(3);
+    site.outage(20_000);
+    assert.deepEqual(new Set(ids.map((id) => site.status(id))), new Set(["backing-off"]));
+  });
+
+  it("keeps a call that an operator resumes on it before the call is rerouted", () => {
+    const site = unreachable();
+    const id = site.invoke("mail/send");
+    site.register(MAIL, { id: "mail-2" });
+    site.must({ kind: "resume", id, deployment: "mail-1" });
+    assert.deepEqual([site.status(id), site.tables.invocations.get(id)?.deployment], ["running", "mail-1"]);
   });
 
   it("does not keep the concurrency slots of a scope", () => {

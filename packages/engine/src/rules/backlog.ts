@@ -21,6 +21,7 @@ import { DEPLOYMENT_UNAVAILABLE, throttleOf } from "./breaker.ts";
 import { newEvent } from "./events.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { noPlaces, promiseStart, slotsOf } from "./limit-buckets.ts";
+import { clearExpiry } from "./timers.ts";
 
 /**
  * The scopes of a handler share this many queues, so that one tenant's backlog delays few other tenants while the number of
@@ -91,6 +92,8 @@ export function idInBacklog(tables: Tables, position: BacklogPosition): string |
 /** Appends an invocation to its queue. A new invocation is pinned while it waits, so that it counts for its deployment. */
 export function joinBacklog(fold: Fold, row: Invocation, wasRejected = false): void {
   const { tables } = fold;
+  // `expireAfter` limits only the wait for locks and limits. An outage must not drop calls that were admitted.
+  clearExpiry(fold, row);
   const isNew = row.deployment === undefined;
   if (isNew) pin(fold, row, deploymentOf(tables, row));
   const queue = editQueueFor(tables, row, isNew);
