@@ -3,6 +3,7 @@
 import {
   bucketOfRule,
   IN_PROCESS_SCHEME,
+  waitingForCapacity,
   type DeploymentRow,
   type InvocationStatus,
   type Tables,
@@ -51,9 +52,12 @@ export async function measureWaiting(
   clock: Pick<Clock, "now" | "after">,
   attemptsWaiting: number,
 ): Promise<Sample[]> {
-  const counts = REASONS.map(({ reason, status }) =>
-    sample("holdfast_waiting_invocations", partition.meters.count(status), reason),
-  );
+  // These ready invocations are reported under "attempt-limit".
+  const inBacklog = Math.min(attemptsWaiting, waitingForCapacity(partition.tables));
+  const counts = REASONS.map(({ reason, status }) => {
+    const count = partition.meters.count(status) - (status === "ready" ? inBacklog : 0);
+    return sample("holdfast_waiting_invocations", Math.max(0, count), reason);
+  });
   const { promise: late, resolve: giveUp } = Promise.withResolvers<readonly Sample[]>();
   const stop = clock.after(AGES_MS_MAX, () => giveUp([]));
   // Omit the ages if the store cannot be read. That failure is reported separately, and must not hide the other metrics.

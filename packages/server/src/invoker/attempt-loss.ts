@@ -18,7 +18,7 @@ export const LOSSES_PER_TICK = 100;
 export const LOSSES_PAUSE_MS = 10;
 
 export function sessionLoss(
-  row: Readonly<Invocation> | undefined,
+  wasWaiting: boolean,
   wire: Wire,
   [code, message, reached, next]: Parameters<SessionListener["onLost"]>,
 ): Loss {
@@ -27,7 +27,7 @@ export function sessionLoss(
   return {
     code: reached || code !== "connection-lost" ? code : rejection,
     message,
-    counted: next?.isCounted ?? (isHopeless || (reached && !onlyWaits(row))),
+    counted: next?.isCounted ?? (isHopeless || (reached && !wasWaiting)),
     pause: isHopeless,
     ...(next?.delayMs === undefined ? {} : { retryDelayMs: next.delayMs }),
   };
@@ -39,7 +39,7 @@ export function publicCodeOf({ code }: Loss): string {
 }
 
 /** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */
-function onlyWaits(row: Readonly<Invocation> | undefined): boolean {
+export function isOnlyWaiting(row: Readonly<Invocation> | undefined): boolean {
   if (row === undefined || row.open.size === 0) return false;
   for (const operation of row.open.values()) if (operation.kind === "run") return false;
   return true;

@@ -38,7 +38,14 @@ import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
-import { LOSSES_PAUSE_MS, LOSSES_PER_TICK, publicCodeOf, sessionLoss, type Loss } from "./attempt-loss.ts";
+import {
+  isOnlyWaiting,
+  LOSSES_PAUSE_MS,
+  LOSSES_PER_TICK,
+  publicCodeOf,
+  sessionLoss,
+  type Loss,
+} from "./attempt-loss.ts";
 import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
 import { AttemptWatch } from "./attempt-watch.ts";
 import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
@@ -298,17 +305,20 @@ export class Invoker implements AttemptEffects {
   #listener(attempt: AttemptSession, wire: Wire): SessionListener {
     return {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
-      onLost: (...report) =>
+      onLost: (...report) => {
+        // Check this now, because the wait can end while the loss is queued.
+        const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
         this.#losses.add(() => {
           if (attempt.isOver) return;
-          const loss = sessionLoss(this.#options.tables.invocations.get(attempt.id), wire, report);
+          const loss = sessionLoss(wasWaiting, wire, report);
           attempt.end();
           this.#count(attempt, "lost");
           attempt.span?.failed(loss.message);
           this.#remove(attempt);
           if (this.#isDraining) return;
           this.#loseAfterMessages(attempt, loss, loss.pause ? "engine" : "connection");
-        }, attempt.meter),
+        }, attempt.meter);
+      },
     };
   }
 
