@@ -14,3 +14,21 @@ test("taken bytes do not change when the writer is reused, and retain little ext
     assert.ok(taken.buffer.byteLength < size * 1.1, `${size} bytes`);
   }
 });
+
+test("writers reuse a spare buffer only after it has been released", () => {
+  const newWriter = BinaryWriter.sharingSpare();
+  const filledWith = (byte: number): BinaryWriter => {
+    const writer = newWriter();
+    writer.raw(Buffer.alloc(5_000_000, byte));
+    return writer;
+  };
+  const first = filledWith(1);
+  const { buffer } = first.written();
+  const taken = first.take();
+  const results = [taken, filledWith(2).written(), filledWith(3).written()];
+  assert.deepEqual(
+    results.map((bytes) => bytes.buffer === buffer),
+    [false, true, false],
+  );
+  assert.ok(results.every((bytes, index) => Buffer.alloc(5_000_000, index + 1).equals(bytes)));
+});

@@ -14,6 +14,8 @@ export class DecodeError extends Error {
 const INITIAL_BYTES = 4096;
 /** The size above which a writer frees its buffer after use. Typical batches are much smaller. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
+/** The size of a `SpareBuffer`, which is enough for a typical batch plus a body of 10 MiB. */
+const SPARE_BYTES = 12 * 1024 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
@@ -31,12 +33,29 @@ const JOINED_CHARACTERS = 4096;
 const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
+/**
+ * Holds one large buffer that several writers borrow in turn. Reusing it avoids page faults, which cost more than the copy
+ * itself. `bytes` is undefined until the first use and while a writer has the buffer.
+ */
+type SpareBuffer = { bytes?: Uint8Array<ArrayBuffer> | undefined };
+
 export class BinaryWriter {
+  #spare: SpareBuffer | undefined;
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #length = 0;
   #block = new Uint8Array(0);
   #blockUsed = 0;
+
+  /** Returns a factory for writers that share one spare buffer for large output. */
+  static sharingSpare(): () => BinaryWriter {
+    const spare: SpareBuffer = {};
+    return () => {
+      const writer = new BinaryWriter();
+      writer.#spare = spare;
+      return writer;
+    };
+  }
 
   get length(): number {
     return this.#length;
@@ -46,10 +65,18 @@ export class BinaryWriter {
     const needed = this.#length + extra;
     if (needed <= this.#bytes.length) return;
     // Leave room for the fields that follow a large value. Otherwise the next byte would cause the value to be copied again.
-    const grown = new Uint8Array(Math.max(needed + INITIAL_BYTES, this.#bytes.length * 2));
+    const grown = this.#allocate(Math.max(needed + INITIAL_BYTES, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
     this.#view = new DataView(grown.buffer);
+  }
+
+  #allocate(size: number): Uint8Array<ArrayBuffer> {
+    const spare = this.#spare;
+    if (spare === undefined || size <= KEPT_BYTES_MAX || size > SPARE_BYTES) return new Uint8Array(size);
+    const bytes = spare.bytes ?? new Uint8Array(SPARE_BYTES);
+    spare.bytes = undefined;
+    return bytes;
   }
 
   byte(value: number): void {
@@ -141,8 +168,9 @@ export class BinaryWriter {
 
   /** Returns the written bytes, which the caller then owns, and empties the writer. */
   take(): Uint8Array {
-    // `clear` replaces a buffer of this size, so no copy is needed.
-    const taken = this.#length > KEPT_BYTES_MAX ? this.written() : this.#bytes.slice(0, this.#length);
+    // `clear` replaces a buffer of this size, so no copy is needed unless the buffer can become the spare.
+    const isReleased = this.#length > KEPT_BYTES_MAX && this.#spare === undefined;
+    const taken = isReleased ? this.written() : this.#bytes.slice(0, this.#length);
     this.clear();
     return taken;
   }
@@ -171,6 +199,7 @@ export class BinaryWriter {
   clear(): void {
     this.#length = 0;
     if (this.#bytes.length > KEPT_BYTES_MAX) {
+      if (this.#spare !== undefined && this.#bytes.length === SPARE_BYTES) this.#spare.bytes = this.#bytes;
       this.#bytes = new Uint8Array(INITIAL_BYTES);
       this.#view = new DataView(this.#bytes.buffer);
     }

@@ -86,6 +86,18 @@ test("large rows leave little unused memory, even between small rows", () => {
   const packed = PackedWrites.of(
     sizes.map((size) => ({ table: "objects", key: "k", value: new Uint8Array(size) })),
   );
-  const allocated = [...packed.blocks()].reduce((sum, { bytes }) => sum + bytes.buffer.byteLength, 0);
+  const allocated = [...packed.blocks()]
+    .flatMap(({ bytes, largeValues }) => [bytes].concat(largeValues))
+    .reduce((sum, bytes) => sum + bytes.buffer.byteLength, 0);
   assert.ok(allocated < 1.2 * 20 * 132_000, `${allocated} bytes`);
+});
+
+test("large values are not copied, and are spread over blocks", () => {
+  const values = Array.from({ length: 6 }, () => new Uint8Array(300_000));
+  const packed = PackedWrites.of(values.map((large) => ({ table: "objects", key: "k", value: large })));
+  assert.ok([...packed].every((read, index) => read.value === values[index]));
+  assert.deepEqual(
+    [...packed.blocks()].map(({ largeValues }) => largeValues.length),
+    [2, 2, 2],
+  );
 });

@@ -6,6 +6,8 @@
  * Invariant: the blocks are append-only. After a write is added, only its flags can change, and only before its checkpoint
  * starts. Views of values therefore stay valid, and a checkpoint writes exactly what existed when it started.
  *
+ * A block refers to a large value instead of copying it, so the caller must not modify a value after adding it.
+ *
  * The layout is used only in the memory of one process. It has no version, because the store's thread reads it with the same
  * code.
  */
@@ -49,6 +51,8 @@ export type WriteBlock = {
   readonly bytes: Uint8Array;
   /** Strings that many writes share. A write refers to one by its index. */
   readonly names: readonly string[];
+  /** Values that are not in `bytes`. A write refers to one by its index. */
+  readonly largeValues: readonly Uint8Array[];
 };
 
 /**
@@ -59,6 +63,9 @@ export type Place = number;
 
 const BLOCK_BYTES = 256 * 1024;
 const FIRST_BLOCK_BYTES = 16 * 1024;
+const LARGE_VALUE_BYTES_MIN = 32 * 1024;
+/** A block accepts no more rows once its large values reach this size, because the store receives a block as one message. */
+const REFERENCED_BYTES_MAX = 512 * 1024;
 
 /**
  * The size of a write's header: flags (8 bits), table (16 bits), and the byte lengths of the key and the value (32 bits
@@ -73,6 +80,8 @@ const HAS_COLUMNS = 8;
 /** Set if the key uses two bytes per character instead of one. */
 const WIDE_KEY = 16;
 const WIDE_OBJECT_KEY = 32;
+/** Set if the header has an index into `largeValues` in place of the value's length. */
+const LARGE_VALUE = 64;
 
 /**
  * The size of the columns: the byte length of the object key (32 bits), six names (16 bits each), and five numbers (64 bits
@@ -85,11 +94,18 @@ class Block {
   readonly view: DataView;
   readonly names: string[] = [];
   readonly #numbers = new Map<string, number>();
+  readonly largeValues: Uint8Array[] = [];
+  referencedBytes = 0;
   length = 0;
 
   constructor(size: number) {
     this.bytes = new Uint8Array(size);
     this.view = new DataView(this.bytes.buffer);
+  }
+
+  hasRoomFor(size: number): boolean {
+    // An oversized block holds only one row.
+    return this.length + size <= Math.min(this.bytes.length, BLOCK_BYTES);
   }
 
   /**
@@ -148,8 +164,10 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
 
   #blockFor(size: number): Block {
     const last = this.#blocks.at(-1);
-    // An oversized block holds only one row.
-    if (last !== undefined && last.length + size <= Math.min(last.bytes.length, BLOCK_BYTES)) return last;
+    if (last !== undefined && last.referencedBytes >= REFERENCED_BYTES_MAX) {
+      // Rows with large values would leave most of a standard block unused.
+      this.#nextBlockBytes = FIRST_BLOCK_BYTES;
+    } else if (last !== undefined && last.hasRoomFor(size)) return last;
     // A large row gets a block of its own size, because it would leave up to half of a standard block unused.
     const isLarge = size > BLOCK_BYTES / 4;
     const block = new Block(isLarge ? size : Math.max(size, this.#nextBlockBytes));
@@ -194,7 +212,8 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
 
   /** Yields the blocks without copying them. The caller must not modify them. */
   *blocks(): IterableIterator<WriteBlock> {
-    for (const { bytes, length, names } of this.#blocks) yield { bytes: bytes.subarray(0, length), names };
+    for (const { bytes, length, names, largeValues } of this.#blocks)
+      yield { bytes: bytes.subarray(0, length), names, largeValues };
   }
 
   *[Symbol.iterator](): IterableIterator<CheckpointWrite> {
@@ -225,7 +244,11 @@ export function* keysIn({ bytes, names }: WriteBlock, table: string): IterableIt
 /** Returns an upper bound on the encoded size of a write. */
 function sizeOf({ key, value, columns }: CheckpointWrite): number {
   const columnBytes = columns === undefined ? 0 : COLUMNS_BYTES + 2 * columns.key.length;
-  return HEADER_BYTES + 2 * key.length + (value?.length ?? 0) + columnBytes;
+  return HEADER_BYTES + 2 * key.length + inlineBytesOf(value) + columnBytes;
+}
+
+function inlineBytesOf(value: Uint8Array | undefined): number {
+  return value === undefined || value.length >= LARGE_VALUE_BYTES_MIN ? 0 : value.length;
 }
 
 function append(block: Block, write: CheckpointWrite, continues: boolean): void {
@@ -243,12 +266,18 @@ function append(block: Block, write: CheckpointWrite, continues: boolean): void 
   }
   const { isWide, end } = writeText(bytes, at, key);
   if (isWide) flags |= WIDE_KEY;
-  if (value !== undefined) bytes.set(value, end);
+  const inlineBytes = inlineBytesOf(value);
+  let lengthOrIndex = inlineBytes;
+  if (value !== undefined && value.length > inlineBytes) {
+    flags |= LARGE_VALUE;
+    lengthOrIndex = block.largeValues.push(value) - 1;
+    block.referencedBytes += value.length;
+  } else if (value !== undefined) bytes.set(value, end);
   view.setUint8(start, flags);
   view.setUint16(start + 1, block.numberOf(table));
   view.setUint32(start + 3, end - at);
-  view.setUint32(start + 7, value?.length ?? 0);
-  block.length = end + (value?.length ?? 0);
+  view.setUint32(start + 7, lengthOrIndex);
+  block.length = end + inlineBytes;
 }
 
 function writeColumns(block: Block, start: number, columns: InvocationColumns, keyBytes: number): void {
@@ -303,7 +332,8 @@ function keyAtOf(view: DataView, start: number): number {
 
 /** Returns the offset just past the end of the write. */
 function endOf(view: DataView, start: number): number {
-  return keyAtOf(view, start) + view.getUint32(start + 3) + view.getUint32(start + 7);
+  const inlineBytes = (view.getUint8(start) & LARGE_VALUE) === 0 ? view.getUint32(start + 7) : 0;
+  return keyAtOf(view, start) + view.getUint32(start + 3) + inlineBytes;
 }
 
 function readWrite(block: WriteBlock, view: DataView, start: number): CheckpointWrite {
@@ -312,7 +342,11 @@ function readWrite(block: WriteBlock, view: DataView, start: number): Checkpoint
   const key = readKey(bytes, view, start);
   if ((view.getUint8(start) & DELETES) !== 0) return { table, key, value: undefined };
   const valueAt = keyAtOf(view, start) + view.getUint32(start + 3);
-  const value = bytes.subarray(valueAt, valueAt + view.getUint32(start + 7));
+  const lengthOrIndex = view.getUint32(start + 7);
+  const value =
+    (view.getUint8(start) & LARGE_VALUE) === 0
+      ? bytes.subarray(valueAt, valueAt + lengthOrIndex)
+      : must(block.largeValues[lengthOrIndex], "large value of a packed write");
   const columns = readColumns(block, view, start);
   return columns === undefined ? { table, key, value } : { table, key, value, columns };
 }

@@ -79,6 +79,7 @@ export type BatcherDeps = {
 export class Batcher {
   readonly #deps: BatcherDeps;
   readonly #spareWriters: BinaryWriter[] = [];
+  readonly #newWriter = BinaryWriter.sharingSpare();
   #open: Batch;
   #nextPosition: number;
   /** Closed batches that are waiting to be appended, oldest first. */
@@ -110,7 +111,7 @@ export class Batcher {
     this.#deps = deps;
     this.#durable = deps.log.tail();
     this.#nextPosition = this.#durable + 1;
-    this.#open = newBatch(this.#nextPosition, new BinaryWriter());
+    this.#open = newBatch(this.#nextPosition, this.#newWriter());
   }
 
   get #appendsMax(): number {
@@ -240,7 +241,7 @@ export class Batcher {
     batch.bytes = payload.length;
     this.#inFlightBytes += payload.length;
     this.#nextPosition += 1;
-    this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? new BinaryWriter());
+    this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? this.#newWriter());
     this.#isOpenUrgent = false;
     this.#waiting.push({ batch, payload });
     this.#deps.onClosed(batch);

@@ -33,16 +33,34 @@ describe("the mailbox of the log's thread", () => {
     assert.equal(taker.take(), undefined);
   });
 
-  it("preserves the order of a request that is too large for a slot", () => {
+  it("preserves the order of a request that is too large for shared memory", () => {
     const { sender, taker } = mailbox();
     sender.send([batchOf(1, 10)]);
-    const large = sender.send([batchOf(2, 2 * 1024 * 1024)]);
+    const large = sender.send([batchOf(2, 12 * 1024 * 1024)]);
     sender.send([batchOf(3, 10)]);
     sender.ring();
-    assert.deepEqual([large?.firstPosition, large?.payloadBytes], [2, [2 * 1024 * 1024]]);
+    assert.deepEqual([large?.firstPosition, large?.payloadBytes], [2, [12 * 1024 * 1024]]);
     assert.ok(typeof taker.take() === "object");
     assert.equal(taker.take(), "message");
     assert.ok(typeof taker.take() === "object");
+  });
+
+  it("uses the overflow area for one large request at a time", () => {
+    const { sender, taker } = mailbox();
+    const size = 2_000_000;
+    sender.send([batchOf(1, 10)]);
+    assert.equal(sender.send([batchOf(2, size)]), undefined);
+    sender.ring();
+    taker.take();
+    sender.freed(1);
+    assert.equal(sender.send([batchOf(3, size)])?.firstPosition, 3);
+    const large = taker.take();
+    assert.ok(typeof large === "object");
+    assert.ok(
+      Buffer.alloc(size, 2).equals(large.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + size)),
+    );
+    sender.freed(1);
+    assert.equal(sender.send([batchOf(4, size)]), undefined);
   });
 
   it("falls back to a message for more batches than a slot can list", () => {

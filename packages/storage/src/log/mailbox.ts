@@ -12,16 +12,21 @@
  * messages. The consumer must read this counter (`listen`) before it checks for requests. It then cannot miss a wake-up.
  */
 
-import { packGroup, type FrameGroup } from "./frame-group.ts";
+import { groupBytes, packGroup, type FrameGroup } from "./frame-group.ts";
 import type { LogBatch } from "./log.ts";
 
 /** The maximum number of requests in flight. */
 export const MAILBOX_SLOTS = 4;
 /**
- * The size of a slot, which is enough for batches of the usual maximum size. A larger request is sent as a message with its
- * own buffer. Only the used part of a slot takes up memory and CPU cache.
+ * The size of a slot, which is enough for batches of the usual maximum size. Only the used part of a slot takes up memory
+ * and CPU cache.
  */
 const SLOT_BYTES = 1280 * 1024;
+/**
+ * The size of the overflow area, which holds the frames of one request that exceeds its slot. The area has the same owner as
+ * that slot. If the area is in use or too small, the request is sent as a message with a newly allocated buffer.
+ */
+const OVERFLOW_BYTES = 12 * 1024 * 1024;
 const BATCHES_MAX = 32;
 
 /** The words that describe a slot: the batch count, the first position as a low and a high word, and the payload lengths. */
@@ -32,17 +37,25 @@ const SENT = 1;
 const WORD_BYTES = 4;
 const FRAMES_AT = Math.ceil((HEADER_WORDS + MAILBOX_SLOTS * SLOT_WORDS) / 128) * 128 * WORD_BYTES;
 const TWO_32 = 2 ** 32;
+const OVERFLOW_AT = FRAMES_AT + MAILBOX_SLOTS * SLOT_BYTES;
 
-export const MAILBOX_BYTES: number = FRAMES_AT + MAILBOX_SLOTS * SLOT_BYTES;
+export const MAILBOX_BYTES: number = OVERFLOW_AT + OVERFLOW_BYTES;
 
 function slotBytes(memory: SharedArrayBuffer, slot: number): Uint8Array {
   return new Uint8Array(memory, FRAMES_AT + slot * SLOT_BYTES, SLOT_BYTES);
+}
+
+function fitsSlot(payloadBytes: readonly number[]): boolean {
+  return groupBytes(payloadBytes) <= SLOT_BYTES;
 }
 
 export class MailboxSender {
   readonly memory = new SharedArrayBuffer(MAILBOX_BYTES);
   readonly #words = new Int32Array(this.memory, 0, FRAMES_AT / WORD_BYTES);
   readonly #slots: Uint8Array[] = [];
+  readonly #overflow = new Uint8Array(this.memory, OVERFLOW_AT);
+  /** The overflow area is free once this many requests have been freed. */
+  #overflowFreeAt = 0;
   #sent = 0;
   #freed = 0;
 
@@ -60,7 +73,7 @@ export class MailboxSender {
    */
   send(batches: readonly LogBatch[]): FrameGroup | undefined {
     const slot = this.#sent % MAILBOX_SLOTS;
-    const memory = batches.length <= BATCHES_MAX ? this.#slots[slot] : undefined;
+    const memory = batches.length <= BATCHES_MAX ? this.#memoryFor(batches, slot) : undefined;
     const group = packGroup(batches, memory);
     const fits = group.bytes === memory;
     const words = this.#words;
@@ -70,7 +83,13 @@ export class MailboxSender {
     words[at++] = Math.floor(group.firstPosition / TWO_32);
     if (fits) for (const bytes of group.payloadBytes) words[at++] = bytes;
     this.#sent += 1;
+    if (group.bytes === this.#overflow) this.#overflowFreeAt = this.#sent;
     return fits ? undefined : group;
+  }
+
+  #memoryFor(batches: readonly LogBatch[], slot: number): Uint8Array | undefined {
+    if (fitsSlot(batches.map(({ payload }) => payload.length))) return this.#slots[slot];
+    return this.#freed >= this.#overflowFreeAt ? this.#overflow : undefined;
   }
 
   /** Makes the queued requests visible to the consumer thread and wakes it. Also call this after sending a message. */
@@ -89,10 +108,12 @@ export class MailboxSender {
 export class MailboxTaker {
   readonly #words: Int32Array;
   readonly #slots: Uint8Array[] = [];
+  readonly #overflow: Uint8Array;
   #taken = 0;
   #heard = 0;
 
   constructor(memory: SharedArrayBuffer) {
+    this.#overflow = new Uint8Array(memory, OVERFLOW_AT);
     this.#words = new Int32Array(memory, 0, FRAMES_AT / WORD_BYTES);
     for (let slot = 0; slot < MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(memory, slot));
   }
@@ -124,6 +145,7 @@ export class MailboxTaker {
     if (count === 0) return "message";
     const firstPosition = ((words[at + 1] ?? 0) >>> 0) + (words[at + 2] ?? 0) * TWO_32;
     const payloadBytes = Array.from(words.subarray(at + 3, at + 3 + count));
-    return { firstPosition, payloadBytes, bytes: this.#slots[slot] ?? new Uint8Array(0) };
+    const bytes = fitsSlot(payloadBytes) ? this.#slots[slot] : this.#overflow;
+    return { firstPosition, payloadBytes, bytes: bytes ?? new Uint8Array(0) };
   }
 }

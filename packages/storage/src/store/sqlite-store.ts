@@ -326,8 +326,7 @@ export class SqliteStore implements CheckpointStore {
       for (const block of PackedWrites.of(writes).blocks()) {
         for (const table of FILTERED_TABLES)
           for (const key of keysIn(block, table)) this.#known.add(table, key);
-        await thread.write(block);
-        sentBytes += block.bytes.length;
+        sentBytes += await thread.write(block);
         if (sentBytes < SLICE_BYTES) continue;
         sentBytes = 0;
         await nextTurn();

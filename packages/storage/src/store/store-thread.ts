@@ -51,10 +51,14 @@ export class StoreThread {
     if (this.#holds === 0) this.#worker.unref();
   }
 
-  /** Sends a copy of the block, because the in-memory tables still read the original. */
-  async write({ bytes, names }: WriteBlock): Promise<void> {
-    const copy = await copyInSlices([bytes]);
-    this.#post({ kind: "write", block: { bytes: copy, names } }, [copy.buffer]);
+  /** Sends a copy of the block, because the in-memory tables still read the original. Returns its size in bytes. */
+  async write({ bytes, names, largeValues }: WriteBlock): Promise<number> {
+    const copy = await copyInSlices([bytes, ...largeValues]);
+    let end = 0;
+    const nextPart = ({ length }: Uint8Array): Uint8Array => copy.subarray(end, (end += length));
+    const block = { bytes: nextPart(bytes), names, largeValues: largeValues.map(nextPart) };
+    this.#post({ kind: "write", block }, [copy.buffer]);
+    return end;
   }
 
   async commit(appliedPosition: number): Promise<void> {
