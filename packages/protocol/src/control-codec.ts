@@ -40,8 +40,9 @@ const NATIVE_RESTATE_VERSION = 6;
 
 /** The Start field that holds the number of entries in a replay check. */
 const TRIAL_ENTRIES = 140;
-/** The Suspension field that holds `isProvisional`. */
+/** The Suspension fields that hold `SuspensionFlags`. */
 const IS_PROVISIONAL = 101;
+const IS_BLOCKED = 102;
 /** The values of `SuspendRequest.early`, by their number in the encoding. */
 const EARLY_SUSPENSIONS = [undefined, "if-blocked", "provisional"] as const;
 
@@ -68,7 +69,8 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
       return writeStart(writer, message);
     case MessageType.Suspension:
       writeAwaiting(writer, message);
-      return writer.bool(IS_PROVISIONAL, message.isProvisional === true);
+      writer.bool(IS_PROVISIONAL, message.isProvisional === true);
+      return writer.bool(IS_BLOCKED, message.isBlocked === true);
     case MessageType.Awaiting:
       return writeAwaiting(writer, message);
     case MessageType.Error:
@@ -353,6 +355,7 @@ function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
 
 function readAwaiting(reader: ProtobufReader, what: string): Omit<SuspensionMessage, "type"> {
   let isProvisional = false;
+  let isBlocked = false;
   const completions: number[] = [];
   const signals: number[] = [];
   const names: string[] = [];
@@ -363,6 +366,7 @@ function readAwaiting(reader: ProtobufReader, what: string): Omit<SuspensionMess
     else if (field === 3) names.push(reader.string());
     else if (field === 100) reader.uint32List(consumed);
     else if (field === IS_PROVISIONAL && what === "Suspension") isProvisional = reader.bool();
+    else if (field === IS_BLOCKED && what === "Suspension") isBlocked = reader.bool();
     else reader.skip();
   }
   if (completions.length + signals.length + names.length === 0) {
@@ -372,7 +376,8 @@ function readAwaiting(reader: ProtobufReader, what: string): Omit<SuspensionMess
     );
   }
   const namedSignals = names.map((name, index) => [name, consumed[index] ?? 0] as const);
-  return { completions, signals, namedSignals, ...(isProvisional ? { isProvisional } : {}) };
+  const flags = { ...(isProvisional ? { isProvisional } : {}), ...(isBlocked ? { isBlocked } : {}) };
+  return { completions, signals, namedSignals, ...flags };
 }
 
 function writeError(writer: ProtobufWriter, error: ErrorMessage): void {

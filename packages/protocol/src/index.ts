@@ -70,7 +70,7 @@ export {
   type AwaitingMessage,
   type AwaitingSet,
 } from "./message.ts";
-export type { EarlySuspension } from "./suspend-options.ts";
+export type { EarlySuspension, SuspensionFlags } from "./suspend-options.ts";
 export type {
   AnyHandlerRef,
   ArgsOf,

@@ -10,7 +10,7 @@
  */
 import type { Queueing } from "./queue-options.ts";
 import type { KeptKeys } from "./step-keys.ts";
-import type { SuspendOptions } from "./suspend-options.ts";
+import type { SuspendOptions, SuspensionFlags } from "./suspend-options.ts";
 import type { Tags } from "./tags.ts";
 
 /** Numeric type code of every message. Commands are 0x0400-0x7fff, notifications 0x8000-0xfbff, the rest is control. */
@@ -276,11 +276,8 @@ export type AwaitingSet = {
 };
 
 /** Ends an attempt without a result. The invocation resumes when any listed notification arrives. */
-export type SuspensionMessage = AwaitingSet & {
-  readonly type: typeof MessageType.Suspension;
-  /** Holdfast extension: the handler may not need any listed notification, so the invocation also resumes after a delay. */
-  readonly isProvisional?: true;
-};
+export type SuspensionMessage = AwaitingSet &
+  SuspensionFlags & { readonly type: typeof MessageType.Suspension };
 
 /** What the engine does after an attempt that ended with an error. */
 export const ErrorBehavior = { Retry: 0, Pause: 1, Fail: 2 } as const;

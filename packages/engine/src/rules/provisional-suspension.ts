@@ -9,13 +9,14 @@ const DELAY_MS_MAX = 3_600_000;
 
 /**
  * Sets the timer that starts the next attempt of a suspended invocation. The delay is the age of the last journal entry plus
- * jitter, so it at least doubles with each attempt that makes no progress.
+ * jitter, so it at least doubles with each attempt that makes no progress. A blocked handler rarely needs the timer, so it
+ * gets the maximum delay.
  */
-export function resumeLater(fold: Fold, row: Invocation): void {
+export function resumeLater(fold: Fold, row: Invocation, isBlocked: boolean): void {
   const [last] = fold.tables.journalFromEnd(row);
   // Entries that a restart has copied are older than the invocation.
   const ageMs = fold.at - Math.max(last?.at ?? 0, row.createdAt);
-  const delayMs = Math.min(Math.max(ageMs, DELAY_MS_MIN), DELAY_MS_MAX);
+  const delayMs = isBlocked ? DELAY_MS_MAX : Math.min(Math.max(ageMs, DELAY_MS_MIN), DELAY_MS_MAX);
   const jitterMs = hashText(`${row.id}/${row.attempt}`) % delayMs;
   row.timer = setTimer(fold, timeAfter(fold, delayMs + jitterMs), {
     kind: "retry",

@@ -2,7 +2,7 @@
  * Tracks whether a session has to call `decideEnd`. That function reads all pending operations, so calling it after each
  * result of a fan-out would take quadratic time.
  */
-import type { EarlySuspension } from "@holdfast/protocol";
+import type { EarlySuspension, SuspensionFlags } from "@holdfast/protocol";
 
 import type { Waiting } from "./suspension.ts";
 
@@ -40,10 +40,12 @@ export class EndTriggers {
   }
 
   /** Returns whether a request applies, given the result of `OperationTable.isBlockedOn`. */
-  evaluate(isBlocked: boolean): { readonly isRequested: boolean; readonly isProvisional: boolean } {
-    const isFinal = this.#isRequested || (this.#early !== undefined && isBlocked);
-    const isProvisional = !isFinal && this.#early === "provisional";
-    return { isRequested: isFinal || isProvisional, isProvisional };
+  evaluate(isBlocked: boolean): { readonly isRequested: boolean; readonly flags?: SuspensionFlags } {
+    if (this.#isRequested || this.#early === undefined) return { isRequested: this.#isRequested };
+    // Even a blocked handler may have another branch that awaits a promise that is not from `ctx`.
+    if (isBlocked) return { isRequested: true, flags: { isProvisional: true, isBlocked } };
+    if (this.#early === "if-blocked") return { isRequested: false };
+    return { isRequested: true, flags: { isProvisional: true } };
   }
 
   /** Call when a step fails or is deferred. Either can end the attempt regardless of the other operations. */

@@ -36,6 +36,7 @@ import {
   type SdkMessage,
   type StartMessage,
   type Tags,
+  type SuspensionFlags,
 } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
@@ -808,7 +809,7 @@ export class Session implements SdkEnd {
 
   #decide(): void {
     const awaited = this.#steps.withHeld(this.#operations.awaited());
-    const { isRequested, isProvisional } = this.#triggers.evaluate(this.#operations.isBlockedOn(awaited));
+    const { isRequested, flags } = this.#triggers.evaluate(this.#operations.isBlockedOn(awaited));
     const waiting = {
       environment: this.environment,
       awaited,
@@ -820,8 +821,7 @@ export class Session implements SdkEnd {
     const decision = decideEnd(waiting);
     this.#triggers.findObstacle(waiting);
     if (decision.kind === "suspend" && this.environment.wake?.() === true) return;
-    if (decision.kind === "suspend")
-      this.#suspend(this.#operations.awaitingSet(awaited), awaited, isProvisional);
+    if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited, flags);
     else if (decision.kind === "hand over") this.#handOver(awaited);
     else if (decision.kind === "end") this.#endForStep(decision);
     else if (decision.lookAgainMs !== undefined) this.#decideIn(decision.lookAgainMs);
@@ -838,16 +838,11 @@ export class Session implements SdkEnd {
     });
   }
 
-  #suspend(awaiting: AwaitingSet, awaited: readonly Operation[], isProvisional = false): void {
+  #suspend(awaiting: AwaitingSet, awaited: readonly Operation[], flags?: SuspensionFlags): void {
     // If the engine sends no acknowledgements, steps that are waiting for a note start in the next attempt.
     const wakes = this.notes.holdsSteps && awaited.some(({ kind }) => kind === "run");
     const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL] : awaiting.signals;
-    this.#send({
-      type: MessageType.Suspension,
-      ...awaiting,
-      signals,
-      ...(isProvisional ? { isProvisional } : {}),
-    });
+    this.#send({ type: MessageType.Suspension, ...awaiting, signals, ...flags });
     this.#close(SUSPENDED);
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
+import { checkTables, timerDue } from "@holdfast/engine";
 import { handler, serve, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -35,7 +35,8 @@ for (const [limit, open] of Object.entries(limited)) {
       const handles = await times(7, () => world.client.send(callee.wait));
       const [{ invocationId: oldest }] = handles;
       await until(() => world.status(oldest) === "suspended");
-      assert.equal(world.row(oldest).timer, "", "the suspension is not provisional");
+      const { timer, createdAt } = world.row(oldest);
+      assert.ok(timerDue(timer) >= createdAt + 3_600_000, "a blocked handler is not replayed within an hour");
       for (const { invocationId } of handles) await world.signal(invocationId, "go", 2);
       for (const handle of handles) assert.equal(await handle.attach(), 2);
     });
@@ -77,6 +78,20 @@ describe("early suspension", () => {
     gate.open();
     await engine.advance("30s");
     for (const id of ids) assert.equal(statusOf(engine, id), "completed");
+  });
+
+  it("resumes blocked handlers once, because another branch may await a promise that is not from ctx", async () => {
+    const gate = new Gate();
+    const racer = service("racer", { go: (ctx) => Promise.race([ctx.signal("never"), gate.pass()]) });
+    await using engine = await createTestEngine({ services: [racer, callee], limits: { attemptsMax: 8 } });
+    const { invocationId } = await engine.send(racer.go);
+    const ids = await times(8, async () => (await engine.send(callee.wait)).invocationId);
+    await engine.advance("2s");
+    assert.equal(statusOf(engine, invocationId), "suspended");
+    gate.open();
+    await engine.advance("3h");
+    assert.equal(statusOf(engine, invocationId), "completed");
+    for (const id of ids) assert.ok(rowOf(engine, id).timer === "" && rowOf(engine, id).attempt <= 2);
   });
 
   it("eventually stops resuming handlers that wait for the rest of a Promise.all", async () => {

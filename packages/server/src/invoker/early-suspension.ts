@@ -4,7 +4,7 @@
  * A handler is first asked to suspend only if it is blocked (see `EarlySuspension` in the protocol). A handler that stays may
  * be waiting for the rest of a `Promise.all`, or may have left a `Promise.race` and be awaiting a non-`ctx` promise. The
  * oldest of these handlers keep their attempts until the inactivity timeout, so that both kinds make progress. The others are
- * suspended provisionally once the capacity is nearly exhausted.
+ * suspended provisionally once the capacity is nearly exhausted. After either request, a timer resumes the handler.
  */
 import type { EarlySuspension } from "@holdfast/protocol";
 

@@ -163,7 +163,10 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
   if (isOver) return startAttempt(state, invocation);
   invocation.awaiting = { completions, signals, namedSignals };
   stopRunning(state, invocation, "suspended");
-  if (message.isProvisional === true) {
+  if (message.isProvisional === true && message.isBlocked === true) {
+    const due = [state.now + 3_600_000, state.now + 7_200_000] as const;
+    state.setTimer({ kind: "retry", id: invocation.id, completionId: 0, due });
+  } else if (message.isProvisional === true) {
     // The delay is at least a second, and at most twice the age of the invocation.
     const due = [
       state.now + 1_000,

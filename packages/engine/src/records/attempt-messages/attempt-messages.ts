@@ -180,7 +180,7 @@ function suspendOn(fold: Fold, row: Invocation, message: SuspensionMessage): Ref
   }
   suspend(fold, row, awaiting);
   if (message.isProvisional === true && row.status === "suspended" && isSeventhEdition(fold.tables.settings))
-    resumeLater(fold, row);
+    resumeLater(fold, row, message.isBlocked === true);
   return undefined;
 }
 
