@@ -105,6 +105,12 @@ export class FakeEngine implements EngineAccess {
     });
   }
 
+  /** Advances `time` instead of waiting. */
+  delay(ms: number): Promise<void> {
+    this.time += ms;
+    return this.pause();
+  }
+
   propose(body: RecordBody, documents?: readonly DocumentChange[]): Promise<Outcome> {
     if (this.refusal !== undefined) return Promise.reject(this.refusal);
     return new Promise((resolve) => {
