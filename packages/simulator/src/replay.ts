@@ -2,7 +2,6 @@
 
 import { readFileSync } from "node:fs";
 
-import { defaultFoldSettings } from "@holdfast/engine";
 import { OptionError } from "@holdfast/testkit";
 
 import { failureOf } from "./batch/seed-report.ts";
@@ -10,6 +9,7 @@ import { runTrapped } from "./batch/worker.ts";
 import { planOf, type SeedResult } from "./run-seed.ts";
 import { describePlan, shrink } from "./shrink.ts";
 import type { Plan } from "./world/plan.ts";
+import { MODELED_FOLD_SETTINGS } from "./world/tuning.ts";
 
 /** The maximum number of runs to spend on shrinking. */
 const RUNS_MAX = 600;
@@ -40,9 +40,13 @@ function fromSeed(seed: string): KeptPlan {
   return { seed, plan: planOf(seed) };
 }
 
-/** Upgrades a plan to the newest edition, which is the only one that the reference model implements. */
+/**
+ * Upgrades a plan to the newest edition, which is the only one that the reference model implements. Settings that are newer
+ * than the plan get their defaults.
+ */
 function inNewestEdition({ tuning, ...plan }: Plan): Plan {
-  return { ...plan, tuning: { ...tuning, fold: { ...tuning.fold, edition: defaultFoldSettings.edition } } };
+  const fold = { ...MODELED_FOLD_SETTINGS, ...tuning.fold, edition: MODELED_FOLD_SETTINGS.edition };
+  return { ...plan, tuning: { ...tuning, fold } };
 }
 
 /** Reads a saved plan. Throws an `OptionError` if the file does not contain one. */

@@ -58,6 +58,12 @@ export const SMALL_JOURNAL_ENTRIES = 40;
 /** How long a graceful shutdown waits for running steps. Some steps take longer than this. */
 export const DRAIN_MS = 2_000;
 
+/** The default settings without circuit breakers, which the reference model lacks. The theme `backlog` tests them. */
+export const MODELED_FOLD_SETTINGS: FoldSettings = {
+  ...defaultFoldSettings,
+  rejectionsMax: Number.MAX_SAFE_INTEGER,
+};
+
 const KIB = 1024;
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -73,9 +79,7 @@ export function drawTuning(random: Random): Tuning {
     sessionsMax: rarely(10_000, random.between(2, 6)),
     retentionIntervalMs: random.pick([10 * 60_000, HOUR]),
     fold: {
-      ...defaultFoldSettings,
-      // The model has no circuit breakers. The theme `backlog` tests them.
-      rejectionsMax: Number.MAX_SAFE_INTEGER,
+      ...MODELED_FOLD_SETTINGS,
       retryPolicy: {
         initialIntervalMs: random.pick([50, 500, 5_000]),
         factor: random.pick([1, 2, 10]),
