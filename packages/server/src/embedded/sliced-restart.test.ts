@@ -172,11 +172,13 @@ test("a state change between slices is not lost", () =>
     for (const key of ACCOUNTS) assert.equal(await site.engine.call(site.wallet.add, key, 0), 11, key);
   }));
 
-test("callees of the same object see each other's writes", async () => {
+test("callees of the same object see each other's writes, with and without slices", async () => {
   const body = (ctx, { wallet }) => all(ACCOUNTS.map((account) => ctx.call(wallet.pay, "b", account)));
-  await using site = await failed({ body, sliceSize: 4 });
-  await site.assertPaid((await site.restart()).newInvocationId);
-  assert.equal(await site.engine.call(site.wallet.add, "b", 0), ACCOUNTS.length);
+  for (const sliceSize of [4, 100]) {
+    await using site = await failed({ body, sliceSize });
+    await site.assertPaid((await site.restart()).newInvocationId);
+    assert.equal(await site.engine.call(site.wallet.add, "b", 0), ACCOUNTS.length);
+  }
 });
 
 test("a caller whose state changes before the first slice is planned again", async () => {

@@ -94,10 +94,11 @@ export class TreePlanner {
 
   *#planOne(row: Readonly<Invocation>, how: How, depth: number): Work<Restart> {
     const options = { ...how, takesAll: this.#takesAll, depth };
-    if (this.#preceding === undefined || row.target.kind !== "exclusive")
+    const isCallee = depth > 0 || this.#preceding !== undefined;
+    if (!isCallee || row.target.kind !== "exclusive")
       return yield* restartFromFailure(this.#engine, row, options);
     const key = objectKeyOf(row.target);
-    const isClaimed = this.#locks.has(key) || this.#preceding.locks.has(key);
+    const isClaimed = this.#locks.has(key) || this.#preceding?.locks.has(key) === true;
     this.#locks.add(key);
     const restart = yield* restartFromFailure(this.#engine, row, options);
     if (restart.state === undefined || (restart.needsLock && !isClaimed)) return restart;
