@@ -9,10 +9,11 @@ import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
 import { deliverToAll } from "./deliveries.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
+import { isAbortedRestart } from "./identity.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { forwardPendingStop } from "./pending-stops.ts";
-import { closePromises } from "./promises.ts";
+import { closePromises, runOf } from "./promises.ts";
 import { countCompletion } from "./release-outcomes.ts";
 import { finishReading, removeJournal } from "./restate-kill.ts";
 import { endScheduledRun } from "./schedules.ts";
@@ -152,10 +153,12 @@ function retain(fold: Fold, row: Invocation): void {
 
 /**
  * Removes a completed invocation. Removing a workflow's newest run also removes its state and promises. Removing any run
- * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement.
+ * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement. An aborted
+ * restart that was itself replaced is an exception, because the run that replaced it continues the same original.
  */
 export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";
+  const removesEarlier = isRun && !(isAbortedRestart(row) && runOf(fold.tables, row.target)?.id !== row.id);
   for (let next: Readonly<Invocation> | undefined = row; next !== undefined;) {
     const { id, status, source }: Readonly<Invocation> = next;
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
@@ -163,6 +166,6 @@ export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
     fold.watcher?.removed(next);
     finishReading(fold, id);
     fold.tables.removeInvocation(id);
-    next = isRun && source.kind === "restart" ? fold.tables.invocations.get(source.id) : undefined;
+    next = removesEarlier && source.kind === "restart" ? fold.tables.invocations.get(source.id) : undefined;
   }
 }

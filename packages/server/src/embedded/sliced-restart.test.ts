@@ -396,3 +396,22 @@ for (const [which, name] of ["callee", "callee's restart"].entries()) {
     assert.equal(code, "restart-unsafe");
   });
 }
+
+test("a workflow still receives its awakeables after a stopped restart has expired", async () => {
+  const awakeables = [];
+  const body = async (ctx, { payAll }) => {
+    const { id, promise } = ctx.awakeable();
+    await ctx.run("ask", () => void awakeables.push(id));
+    await payAll(ctx, ACCOUNTS);
+    await promise;
+  };
+  await using site = await failed({ body, root: "flow" });
+  beforeSlice(site, 1, (id) => request(site.engine, { kind: "kill", id }));
+  const { newInvocationId: stopped } = await site.restart();
+  const { newInvocationId } = await site.restart();
+  await site.engine.advance("2d");
+  await request(site.engine, { kind: "expire", ids: [stopped], budget: false });
+  assert.equal(site.engine.engine.tables.invocations.get(stopped), undefined);
+  await site.engine.resolveAwakeable(awakeables[0]);
+  await site.assertPaid(newInvocationId);
+});

@@ -117,7 +117,7 @@ class SlicedRestart {
     return this.#skipped;
   }
 
-  /** Returns undefined if the original journal is gone. Removing a later run of a workflow also removes the earlier runs. */
+  /** Returns undefined if the original journal is gone. Removing the newest run of a workflow also removes the earlier runs. */
   *#readSource(): Work<Source | undefined> {
     const { tables } = this.#engine;
     const { record, sliced } = tables.restarts.plan(this.#id);
