@@ -37,7 +37,9 @@ export function previewMove(tables: Tables, record: MoveRecord): Outcome {
   if (known.status === "completed") return hasCompleted(id);
   const refusal = refuseDeployment(tables, deployment, known);
   if (refusal !== undefined) return refusal;
+  // While a restart is copying the journal, the verdict covers only a part of it.
   const isAsJudged =
+    known.extras?.partial === undefined &&
     known.journalLength === record.journalLength &&
     tables.deployments.get(deployment)?.revisions[known.target.service] === record.revision;
   const changes =

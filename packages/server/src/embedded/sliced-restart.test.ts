@@ -415,3 +415,23 @@ test("a workflow still receives its awakeables after a stopped restart has expir
   await site.engine.resolveAwakeable(awakeables[0]);
   await site.assertPaid(newInvocationId);
 });
+
+test("an invocation is not moved on the basis of a partly copied journal", async () => {
+  await using site = await failed();
+  const { engine } = site.engine;
+  const { manifest } = engine.tables.deployments.get(rowOf(site.engine, site.id).deployment);
+  const deployment = engine.deploymentId();
+  const outcomes = [];
+  beforeSlice(site, 2, async (id) => {
+    const flags = { force: false, breaking: false, dryRun: false };
+    const other = { id: deployment, url: "in-process:other", manifest, metadata: {}, headers: {} };
+    await request(site.engine, { kind: "register-deployment", ...other, ...flags });
+    const { journalLength } = rowOf(site.engine, id);
+    const revision = engine.tables.deployments.get(deployment).revisions.shop;
+    outcomes.push(
+      await engine.propose({ kind: "move", id, deployment, journalLength, revision, resumes: false }),
+    );
+  });
+  await site.restart();
+  assert.deepEqual(outcomes, [{ ok: true, detail: { unchanged: true } }]);
+});
