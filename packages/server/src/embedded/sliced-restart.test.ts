@@ -435,3 +435,35 @@ test("an invocation is not moved on the basis of a partly copied journal", async
   await site.restart();
   assert.deepEqual(outcomes, [{ ok: true, detail: { unchanged: true } }]);
 });
+
+test("a payment is not repeated if its callee fails while the restart is being planned", async () => {
+  for (let at = 0, pauses = 1; at < pauses; at++) {
+    const bank = new Bank();
+    bank.silent.add("a");
+    const wallet = service("wallet", {
+      pay: async (ctx) => {
+        await ctx.sleep("1h");
+        await bank.charge(ctx, "a");
+      },
+    });
+    const shop = service("shop", {
+      run: async (ctx) => {
+        void ctx.call(wallet.pay).catch(() => {});
+        for (let i = 0; i < 8; i++) await ctx.run("count", () => i);
+        throw new TerminalError("out of stock");
+      },
+    });
+    await using engine = await createTestEngine({
+      services: [wallet, shop],
+      settings: { sliceSize: 1 },
+      log: () => {},
+    });
+    const { invocationId } = await engine.send(shop.run);
+    await engine.advance("1m");
+    pauses = 0;
+    engine.engine.pause = () => (pauses++ === at ? engine.advance("1h") : undefined);
+    await performAction(engine.engine, rowOf(engine, invocationId), { action: "restart" });
+    await engine.advance("2h");
+    assert.deepEqual(bank.charged, ["a"], `pause ${at}`);
+  }
+});

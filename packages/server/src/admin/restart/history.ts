@@ -45,6 +45,7 @@ export type Step = {
 };
 
 export type History = {
+  /** A shallow copy whose status matches `journal`. An invocation that is in flight can complete while planning is paused. */
   readonly row: Readonly<Invocation>;
   readonly journal: readonly JournalEntry[];
   /** All commands except the output. */
@@ -60,7 +61,8 @@ export type History = {
   readonly cancelled: ReadonlyMap<string, Step>;
 };
 
-export function* readHistory(tables: Tables, row: Readonly<Invocation>): Work<History> {
+export function* readHistory(tables: Tables, current: Readonly<Invocation>): Work<History> {
+  const row = { ...current };
   const steps: Step[] = [];
   const cancels: number[] = [];
   const signals: number[] = [];

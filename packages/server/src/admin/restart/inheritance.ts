@@ -131,7 +131,7 @@ function* sameWorkAs(tables: Tables, call: Step, row: Readonly<Invocation>, cut:
     yield* refuseRenamed(tables, cut.edit, effects, () => false);
     // A step that has not run yet, or whose journal was deleted, has no recorded name. Its key can be derived only from its
     // position.
-    const isSeamless = row.status !== "completed" || row.journalLength === 0;
+    const isSeamless = history.row.status !== "completed" || history.journal.length === 0;
     keys = yield* keysOf(history, { ...inner, isSeamless }, () => false, effects);
   }
   const calls = yield* callsOf(
@@ -209,8 +209,9 @@ export function* unknownOutcomesOf(
   }
   const found = yield* callsOf(tables, unknown, isOrdered, function* (_, callee) {
     if (cut.depth >= DEPTH_MAX || callee.result?.kind === "value") return undefined;
-    const inherited = yield* unknownOutcomesOf(tables, yield* readHistory(tables, callee), below(cut));
-    if (callee.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
+    const called = yield* readHistory(tables, callee);
+    const inherited = yield* unknownOutcomesOf(tables, called, below(cut));
+    if (called.row.status !== "completed") return { callee: callee.id, inherited: inherited ?? NOTHING };
     return inherited === undefined ? undefined : { inherited };
   });
   const calls = found.filter((call) => call.inherited.seedId === undefined);
