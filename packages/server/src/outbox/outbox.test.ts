@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 
+import { HoldfastError } from "@holdfast/protocol";
 import { service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
@@ -355,6 +356,28 @@ it("a small row does not overtake a large one that is validated in another threa
   db.exec(
     `INSERT INTO jobs (handler, input) VALUES ('mail/send', '1${" ".repeat(200_000)}'), ('mail/send', '2')`,
   );
+  await drain(taker);
+  await until(() => calls.length === 2);
+  assert.deepEqual(calls, [1, 2]);
+});
+
+it("a large row does not overtake a small one that the engine could not accept", async (t) => {
+  const { calls, mail } = shop();
+  const { db, tested, taker } = await manualOutbox(t, [mail]);
+  const { engine } = tested;
+  engine.bodies = new BodyProcessor(true);
+  db.exec(
+    `INSERT INTO jobs (handler, input) VALUES ('mail/send', '1'), ('mail/send', '2${" ".repeat(200_000)}')`,
+  );
+  const propose = engine.propose.bind(engine);
+  let rejections = 1;
+  t.mock.method(engine, "propose", (record, documents) =>
+    record.kind === "invoke" && rejections-- > 0
+      ? Promise.reject(new HoldfastError("disk-full"))
+      : propose(record, documents),
+  );
+  await assert.rejects(taker.takeNew(), { code: "disk-full" });
+  await taker.recover();
   await drain(taker);
   await until(() => calls.length === 2);
   assert.deepEqual(calls, [1, 2]);

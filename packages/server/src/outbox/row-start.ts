@@ -79,8 +79,9 @@ export async function startRow(
 }
 
 /**
- * Starts the rows in order, and returns the promise of each start. A large input is validated in another thread, so the
- * following rows wait for it. If that start fails, they are not started.
+ * Starts the rows in order, and returns the promise of each start. A large input is validated in another thread, and the
+ * engine can start or stop accepting work in the meantime. A large row therefore waits for the earlier rows, and the later
+ * rows wait for it. If an awaited start fails, the remaining rows are not started.
  */
 export async function startInOrder<T>(
   { bodies }: EngineAccess,
@@ -89,12 +90,16 @@ export async function startInOrder<T>(
 ): Promise<Array<Promise<T>>> {
   const starts: Array<Promise<T>> = [];
   let settled = 0;
+  let followsLarge = false;
   for (const row of rows) {
+    const isLarge = bodies.isLarge(SCHEMA_COST * row.inputBytes);
+    if (isLarge || followsLarge) {
+      const outcomes = await Promise.allSettled(starts.slice(settled));
+      if (outcomes.some(({ status }) => status === "rejected")) break;
+      settled = starts.length;
+    }
     starts.push(start(row));
-    if (!bodies.isLarge(SCHEMA_COST * row.inputBytes)) continue;
-    const outcomes = await Promise.allSettled(starts.slice(settled));
-    if (outcomes.some(({ status }) => status === "rejected")) break;
-    settled = starts.length;
+    followsLarge = isLarge;
   }
   return starts;
 }
