@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { connect } from "node:net";
 import { test } from "node:test";
 
 import { hashJson } from "@holdfast/engine";
+import { until } from "@holdfast/testkit";
 
 import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
@@ -42,6 +44,25 @@ test("a large call is validated, hashed and tagged like a small one", async (t) 
   const body = Buffer.from(JSON.stringify(json).slice(0, -1));
   assertProblem(await harness.request("/Greeter/echo", { body }), 400, "body-invalid-json");
   assert.equal(LIMITS.budget.bytes, 0);
+});
+
+test("a caller that disconnects during validation does not count as waiting", async (t) => {
+  const harness = await IngressHarness.start(() => LIMITS);
+  t.after(() => harness.close());
+  const { engine, server } = harness;
+  const socket = connect(server.port, "127.0.0.1");
+  const run = engine.bodies.run.bind(engine.bodies);
+  t.mock.method(engine.bodies, "run", async (...task: Parameters<typeof run>) => {
+    socket.resetAndDestroy();
+    await until(() => server.use.connections === 0);
+    return run(...task);
+  });
+  const body = JSON.stringify(NUMBERS);
+  socket.write(
+    `POST /Greeter/hang HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+  );
+  await until(() => engine.proposed.some(({ kind }) => kind === "invoke"));
+  assert.equal(engine.listenerCount, 0);
 });
 
 test("a promise with a large value is settled, compared and read", async (t) => {

@@ -202,7 +202,7 @@ function call(
         () => sendResult(context, res, id, result, output),
         (error) => sendError(res, error, "ingress", context.onDefect),
       );
-    } else if (!res.destroyed) wait();
+    } else wait();
   };
   const told = (outcome: Outcome): void => {
     const refusal = refusalOfCall(outcome, record, output.isRepeated);

@@ -31,6 +31,8 @@ export class WaitingRequests {
    * invocation keeps running either way. The returned function cancels the wait.
    */
   wait(res: HttpResponse, id: string, completed: (result: Result) => void): () => void {
+    // The client can disconnect while its body is validated. The response does not emit "close" again.
+    if (res.destroyed) return () => {};
     this.#waiting += 1;
     // This variable is cleared when the wait ends. A Map with high churn keeps removed callbacks alive until the next full
     // garbage collection, and the callback would otherwise keep the whole request alive.
