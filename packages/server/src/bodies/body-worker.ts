@@ -20,6 +20,11 @@ parentPort?.on("message", (request: TaskRequest) => {
   }
 });
 
+// Replies are matched to tasks by their order, so the thread must not skip a task that it cannot read.
+parentPort?.on("messageerror", (error) => {
+  throw error;
+});
+
 function largeBuffersOf(result: unknown): ArrayBuffer[] {
   return Object.values(result ?? {}).flatMap((field) =>
     field instanceof Uint8Array && field.length >= TRANSFERRED_BYTES_MIN ? [field.buffer as ArrayBuffer] : [],

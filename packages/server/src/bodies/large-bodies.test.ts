@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
+import { Worker } from "node:worker_threads";
 
 import { hashJson } from "@holdfast/engine";
 import { until } from "@holdfast/testkit";
@@ -113,6 +114,29 @@ test("a task that crashes the thread does not affect the next task", async () =>
   const next = bodies.run("isJson", body, undefined);
   await assert.rejects(Promise.resolve(crashing), TypeError);
   assert.equal(await next, true);
+});
+
+test("tasks that are in flight together get their own results, even if one crashes the thread", async () => {
+  const bodies = new BodyProcessor(true);
+  const check = (text: string) => bodies.run("isJson", Buffer.from(text.padEnd(MIB / 4)), undefined);
+  const crash = () => bodies.run("digestInput", Buffer.alloc(MIB / 4), undefined as never);
+  const tasks = [check("1"), check("x"), crash(), check("x"), check("2")];
+  const outcomes = await Promise.allSettled(tasks.map((task) => Promise.resolve(task)));
+  assert.deepEqual(
+    outcomes.map((outcome) => (outcome.status === "fulfilled" ? outcome.value : "failed")),
+    [true, false, "failed", false, true],
+  );
+});
+
+test("a thread receives several medium bodies in one tick, up to a limit", async (t) => {
+  const bodies = new BodyProcessor(true);
+  const body = Buffer.from("1".padEnd(MIB / 4));
+  const post = t.mock.method(Worker.prototype, "postMessage");
+  const tasks = Array.from({ length: 20 }, async () => bodies.run("isJson", body, undefined));
+  // Only microtasks run here, so no reply can arrive.
+  for (let i = 0; i < 1_000; i++) await Promise.resolve();
+  assert.equal(post.mock.callCount(), 8);
+  assert.ok((await Promise.all(tasks)).every(Boolean));
 });
 
 test("a failure with large data reaches the caller", async (t) => {
