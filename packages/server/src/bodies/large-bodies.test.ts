@@ -10,6 +10,7 @@ import { AdminHarness } from "../admin/testing/admin-harness.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
 import { assertProblem, IngressHarness } from "../ingress/testing/ingress-harness.ts";
 import { BodyProcessor } from "./body-processor.ts";
+import { BodyThread } from "./body-thread.ts";
 import { REQUEST_VALUES_MAX } from "./json-inspection.ts";
 
 const MIB = 1024 * 1024;
@@ -78,6 +79,24 @@ test("a promise with a large value is settled, compared and read", async (t) => 
   const other = await harness.request(`${path}/resolve`, { json: { by: 1 } });
   assert.deepEqual(assertProblem(other, 409, "promise-already-completed").details?.["existing"], state);
   assert.deepEqual((await harness.get(path)).json, state);
+});
+
+test("a large value that is compared with a small stored one counts toward the limit of the queue", async (t) => {
+  const harness = await IngressHarness.start(() => LIMITS);
+  t.after(() => harness.close());
+  const path = "/restate/promises/Deploy/a/anything/resolve";
+  await harness.request(path, { json: 1 });
+  const run = t.mock.method(BodyThread.prototype, "run");
+  assertProblem(await harness.request(path, { json: NUMBERS }), 409, "promise-already-completed");
+  assert.deepEqual(
+    run.mock.calls.map(({ arguments: [{ name, body }] }) => [name, body.length > MIB]),
+    [
+      ["checkValue", true],
+      ["promiseResponse", true],
+    ],
+  );
+  const padded = await harness.request(path, { body: Buffer.from("1".padEnd(MIB)) });
+  assert.deepEqual(padded.json, { settled: "already", status: "resolved", value: 1 });
 });
 
 test("the admin API does not parse a body with many values on the main thread", async (t) => {

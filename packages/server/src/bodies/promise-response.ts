@@ -18,20 +18,42 @@ export type PromiseReport =
   | { readonly kind: "state" | "now" }
   | {
       readonly kind: "already";
-      readonly given: Result;
       readonly names: { readonly service: string; readonly key: string; readonly promise: string };
       readonly source: ErrorSource;
     };
 
 export type PromiseResponse = { readonly isConflict: boolean; readonly json: Uint8Array };
 
-/** `stored` is the promise's result. It is "value" if the promise was resolved with `value`. */
+/** A result whose value is in the body of the task, where it counts toward the limits of the threads. */
+type PackedResult =
+  | Exclude<Result, { readonly kind: "value" }>
+  | { readonly kind: "value"; readonly start: number; readonly end: number };
+
+type PackedResults = { readonly stored: PackedResult | undefined; readonly given: PackedResult | undefined };
+
+/** Moves the values into one body. `stored` is the promise's result, and `given` is a result to compare it with. */
+export function packResults(
+  stored: Result | undefined,
+  given: Result | undefined,
+): PackedResults & { readonly values: Uint8Array } {
+  const parts: Uint8Array[] = [];
+  let end = 0;
+  const pack = (result: Result | undefined): PackedResult | undefined => {
+    if (result?.kind !== "value") return result;
+    parts.push(result.value);
+    return { kind: "value", start: end, end: (end += result.value.length) };
+  };
+  const packed = { stored: pack(stored), given: pack(given) };
+  const [only] = parts;
+  return { ...packed, values: only !== undefined && parts.length === 1 ? only : Buffer.concat(parts) };
+}
+
 export function promiseResponse(
-  value: Uint8Array,
-  { stored, report }: { readonly stored: Result | "value" | undefined; readonly report: PromiseReport },
+  values: Uint8Array,
+  { stored, given, report }: PackedResults & { readonly report: PromiseReport },
 ): PromiseResponse {
-  const state = promiseState(stored === "value" ? { kind: "value", value } : stored);
-  if (report.kind === "already" && !isDeepStrictEqual(state, promiseState(report.given))) {
+  const state = promiseState(values, stored);
+  if (report.kind === "already" && !isDeepStrictEqual(state, promiseState(values, given))) {
     const error = new HoldfastError("promise-already-completed", { ...report.names, existing: state });
     return { isConflict: true, json: Buffer.from(JSON.stringify(problemJson(error, report.source))) };
   }
@@ -40,13 +62,13 @@ export function promiseResponse(
   return { isConflict: false, json: Buffer.from(JSON.stringify(body)) };
 }
 
-function promiseState(result: Result | undefined): PromiseState {
+function promiseState(values: Uint8Array, result: PackedResult | undefined): PromiseState {
   if (result === undefined) return { status: "pending" };
   if (result.kind === "failure") {
     const { code, message } = result.failure;
     return { status: "rejected", failure: { code, message } };
   }
-  const value = result.kind === "value" ? jsonOf(result.value) : undefined;
+  const value = result.kind === "value" ? jsonOf(values.subarray(result.start, result.end)) : undefined;
   return { status: "resolved", ...(value === undefined ? {} : { value }) };
 }
 

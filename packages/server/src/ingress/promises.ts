@@ -19,7 +19,7 @@ import {
 
 import { andThen, catchErrors, type MaybePromise } from "../bodies/body-processor.ts";
 import { costOfCheck, type ValueCheck } from "../bodies/call-input.ts";
-import type { PromiseReport } from "../bodies/promise-response.ts";
+import { packResults, type PromiseReport } from "../bodies/promise-response.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
 import { sendError, sendJsonText, sendProblem } from "../http/response.ts";
@@ -118,12 +118,8 @@ export function settlePromise(
       }
       const { existed = false, result: stored = result } = outcome.detail ?? {};
       const names = { service: address.service, key: address.key, promise: address.name };
-      respond(
-        context,
-        res,
-        stored,
-        existed ? { kind: "already", given: result, names, source } : { kind: "now" },
-      );
+      if (existed) respond(context, res, stored, { kind: "already", names, source }, result);
+      else respond(context, res, stored, { kind: "now" });
     });
   });
 }
@@ -148,16 +144,15 @@ function respond(
   res: HttpResponse,
   result: Result | undefined,
   report: PromiseReport,
+  given?: Result,
 ): void {
-  const value = valueOf(result);
-  const stored = result?.kind === "value" ? "value" : result;
-  const cost = value.length + (report.kind === "already" ? valueOf(report.given).length : 0);
+  const { values, ...results } = packResults(result, given);
   // A request that has settled the promise must not be rejected any more.
   const run = report.kind === "now" ? "run" : "runOrReject";
   catchErrors(
     () =>
       andThen(
-        engine.bodies[run]("promiseResponse", value, { stored, report }, cost),
+        engine.bodies[run]("promiseResponse", values, { ...results, report }),
         ({ isConflict, json }) => {
           if (isConflict)
             sendProblem(res, problemJson(new HoldfastError("promise-already-completed"), source), [], json);
@@ -166,8 +161,4 @@ function respond(
       ),
     (error) => sendError(res, error, source, onDefect),
   );
-}
-
-function valueOf(result: Result | undefined): Uint8Array {
-  return result?.kind === "value" ? result.value : new Uint8Array(0);
 }
