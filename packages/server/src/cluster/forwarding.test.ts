@@ -236,6 +236,20 @@ function requestsToFollower(hasLinks) {
     assert.ok(answers.every(({ text }, at) => text === bodies[at]));
   });
 
+  it("that may have been accepted is retried through transient rejections from the next leader", async () => {
+    await lead(1);
+    const errors = ["not-ready", "overloaded", "disk-full"];
+    handler = (req, res, epoch) => {
+      if (epoch === 1) return;
+      if (errors.length === 0) say(res, "done");
+      else sendError(res, new HoldfastError(errors.pop(), { reason: "busy" }), "ingress", assert.fail);
+    };
+    const answer = post();
+    await until(() => seen.length === 1);
+    await lead(2);
+    assert.deepEqual(await answer, { status: 200, text: "done" });
+  });
+
   if (!hasLinks) return;
 
   it("shares one connection with all other requests, even while waiting for a leader", async () => {
@@ -268,20 +282,6 @@ function requestsToFollower(hasLinks) {
     isIdle = false;
     assert.equal((await answer).status, 200);
     assert.equal(seen.at(-1).forwarded.isRepeated, false);
-  });
-
-  it("that may have been accepted is retried through transient rejections from the next leader", async () => {
-    await lead(1);
-    const errors = ["not-ready", "overloaded", "disk-full"];
-    handler = (req, res, epoch) => {
-      if (epoch === 1) return;
-      if (errors.length === 0) say(res, "done");
-      else sendError(res, new HoldfastError(errors.pop(), { reason: "busy" }), "ingress", assert.fail);
-    };
-    const answer = post();
-    await until(() => seen.length === 1);
-    await lead(2);
-    assert.deepEqual(await answer, { status: 200, text: "done" });
   });
 
   it("is counted as rejected on the server that received it, unless its handler failed", async () => {

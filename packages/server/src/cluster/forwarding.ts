@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 
-import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, type ErrorSource } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
@@ -34,6 +34,8 @@ const UNAVAILABLE = 503;
 const BAD_REQUEST = 400;
 /** Like status 503, these rejections are transient and mean that nothing was started. */
 const PASSING = new Set(["overloaded", "disk-full", "rate-limited"]);
+/** Identifies those rejections in the HTTP responses of an older leader, which have no header for the error code. */
+const PASSING_BY_STATUS: Readonly<Record<number, string>> = { 429: "overloaded", 507: "disk-full" };
 /** Hop-by-hop headers, which belong to a connection and not to the request. */
 const HOP_HEADERS = new Set(["connection", "keep-alive", "transfer-encoding", "upgrade", "expect", "date"]);
 
@@ -222,6 +224,10 @@ function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
         } else
           resolve({
             isUnavailable: answer.statusCode === UNAVAILABLE,
+            refusal:
+              answer.headers[IngressHeader.errorSource] === "ingress"
+                ? PASSING_BY_STATUS[answer.statusCode ?? 0]
+                : undefined,
             passOn: () => relay(answer, request.res),
             drop,
           });
