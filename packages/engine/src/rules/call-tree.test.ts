@@ -11,6 +11,7 @@ import { taskRows } from "../testing/dump.ts";
 import { object, RESTATE, service, workflow } from "../testing/handlers.ts";
 import { World, type WorldOptions } from "../testing/world.ts";
 import { isCancel } from "./cancel-signal.ts";
+import { ANCESTORS_MAX } from "./pending-stops.ts";
 
 const SERVICES = [service("job", ["run"]), object("lock", ["take"]), workflow("flow", [])];
 const STOPS = ["cancel", "kill"] as const;
@@ -206,4 +207,24 @@ test("a repeated cancellation does not read the journal", (t) => {
     [0, 0],
   );
   assert.equal(w.tables.journal(rowOf(w, id)).filter(isCancel).length, 2);
+});
+
+test("a call that frees an idempotency key during a kill does not kill the sender of the record", () => {
+  const w = world(100, { monitored: false });
+  const take = (id: string, idempotencyKey: string): string =>
+    w.attempt(id).call("lock/k/take", { idempotencyKey }).id;
+  w.invoke("lock/k/take");
+  const root = w.invoke("job/run");
+  // The last invocation is too deep for its record to be discarded.
+  const chain = [root];
+  while (chain.length < ANCESTORS_MAX + 5) chain.push(...fanOut(w, chain.at(-1) ?? "", 1));
+  const leaf = w.attempt(chain.at(-1) ?? "");
+  const queued = [take(chain[10] ?? "", "ancestor"), take(leaf.id, "own")];
+  fanOut(w, root, 100);
+  w.must({ kind: "kill", id: root });
+  leaf.batch(() => {
+    for (const idempotencyKey of ["ancestor", "own"]) leaf.call("lock/k/take", { idempotencyKey });
+  });
+  w.finishSlices();
+  assert.ok([...chain, ...queued].every((id) => isStopped(w, id)));
 });

@@ -36,6 +36,8 @@ export function killCallTree(fold: Fold, id: string): void {
 /**
  * Kills an invocation before the slices of a kill reach it. The callers that those slices would reach are killed first.
  * Otherwise, their journals would record the failure of the call, and a restart would keep it instead of resuming the callee.
+ *
+ * All other descendants are left to the slices, because one of them may be the sender of the record that is being applied.
  */
 export function killAhead(fold: Fold, start: Readonly<Invocation>): void {
   const { tables } = fold;
@@ -47,8 +49,11 @@ export function killAhead(fold: Fold, start: Readonly<Invocation>): void {
       if (caller !== undefined && pendingStop(tables, caller) === "kill") rows.set(id, caller);
     }
   }
+  const stack: TaskStack = { top: "" };
   for (const id of [...rows.keys()].toReversed())
-    if ((tables.invocations.get(id)?.status ?? "completed") !== "completed") killCallTree(fold, id);
+    if ((tables.invocations.get(id)?.status ?? "completed") !== "completed")
+      killAndPush(fold, stack, tables.invocations.edit(id));
+  scheduleStack(fold, stack);
 }
 
 /** Runs a `kill` or `kill-created` task. */

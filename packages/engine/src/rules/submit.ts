@@ -94,7 +94,7 @@ export function isRefusal(value: Target | Refusal): value is Refusal {
 
 export function submit(fold: Fold, submission: Submission): Submitted {
   const { tables } = fold;
-  if (tables.tasks.hasStops) stopUnstarted(fold, findExisting(tables, submission));
+  if (tables.tasks.hasStops) stopUnstarted(fold, submission);
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
   const refusal = refuseFullInbox(fold, submission);
@@ -118,10 +118,16 @@ export function submit(fold: Fold, submission: Submission): Submitted {
  * Applies a pending cancellation or kill to an invocation that has not started. That frees its key, so the new call does
  * not join an invocation that is about to fail.
  */
-function stopUnstarted(fold: Fold, row: Readonly<Invocation> | undefined): void {
-  if (row === undefined || row.status === "completed" || hasBegun(fold.tables, row)) return;
-  if (pendingStop(fold.tables, row) === "kill") killAhead(fold, row);
-  else if (directStop(fold.tables, row) === "cancel") cancelCallTree(fold, row.id, "");
+function stopUnstarted(fold: Fold, submission: Submission): void {
+  const { tables } = fold;
+  const row = findExisting(tables, submission);
+  if (row === undefined || row.status === "completed" || hasBegun(tables, row)) return;
+  // `killAhead` also kills the callers that have a pending kill, and the sender must not complete during its own command.
+  const { source } = submission;
+  const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
+  if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
+  if (pendingStop(tables, row) === "kill") killAhead(fold, row);
+  else if (directStop(tables, row) === "cancel") cancelCallTree(fold, row.id, "");
 }
 
 /**
