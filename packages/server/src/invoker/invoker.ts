@@ -161,6 +161,11 @@ export class Invoker implements AttemptEffects {
     return this.#attempts.size;
   }
 
+  /** True if messages or losses have not been proposed yet. Their attempts may have ended already. */
+  get isRecording(): boolean {
+    return !this.#dirty.isEmpty || this.#continued.size > 0;
+  }
+
   /** See `EngineAccess.askWhatFor`. */
   awaited(ids = this.#silent()): Promise<ReadonlyMap<string, AwaitingSet>> {
     const { tables } = this.#options;
@@ -567,8 +572,7 @@ export class Invoker implements AttemptEffects {
       attempt.noteActivity(began);
       attempt.session?.requestSuspend(true);
     }
-    const isRecording = (): boolean =>
-      (!this.#dirty.isEmpty || this.#continued.size > 0) && clock.elapsed() - began < ms;
+    const isRecording = (): boolean => this.isRecording && clock.elapsed() - began < ms;
     const isAwaited = (attempt: AttemptSession): boolean => {
       const now = clock.elapsed();
       if (now - began >= (attempt.handsOver ? handOverMs : ms)) return false;

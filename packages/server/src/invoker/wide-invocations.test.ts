@@ -40,6 +40,23 @@ for (const [name, reach] of Object.entries({ inProcess, overSocket, overRequests
   });
 }
 
+it("a graceful shutdown records the step results of an attempt that has already ended", async () => {
+  let executions = 0;
+  const run = () => {
+    if (executions++ === 0) world.log.isHeld = true;
+  };
+  const wide = service("wide", { go: (ctx) => Promise.all(range(400).map(() => ctx.run("step", run))) });
+  await using world = await SessionWorld.open(await overRequests("1.1")([wide]), { drainMs: 60_000 });
+  const { invocationId: id } = await world.client.send(wide.go);
+  await until(() => executions === 400 && world.engine.health().runningAttempts === 0);
+  const closed = world.engine.close();
+  world.log.resume();
+  await closed;
+  await world.crash();
+  await until(() => world.status(id) === "completed");
+  assert.equal(executions, 400);
+});
+
 describe("a session with a long journal", () => {
   const entry = (at) => ({ at, body: new Uint8Array(0) });
   function load(read = (index) => range(100).map((n) => entry(index + n))) {
