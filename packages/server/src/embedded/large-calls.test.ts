@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { hashJson } from "@holdfast/engine";
 import { handler, object, service } from "@holdfast/sdk";
@@ -44,6 +45,48 @@ test("a handler's large calls are hashed in a thread, and keep their order and t
     hashJson(Buffer.from(JSON.stringify(large))),
   );
   assert.equal((await Promise.all(run.mock.calls.map(({ result }) => Promise.resolve(result)))).length, 3);
+});
+
+/** Opens an engine whose handler sends a large call and then runs a step. The digest of the call never completes. */
+async function withSlowDigest(t, dir: string, effects: string[]) {
+  const sink = service("sink", { take: async (_ctx, text: string) => text.length });
+  const shop = service("shop", {
+    buy: async (ctx) => {
+      // A cancellation then reaches the handler before it starts the step again.
+      if (ctx.attempt > 1) await setImmediate();
+      ctx.send(sink.take, "x".repeat(200_000)).catch(() => {});
+      await ctx.run("reserve", () => void effects.push("run"), { undo: () => void effects.push("undo") });
+      await ctx.sleep("1d");
+    },
+  });
+  const holdfast = await Holdfast.open({ dir, services: [sink, shop], log: () => {} });
+  t.mock.method(holdfast.engine.bodies, "run", () => new Promise(() => {}));
+  return { holdfast, buy: shop.buy };
+}
+
+test("a pause records a step that started after a large call, so that a cancellation undoes it", async (t) => {
+  const effects: string[] = [];
+  const { holdfast, buy } = await withSlowDigest(t, temporaryDirectory(t), effects);
+  await using _ = holdfast;
+  const handle = await holdfast.send(buy);
+  await until(() => effects.length > 0);
+  await handle.act("pause");
+  t.mock.restoreAll();
+  await handle.cancel();
+  await assert.rejects(handle.attach());
+  assert.deepEqual(effects, ["run", "undo"]);
+});
+
+test("a graceful shutdown records a step that ran after a large call", async (t) => {
+  const [dir, effects] = [temporaryDirectory(t), [] as string[]];
+  const first = await withSlowDigest(t, dir, effects);
+  const { invocationId } = await first.holdfast.send(first.buy);
+  await until(() => effects.length > 0);
+  await first.holdfast.close();
+  await using holdfast = (await withSlowDigest(t, dir, effects)).holdfast;
+  t.mock.restoreAll();
+  await until(() => holdfast.engine.tables.invocations.get(invocationId)?.status === "suspended");
+  assert.deepEqual(effects, ["run"]);
 });
 
 test("an operator can complete a step with a result that has many values", async (t) => {

@@ -549,7 +549,8 @@ export class Engine implements EngineAccess {
     this.#retention.close();
     this.bodies.close();
     const { drainMs = 0 } = this.#options;
-    if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording)) await this.#drain(drainMs);
+    if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
+      await this.#drain(drainMs);
     this.#invoker.close();
     for (const { wire } of this.#wires.values()) wire.close();
     await this.#processor.close();

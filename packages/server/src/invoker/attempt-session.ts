@@ -20,6 +20,7 @@ import {
 import type { AttemptOutcome, HandlerMeter } from "../metrics/handler-meters.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { Sent } from "./bounded-failure.ts";
+import type { DigestingListener } from "./digesting-listener.ts";
 import type { Capacity } from "./early-suspension.ts";
 import type { Session } from "./wire.ts";
 
@@ -57,6 +58,8 @@ export class AttemptSession {
   readonly meter: HandlerMeter;
   /** Set once the transport has opened the session. */
   session: Session | undefined;
+  /** Receives the session's events. */
+  listener: DigestingListener | undefined;
   readonly target: Target;
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */

@@ -1,7 +1,7 @@
 /**
  * Computes the digest of a large call input in another thread before the invoker receives the call. Later events of the
- * session wait for it, so their order is preserved. To the invoker, this is indistinguishable from a slow network. The
- * session's flow control limits the waiting messages, because they have not been consumed.
+ * session wait for it, so their order is preserved. The session's flow control limits the waiting messages, because they
+ * have not been consumed.
  */
 
 import { cacheDigest, type Tables } from "@holdfast/engine";
@@ -18,6 +18,8 @@ export class DigestingListener implements SessionListener {
   readonly #next: SessionListener;
   /** Resolves when all delayed events have been delivered. Undefined if there are none. */
   #delayed: Promise<void> | undefined;
+  /** The deliveries that are still due, oldest first. Created on demand, because most sessions delay nothing. */
+  #deliveries: Set<() => void> | undefined;
 
   constructor(deps: Deps, next: SessionListener) {
     this.#deps = deps;
@@ -29,12 +31,26 @@ export class DigestingListener implements SessionListener {
     if (isCall && this.#deps.bodies.isLarge(message.parameter.length))
       this.#enqueue(() => this.#digest(message));
     if (this.#delayed === undefined) this.#next.onMessage(message, body, bytes);
-    else this.#enqueue(() => this.#next.onMessage(message, body, bytes));
+    else this.#delay(() => this.#next.onMessage(message, body, bytes));
   }
 
   onLost(code: LossCode, reason: string, reached: boolean, next?: NextTry): void {
     if (this.#delayed === undefined) this.#next.onLost(code, reason, reached, next);
-    else this.#enqueue(() => this.#next.onLost(code, reason, reached, next));
+    else this.#delay(() => this.#next.onLost(code, reason, reached, next));
+  }
+
+  /** Delivers the delayed events now. The state machine then computes the missing digests itself. */
+  flush(): void {
+    for (const deliver of this.#deliveries ?? []) this.#deliverOnce(deliver);
+  }
+
+  #delay(deliver: () => void): void {
+    (this.#deliveries ??= new Set()).add(deliver);
+    this.#enqueue(() => this.#deliverOnce(deliver));
+  }
+
+  #deliverOnce(deliver: () => void): void {
+    if (this.#deliveries?.delete(deliver) === true) deliver();
   }
 
   #enqueue(event: () => void | Promise<void>): void {

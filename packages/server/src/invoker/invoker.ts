@@ -284,8 +284,8 @@ export class Invoker implements AttemptEffects {
     effect.start.fence = this.#options.position();
     attempt.isMetered = row.hasSlot && isMetered(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
-    const listener = new DigestingListener(this.#options, this.#listener(attempt, wire));
-    attempt.session = this.#opener.open(attempt, wire, row, effect, listener);
+    attempt.listener = new DigestingListener(this.#options, this.#listener(attempt, wire));
+    attempt.session = this.#opener.open(attempt, wire, row, effect, attempt.listener);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
     if (isHeldByPause(this.#options.tables, attempt.id)) attempt.session?.requestSuspend(true);
@@ -352,6 +352,7 @@ export class Invoker implements AttemptEffects {
 
   /** Proposes the messages of an invocation's attempt up to its latest step, regardless of the budget of the tick. */
   flushAttempt(id: string): void {
+    this.#attempts.get(id)?.listener?.flush();
     for (const attempt of new Set([...this.#dirty.items, ...this.#continued])) {
       if (attempt.id !== id) continue;
       do this.#submitNext(attempt);
@@ -578,8 +579,12 @@ export class Invoker implements AttemptEffects {
       if (now - began >= (attempt.handsOver ? handOverMs : ms)) return false;
       return attempt.silentMs(now) < DRAIN_SILENCE_MS || this.#watch.isExecutingStep(attempt);
     };
-    while (goesOn() && (isRecording() || Array.from(this.#attempts.values()).some(isAwaited)))
+    while (goesOn()) {
+      // A step's messages may be waiting for the digest of an earlier call.
+      for (const attempt of this.#attempts.values()) attempt.listener?.flush();
+      if (!isRecording() && !Array.from(this.#attempts.values()).some(isAwaited)) break;
       await new Promise<void>((resolve) => void clock.after(DRAIN_LOOK_MS, resolve));
+    }
     // The last attempt may have ended in this tick, and closing without a flush would drop its results.
     if (goesOn()) this.flush();
   }
