@@ -33,6 +33,16 @@ export function sessionLoss(
   };
 }
 
+/** Returns the loss of an attempt that exceeded its abort timeout. `step` is the name of a step that has no result. */
+export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): Loss {
+  const what =
+    step === undefined
+      ? "The handler did not make progress or suspend"
+      : `The step ${JSON.stringify(step)} did not finish`;
+  const message = `${what} within the abort timeout (${abortTimeoutMs} ms)`;
+  return { code: "abort-timeout", message, counted: true, pause: false };
+}
+
 /** Returns the error code that operators see. */
 export function publicCodeOf({ code }: Loss): string {
   return code === DEPLOYMENT_BUSY ? DEPLOYMENT_UNAVAILABLE : code;

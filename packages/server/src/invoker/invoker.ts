@@ -44,6 +44,7 @@ import {
   LOSSES_PER_TICK,
   publicCodeOf,
   sessionLoss,
+  timeoutLoss,
   type Loss,
 } from "./attempt-loss.ts";
 import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
@@ -538,22 +539,8 @@ export class Invoker implements AttemptEffects {
 
   #abortOverdue(attempt: AttemptSession): void {
     this.#abort(attempt.id, attempt.attempt, ABORT_TIMEOUT);
-    const message = this.#abortMessage(attempt);
-    this.#loseAfterMessages(attempt, {
-      code: "abort-timeout",
-      message,
-      counted: true,
-      pause: false,
-    });
-  }
-
-  #abortMessage({ id, timeouts }: AttemptSession): string {
-    const [step] = this.#openSteps(id);
-    const what =
-      step === undefined
-        ? "The handler did not make progress or suspend"
-        : `The step ${JSON.stringify(step)} did not finish`;
-    return `${what} within the abort timeout (${timeouts.abortTimeoutMs} ms)`;
+    const [step] = this.#openSteps(attempt.id);
+    this.#loseAfterMessages(attempt, timeoutLoss(step, attempt.timeouts.abortTimeoutMs));
   }
 
   #openSteps(id: string): readonly string[] {
