@@ -12,21 +12,33 @@ import { pin } from "./attempt-start.ts";
 import { freeCapacity, idInBacklog, joinBacklog, leaveBacklog } from "./backlog.ts";
 import { endInterval, throttleOf } from "./breaker.ts";
 import type { Fold } from "./fold.ts";
-import { slotsOf } from "./limit-buckets.ts";
+import { pausesOf, slotsOf } from "./limit-buckets.ts";
 import { concurrencyIn } from "./limit-rules.ts";
 import { noteClosed, releaseSlot, startWaiting } from "./limit-turns.ts";
 import { startAttempt } from "./next-attempt.ts";
 import { continueLater, spend } from "./slices.ts";
 
-type Step = "reroute" | "release-slots" | "start";
+type Step = "reroute" | "release-slots" | "skip" | "start";
 
 /** Returns what can be done for the head of a queue now. */
 export function nextStepOf(tables: Tables, queue: Readonly<BacklogQueue>): Step | undefined {
   if (queue.isNew && (tables.service(queue.service)?.deployment ?? "") !== queue.deployment) return "reroute";
   const throttle = throttleOf(tables, queue.deployment);
+  if (throttle?.isDown !== true)
+    return throttle?.credit !== 0 && freeCapacity(tables) > 0 ? "start" : undefined;
   // An outage can last for days, and calls to other deployments may need the same slots.
-  if (throttle?.isDown === true) return queue.hasSlots ? "release-slots" : undefined;
-  return throttle?.credit !== 0 && freeCapacity(tables) > 0 ? "start" : undefined;
+  if (queue.hasSlots) return "release-slots";
+  // A paused invocation cannot be a probe. It moves to its limit queue, so that the invocations behind it can be.
+  return throttle.credit > 0 && isHeadPaused(tables, queue) ? "skip" : undefined;
+}
+
+function headOf(tables: Tables, { id, head }: Readonly<BacklogQueue>): string {
+  return must(idInBacklog(tables, [id, head]), "head of a backlog");
+}
+
+function isHeadPaused(tables: Tables, queue: Readonly<BacklogQueue>): boolean {
+  const row = tables.limits.hasPauses ? tables.invocations.get(headOf(tables, queue)) : undefined;
+  return row !== undefined && pausesOf(tables, row.target).length > 0;
 }
 
 /**
@@ -76,7 +88,7 @@ function takeStep(fold: Fold, queue: BacklogQueue, step: Step): void {
   const { tables } = fold;
   const { queues } = tables.editBacklog();
   queues.push(...queues.splice(queues.indexOf(queue), 1));
-  const row = tables.invocations.edit(must(idInBacklog(tables, [queue.id, queue.head]), "head of a backlog"));
+  const row = tables.invocations.edit(headOf(tables, queue));
   if (step === "release-slots") {
     releaseSlot(fold, row);
     joinBacklog(fold, row);

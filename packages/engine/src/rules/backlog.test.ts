@@ -206,6 +206,18 @@ describe("an unreachable deployment", () => {
     assert.equal(site.running().length, 10);
   });
 
+  it("is probed although the calls at the front of its backlog are paused", () => {
+    const site = new Site();
+    const paused = { scope: "acme", limitKey: "paused" };
+    site.send(1, "mail/send", paused);
+    site.outage(5_000);
+    site.send(30, "mail/send", paused);
+    const other = site.invoke("mail/send", { scope: "acme", limitKey: "other" });
+    site.rule("acme/paused", { concurrency: 0 });
+    site.advance(4_000);
+    assert.deepEqual(site.running(), [other]);
+  });
+
   it("does not expire the calls that move from a limit queue to its backlog", () => {
     const site = new Site();
     site.rule("handler:mail/*", { concurrency: 1, queueing: { expireAfterMs: 10_000 } });
