@@ -175,6 +175,25 @@ for (const [name, before, [pattern, limit]] of [
   });
 }
 
+for (const [name, pattern, limit] of [
+  ["a resumed service", MAIL, undefined],
+  ["a service with a raised limit", MAIL, 10_000],
+  ["a scope with a raised limit", "s", 10_000],
+] as const) {
+  test(`the queue of ${name} empties although more calls arrive than a slice starts`, () => {
+    const q = new Queues();
+    q.limit(pattern, 0);
+    const ids = q.send(20, inScope);
+    q.limit(pattern, limit);
+    for (let slice = 0; slice < 30; slice++) {
+      ids.push(...q.send(10, inScope));
+      q.w.fireDue();
+    }
+    assert.equal(q.started.length, ids.length);
+    assert.deepEqual(q.started, ids);
+  });
+}
+
 test("a pause between two slices of a resume takes effect immediately", () => {
   const q = new Queues();
   release(MAIL, undefined)(q, 20);

@@ -1,8 +1,8 @@
 /**
  * Tracks the work on limit queues that continues in later records. There are two kinds:
  *
- * - A bucket is *draining* if its queues may hold more invocations that can start. Until its next slice, no other record
- *   starts an invocation in the bucket, so that the queue order is kept and the work per tick stays bounded.
+ * - A bucket is *draining* if its queues may hold more invocations that can start. New invocations join the queue, which
+ *   keeps its order. Between slices, only one invocation starts for each that joins, so the work per tick stays bounded.
  * - A *sweep* visits a bucket and its descendants in key order, and applies the current rules to them (`limit-sweeps.ts`).
  *
  * Invariant: a draining bucket has exactly one "limits" timer, and a bucket with a sweep has exactly one "limit-sweep" timer.

@@ -73,7 +73,29 @@ export function passLimits(fold: Fold, row: Invocation): void {
   // Refresh the rate timers. A bucket that had no waiting invocations may still have a timer that was set under an earlier
   // rule.
   for (const bucket of buckets) watchDebt(fold, bucket);
+  serveDraining(fold, pathTo(queueing));
+  serveDraining(fold, bucketsOf(row.target));
   if (queueing !== undefined) startWaiting(fold, [queueing]);
+}
+
+/**
+ * Serves one invocation of the highest draining bucket on a path, in exchange for one that has just been queued. Otherwise
+ * the queue would grow for as long as calls arrive faster than the slices start them.
+ */
+function serveDraining(fold: Fold, path: readonly string[]): void {
+  const { tables } = fold;
+  const bucket = path.find((each) => isAnyDraining(tables, [each]));
+  if (bucket === undefined || tables.buckets.get(bucket)?.uncounted !== undefined) return;
+  if (!areOpen(tables, pathTo(bucket))) return;
+  const isOfService = isOfHandlers(bucket);
+  const [id] = isOfService
+    ? [nextInService(tables, bucket)]
+    : readyIn(tables, bucket, { left: SKIPS_PER_UNIT });
+  if (id === undefined || !spend(fold)) return;
+  const opened: Opened = [];
+  if (isOfService) takeTurnAtHandler(fold, readyRow(fold, id), opened);
+  else takeTurnInScope(fold, readyRow(fold, id), opened);
+  startWaiting(fold, opened);
 }
 
 /**
@@ -221,12 +243,7 @@ function startInScope(fold: Fold, bucket: string, opened: Opened): void {
       drainLater(fold, bucket);
       break;
     }
-    const row = readyRow(fold, id);
-    const claim = row.extras?.claim;
-    if (isOverdue(fold, row)) setAside(fold, row, true, opened);
-    else if (isOutdated(tables, row)) applyCurrentRules(fold, row, true, opened);
-    else if (claim === undefined) startFromQueue(fold, row);
-    else takeTurnInScope(fold, row, claim, opened);
+    takeTurnInScope(fold, readyRow(fold, id), opened);
     if (!areOpen(tables, above)) break;
   }
   if (skips.left < skipsMax) fold.budget -= Math.floor((skipsMax - skips.left) / SKIPS_PER_UNIT);
@@ -239,7 +256,15 @@ function startFromQueue(fold: Fold, row: Invocation): void {
   start(fold, row, allBucketsOf(row.target, row.extras?.handlerBucket));
 }
 
-function takeTurnInScope(fold: Fold, row: Invocation, claim: Claim, opened: Opened): void {
+function takeTurnInScope(fold: Fold, row: Invocation, opened: Opened): void {
+  const claim = row.extras?.claim;
+  if (isOverdue(fold, row)) setAside(fold, row, true, opened);
+  else if (isOutdated(fold.tables, row)) applyCurrentRules(fold, row, true, opened);
+  else if (claim === undefined) startFromQueue(fold, row);
+  else advanceClaim(fold, row, claim, opened);
+}
+
+function advanceClaim(fold: Fold, row: Invocation, claim: Claim, opened: Opened): void {
   if (areOpen(fold.tables, pathTo(row.extras?.handlerBucket))) {
     startClaimed(fold, row, claim, opened);
     return;
