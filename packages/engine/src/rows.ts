@@ -153,6 +153,8 @@ export type InvocationExtras = CallExtras & {
   readonly claim?: Claim;
   /** Set while the invocation is in the backlog. See `rules/backlog.ts`. */
   readonly backlog?: BacklogPosition;
+  /** Set while a new call that has left the backlog is in a limit queue. See `placeUnder`. */
+  readonly isReturned?: true;
   /** The number of the release that counts the invocation as stalled. See `rules/release-outcomes.ts`. */
   readonly stalledOn?: number;
   /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */

@@ -218,6 +218,29 @@ describe("an unreachable deployment", () => {
     assert.deepEqual(site.running(), [other]);
   });
 
+  it("keeps the order of a limit queue that had partly moved to its backlog", () => {
+    const site = new Site();
+    site.rule("handler:mail/*", { concurrency: 1 });
+    const [first = "", ...queued] = Array.from({ length: 30 }, () => {
+      site.now += 1;
+      return site.invoke("mail/send");
+    });
+    site.lose(first, { code: DEPLOYMENT_UNAVAILABLE });
+    for (let slice = 0; slice < 5; slice++) site.fireDue();
+    site.must({ kind: "resume", id: first, deployment: undefined });
+    site.now += 100;
+    while (site.running().length === 0) site.fireDue();
+    const started: string[] = [];
+    for (let round = 0; round < 40; round++) {
+      started.push(...site.finish());
+      site.advance(100);
+    }
+    // One call gets the slot before the older calls have returned to the limit queue.
+    const early = started.filter((id, at) => queued.indexOf(id) > at);
+    assert.equal(started.length, 30);
+    assert.ok(early.length <= 1, early.join());
+  });
+
   it("does not expire the calls that move from a limit queue to its backlog", () => {
     const site = new Site();
     site.rule("handler:mail/*", { concurrency: 1, queueing: { expireAfterMs: 10_000 } });

@@ -30,6 +30,7 @@ export const OWN_LINES = "";
 export const BEGUN = "begun";
 const FRESH = "fresh";
 export const CLAIMS = "claims";
+const RETURNED = "returned:";
 
 /** A position in one of a bucket's lines. */
 export type Place = { readonly bucket: string; readonly line: string; readonly seq: number };
@@ -39,7 +40,10 @@ export function placeOf(row: Readonly<Invocation>): Place {
   return placeUnder(row, row.extras?.handlerBucket);
 }
 
-/** Returns the bucket and the line in which an invocation would wait if it had the given handler bucket. */
+/**
+ * Returns the bucket and the line in which an invocation would wait if it had the given handler bucket. New calls that return
+ * from the backlog have their own lines, because they are older than the calls that stayed in the queue.
+ */
 export function placeUnder(
   { target, attempt, extras, inboxSeq }: Readonly<Invocation>,
   handlerBucket: string | undefined,
@@ -50,7 +54,9 @@ export function placeUnder(
     handlerBucket === undefined
       ? must(scopeBucketOf(target), "scope of a ready invocation")
       : `${handlerBucket}/${limitKey === undefined ? scope : `${scope}/${limitKey}`}`;
-  return { bucket, line: attempt > 0 ? BEGUN : priority === 0 ? FRESH : String(priority), seq: inboxSeq };
+  if (attempt > 0) return { bucket, line: BEGUN, seq: inboxSeq };
+  const line = priority === 0 ? FRESH : String(priority);
+  return { bucket, line: extras?.isReturned === true ? RETURNED + line : line, seq: inboxSeq };
 }
 
 export function placeOfClaim({ bucket, seq }: Claim): Place {

@@ -11,7 +11,7 @@ import type { Claim, Invocation } from "../rows.ts";
 import { timerDue, type Tables } from "../tables/tables.ts";
 import { runAttempt } from "./attempt-start.ts";
 import { isInBacklog, joinBacklog, leaveBacklog, mustJoinBacklog } from "./backlog.ts";
-import { enterStatus, type Fold } from "./fold.ts";
+import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import {
   allBucketsOf,
   areOpen,
@@ -59,6 +59,7 @@ export function passLimits(fold: Fold, row: Invocation): void {
   const buckets = allBucketsOf(row.target, handlerBucket);
   if (row.hasSlot && (row.extras?.handlerBucket !== handlerBucket || !mayGoOn(tables, buckets)))
     releaseSlot(fold, row);
+  if (fold.dequeued === row.id && row.attempt === 0 && !row.hasSlot) setExtras(row, { isReturned: true });
   const queueing = row.hasSlot ? handlerBucket : queueingBucketOf(tables, row, handlerBucket);
   setHandlerBucket(row, queueing);
   if (
@@ -105,6 +106,7 @@ function serveDraining(fold: Fold, path: readonly string[]): void {
 function start(fold: Fold, row: Invocation, missing: readonly string[]): void {
   const buckets = allBucketsOf(row.target, row.extras?.handlerBucket);
   takeSlots(fold.tables, missing);
+  if (row.extras?.isReturned === true) setExtras(row, { isReturned: undefined });
   row.hasSlot = buckets.length > 0;
   if (mustJoinBacklog(fold, row)) {
     joinBacklog(fold, row);
