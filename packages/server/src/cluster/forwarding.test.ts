@@ -250,6 +250,44 @@ function requestsToFollower(hasLinks) {
     assert.deepEqual(await answer, { status: 200, text: "done" });
   });
 
+  /** Starts a new epoch as soon as the follower waits for a handover. The same server stays the leader. */
+  const handOverOnce = () => {
+    const next = watch.next.bind(watch);
+    watch.next = (ms, after) => {
+      if (after === watch.lead.epoch) {
+        watch.next = next;
+        watch.update({ leader: watch.lead.node, epoch: after + 1 });
+      }
+      return next(ms, after);
+    };
+  };
+
+  it("with an unknown outcome is retried through a rejection from the next leader", async () => {
+    await lead(1);
+    handOverOnce();
+    const errors = ["overloaded", "outcome-unknown"];
+    handler = (req, res) => {
+      if (errors.length === 0) say(res, "done");
+      else sendError(res, new HoldfastError(errors.pop(), { reason: "busy" }), "ingress", assert.fail);
+    };
+    assert.deepEqual(await post(), { status: 200, text: "done" });
+  });
+
+  const failWith = (code) => (res) => sendError(res, new HoldfastError(code), "admin", assert.fail);
+  for (const [name, respond, expected] of [
+    ["is retried on the next leader after a rejection", failWith("shutting-down"), [200, 2]],
+    ["is not retried after an unknown outcome", failWith("outcome-unknown"), [503, 1]],
+    ["is not retried after an error without a code", (res) => say(res, '{"message":"no"}', 503), [503, 1]],
+  ]) {
+    it(`that is an admin write ${name}`, async () => {
+      await lead(1);
+      handOverOnce();
+      handler = (req, res) => (seen.length === 1 ? respond(res) : say(res, "done"));
+      const { status } = await fetch(`http://localhost:${front.address().port}/admin`, { method: "POST" });
+      assert.deepEqual([status, seen.length], expected);
+    });
+  }
+
   if (!hasLinks) return;
 
   it("shares one connection with all other requests, even while waiting for a leader", async () => {

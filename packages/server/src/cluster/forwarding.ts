@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 
-import { HoldfastError, IngressHeader, type ErrorSource } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, type ErrorSource, type ProblemJson } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
@@ -109,9 +109,10 @@ async function forward(
   request: Request,
 ): Promise<void> {
   const { req, res } = request;
-  // An admin write is never retried, because it could have a different effect the second time. An admin read is retried only
-  // once: if it stalled two leaders until they lost leadership, further retries would stall every other server too.
-  let repeats = source === "ingress" ? Infinity : req.method === "GET" ? 1 : 0;
+  // An admin write is retried only after a rejection, because it could have a different effect the second time. An admin read
+  // is retried only once: if it stalled two leaders until they lost leadership, further retries would stall every other server.
+  const isAdminWrite = source === "admin" && req.method !== "GET";
+  let repeats = source === "ingress" ? Infinity : isAdminWrite ? 0 : 1;
   const origin = { requestId: randomBytes(10).toString("hex"), client: req.socket.remoteAddress };
   let until = clock.elapsed() + PATIENCE_MS;
   let after = 0;
@@ -133,7 +134,7 @@ async function forward(
       continue;
     }
     isRepeated = true;
-    if (answer !== "lost" && (answer.isUnavailable || (mayBeAccepted && PASSING.has(answer.refusal ?? "")))) {
+    if (answer !== "lost" && canRetry(answer, isAdminWrite, mayBeAccepted)) {
       mayBeAccepted ||= answer.refusal === "outcome-unknown";
       const isReplaced = (await watch.next(HAND_OVER_MS, lead.epoch)) !== undefined;
       if (isReplaced || (mayBeAccepted && source === "ingress")) {
@@ -149,6 +150,16 @@ async function forward(
     // Reset the deadline, because the request may have been waiting for its result for days.
     until = clock.elapsed() + PATIENCE_MS;
   }
+}
+
+function canRetry(
+  { isUnavailable, refusal }: Answer,
+  isAdminWrite: boolean,
+  mayBeAccepted: boolean,
+): boolean {
+  // The errors of Restate's admin API have no code, so any of them can be an unknown outcome.
+  if (isAdminWrite && (refusal === undefined || refusal === "outcome-unknown")) return false;
+  return isUnavailable || (mayBeAccepted && PASSING.has(refusal ?? ""));
 }
 
 function lostAnswer(): HoldfastError {
@@ -221,9 +232,10 @@ function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
         if (answer.statusCode === MISDIRECTED) {
           drop();
           unreachable();
-        } else
+        } else if (answer.statusCode === UNAVAILABLE) resolve(readUnavailable(answer, request.res));
+        else
           resolve({
-            isUnavailable: answer.statusCode === UNAVAILABLE,
+            isUnavailable: false,
             refusal:
               answer.headers[IngressHeader.errorSource] === "ingress"
                 ? PASSING_BY_STATUS[answer.statusCode ?? 0]
@@ -237,31 +249,58 @@ function overHttp({ source, clock, client }: ForwardingOptions): Attempt {
     });
 }
 
-async function relay(answer: IncomingMessage, res: HttpResponse): Promise<boolean> {
-  const headers: string[] = [];
-  for (let at = 0; at < answer.rawHeaders.length; at += 2) {
-    const name = answer.rawHeaders[at] ?? "";
-    if (!HOP_HEADERS.has(name.toLowerCase())) headers.push(name, answer.rawHeaders[at + 1] ?? "");
+/** Reads a response with status 503. Only its error code distinguishes a rejection from an unknown outcome. */
+async function readUnavailable(answer: IncomingMessage, res: HttpResponse): Promise<Outcome> {
+  const body = await readAll(answer);
+  if (body === undefined) return "lost";
+  return { isUnavailable: true, refusal: refusalIn(body), passOn: () => sendBuffered(answer, body, res) };
+}
+
+function refusalIn(body: Buffer): string | undefined {
+  try {
+    const { error, source } = JSON.parse(body.toString()) as Partial<ProblemJson>;
+    return source === "invocation" ? undefined : error;
+  } catch {
+    return undefined; // The body is not a problem document.
   }
-  const status = answer.statusCode ?? UNAVAILABLE;
+}
+
+async function relay(answer: IncomingMessage, res: HttpResponse): Promise<boolean> {
   const isLarge = !(Number(answer.headers["content-length"]) <= KEPT_BYTES_MAX);
   if ("write" in res && isLarge) {
-    res.writeHead(status, headers);
+    writeHead(answer, res);
     answer.on("error", () => res.destroy());
     answer.pipe(res);
     return true;
   }
+  const body = await readAll(answer);
+  return body !== undefined && sendBuffered(answer, body, res);
+}
+
+/** Returns the body of a response, or undefined if the response was cut off. */
+async function readAll(answer: IncomingMessage): Promise<Buffer | undefined> {
   try {
-    const pieces: Buffer[] = [];
-    for await (const piece of answer) pieces.push(piece as Buffer);
-    if (!answer.complete) return false;
-    if (res.headersSent || res.destroyed) return true;
-    res.writeHead(status, headers);
-    res.end(Buffer.concat(pieces));
-    return true;
+    const pieces = (await answer.toArray()) as Buffer[];
+    return answer.complete ? Buffer.concat(pieces) : undefined;
   } catch {
-    return false; // The connection broke.
+    return undefined; // The connection broke.
   }
+}
+
+function sendBuffered(answer: IncomingMessage, body: Buffer, res: HttpResponse): true {
+  if (res.headersSent || res.destroyed) return true;
+  writeHead(answer, res);
+  res.end(body);
+  return true;
+}
+
+function writeHead({ statusCode, rawHeaders }: IncomingMessage, res: HttpResponse): void {
+  const headers: string[] = [];
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at] ?? "";
+    if (!HOP_HEADERS.has(name.toLowerCase())) headers.push(name, rawHeaders[at + 1] ?? "");
+  }
+  res.writeHead(statusCode ?? UNAVAILABLE, headers);
 }
 
 /** Serves the requests that other servers forward. `handlerOf` returns undefined while this server is not the leader. */
