@@ -4,6 +4,7 @@ import {
   failureGroupOf,
   failureSeen,
   newestFailure,
+  nextRetryOf,
   openSteps,
   pausesOf,
   type InvocationEvent,
@@ -131,7 +132,7 @@ function stoppedOf(
       newestFailure(row)?.code === "connection-lost" &&
       Math.max(row.retryCount, row.failuresSinceCommand) >= CRASHES_MIN,
     end: pause === undefined ? retriesEnd(tables, row, survey.now) : undefined,
-    nextRetryAt: row.status === "backing-off" ? row.nextRetryAt : 0,
+    nextRetryAt: row.status === "backing-off" ? nextRetryOf(tables, row) : 0,
   };
 }
 

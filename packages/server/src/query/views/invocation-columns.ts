@@ -4,6 +4,7 @@ import {
   failureGroupOf,
   failureSeen,
   newestFailure,
+  nextRetryOf,
   type HandlerSettings,
   type Invocation,
 } from "@holdfast/engine";
@@ -235,8 +236,11 @@ export const attemptColumns: readonly Column[] = [
     "Start time of the first attempt. NULL unless the invocation is running or backing off",
     (row) => (isInvoked(row) ? instantCell(row.startedAt) : undefined),
   ),
-  read("next_retry_at", "instant", "Time of the next attempt, while the invocation is backing off", (row) =>
-    row.status === "backing-off" ? instantCell(row.nextRetryAt) : undefined,
+  read(
+    "next_retry_at",
+    "instant",
+    "Time of the next attempt, while the invocation is backing off",
+    (row, { tables }) => (row.status === "backing-off" ? instantCell(nextRetryOf(tables, row)) : undefined),
   ),
   read("last_attempt_deployment_id", "text", "ID of the deployment of the latest attempt", (row) =>
     isInvoked(row) && row.attempt > 0 ? row.deployment : undefined,
