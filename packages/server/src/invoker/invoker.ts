@@ -122,6 +122,8 @@ export class Invoker implements AttemptEffects {
   readonly #dirty: TickQueue<AttemptSession>;
   /** Attempts whose messages need several records. Each rejoins `#dirty` once its previous record is durable. */
   readonly #continued = new Set<AttemptSession>();
+  /** The latest attempt of each invocation that has messages or a loss to propose. The attempt may have ended. */
+  readonly #unrecorded = new BusyMap<string, AttemptSession>();
   readonly #opener: SessionOpener;
   readonly #watch: AttemptWatch;
   readonly #capacity: Capacity;
@@ -343,7 +345,7 @@ export class Invoker implements AttemptEffects {
       attempt.id,
       inEngineTime(boundFailure(message, body), clock),
     );
-    if (attempt.add(sent, bytes, clock.elapsed())) this.#dirty.add(attempt, attempt.meter);
+    if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
     if (!attempt.isOver) return;
     if (message.type === MessageType.End && attempt.leavesSteps) this.#resting.add(attempt.target);
     this.#count(attempt, outcomeOf(message));
@@ -351,14 +353,18 @@ export class Invoker implements AttemptEffects {
     this.#remove(attempt);
   }
 
+  #markDirty(attempt: AttemptSession): void {
+    this.#unrecorded.set(attempt.id, attempt);
+    this.#dirty.add(attempt, attempt.meter);
+  }
+
   /** Proposes the messages of an invocation's attempt up to its latest step, regardless of the budget of the tick. */
   flushAttempt(id: string): void {
     this.#attempts.get(id)?.listener?.flush();
-    for (const attempt of new Set([...this.#dirty.items, ...this.#continued])) {
-      if (attempt.id !== id) continue;
-      do this.#submitNext(attempt);
-      while (attempt.hasPendingStep);
-    }
+    const attempt = this.#unrecorded.get(id);
+    if (attempt === undefined) return;
+    do this.#submitNext(attempt);
+    while (attempt.hasPendingStep);
   }
 
   #handleLosses(): void {
@@ -390,8 +396,10 @@ export class Invoker implements AttemptEffects {
   /** Proposes the next record of an attempt, and its loss if no messages remain. Returns the cost, in messages. */
   #submitNext(attempt: AttemptSession): number {
     const count = this.#submitMessages(attempt);
+    if (attempt.hasPending) return count;
+    if (this.#unrecorded.get(attempt.id) === attempt) this.#unrecorded.delete(attempt.id);
     const { proposeLoss } = attempt;
-    if (attempt.hasPending || proposeLoss === undefined) return count;
+    if (proposeLoss === undefined) return count;
     attempt.proposeLoss = undefined;
     proposeLoss();
     return count + 1;
@@ -462,7 +470,7 @@ export class Invoker implements AttemptEffects {
   /** The attempt's earlier messages are still valid and must be recorded before the loss. */
   #loseAfterMessages(attempt: AttemptSession, loss: Loss, by?: "connection" | "engine"): void {
     attempt.proposeLoss = () => this.#lose(attempt.id, attempt.attempt, loss, by);
-    if (!attempt.hasPending) this.#dirty.add(attempt, attempt.meter);
+    if (!attempt.hasPending) this.#markDirty(attempt);
   }
 
   #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {

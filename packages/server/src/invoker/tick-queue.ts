@@ -27,11 +27,6 @@ export class TickQueue<Item> {
     return this.#groups.size === 0;
   }
 
-  /** The waiting items, in no particular order. */
-  get items(): readonly Item[] {
-    return [...this.#groups.values()].flatMap(({ front, back }) => front.concat(back));
-  }
-
   add(item: Item, key: unknown): void {
     const group = this.#groups.get(key);
     if (group === undefined) this.#groups.set(key, { front: [], back: [item] });

@@ -57,6 +57,23 @@ it("a graceful shutdown records the step results of an attempt that has already 
   assert.equal(executions, 400);
 });
 
+it("a pause records the step results of an attempt that has already ended", async () => {
+  let executions = 0;
+  const run = () => {
+    if (executions++ === 0) world.log.isHeld = true;
+  };
+  const wide = service("wide", { go: (ctx) => Promise.all(range(400).map(() => ctx.run("step", run))) });
+  await using world = await SessionWorld.open(await overRequests("1.1")([wide]));
+  const { invocationId: id } = await world.client.send(wide.go);
+  await until(() => executions === 400 && world.engine.health().runningAttempts === 0);
+  const paused = world.engine.propose({ kind: "pause", id });
+  world.log.resume();
+  await paused;
+  await world.engine.propose({ kind: "resume", id, deployment: undefined });
+  await until(() => world.status(id) === "completed");
+  assert.equal(executions, 400);
+});
+
 describe("a session with a long journal", () => {
   const entry = (at) => ({ at, body: new Uint8Array(0) });
   function load(read = (index) => range(100).map((n) => entry(index + n))) {
