@@ -75,8 +75,6 @@ interface OpenSession {
   /** The invocation id, once Start has been read. It is "" for a replay check, which executes nothing. */
   invocationId: string;
   sdk: SdkEnd | undefined;
-  /** The number of stored journal messages that have not arrived yet. */
-  entriesMissing: number;
   /** The number of frame body bytes that may still be sent. A single message may take it below zero. */
   credit: number;
   /** Messages that are waiting for credit. */
@@ -232,7 +230,6 @@ export class NativeConnection {
       this.#sendWaiting(session);
     } else {
       this.#noteReceived(session, frame.body.length);
-      if (session.entriesMissing > 0) session.entriesMissing -= 1;
       session.sdk?.receive(decodeMessage(frame.type, frame.body) as EngineMessage);
     }
   }
@@ -260,7 +257,6 @@ export class NativeConnection {
       number,
       invocationId: "",
       sdk: undefined,
-      entriesMissing: 0,
       credit: this.#creditBytes,
       waiting: [],
       received: 0,
@@ -276,7 +272,6 @@ export class NativeConnection {
         return;
       }
       if (start.isTrial !== true) session.invocationId = start.invocationId;
-      session.entriesMissing = start.knownEntries;
       this.#noteReceived(session, frame.body.length);
       const engine = {
         receive: (message: SdkMessage) => this.#send(session, message),
