@@ -58,6 +58,13 @@ export type Restart = {
 
 export type How = { readonly deployment?: string | undefined; readonly edit?: InputEdit | undefined };
 
+export type FailureOptions = How & {
+  readonly takesAll: boolean;
+  readonly depth: number;
+  /** If true, the handler reads its state again even if the state has not changed. */
+  readonly rereads?: boolean;
+};
+
 export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor">;
 
 /** The fixed cost of planning one restart. */
@@ -166,12 +173,12 @@ export function* restartFrom(
 
 /**
  * Builds a restart that performs the remaining work of a failed invocation. Its kept calls still refer to the old callees.
- * With `rereads`, the handler reads its state again even if the state has not changed. Throws UnsafeRestart.
+ * Throws UnsafeRestart.
  */
 export function* restartFromFailure(
   engine: Planner,
   row: Readonly<Invocation>,
-  options: How & { readonly takesAll: boolean; readonly depth: number; readonly rereads?: boolean },
+  options: FailureOptions,
 ): Work<Restart> {
   const { tables } = engine;
   const { takesAll, depth, edit } = options;

@@ -11,6 +11,7 @@ import {
 import { failureOf, nameOf, newestOf, refuseRemovedRestart, UnsafeRestart } from "./history.ts";
 import { DEPTH_MAX } from "./inheritance.ts";
 import { BYTES_PER_COST } from "./pausing.ts";
+import { withRereads } from "./rereading.ts";
 import { restartFromFailure, type How, type Planner, type Restart } from "./restart-records.ts";
 
 /** The number of journal entries that a slice copies, per unit of `sliceSize`. */
@@ -102,15 +103,7 @@ export class TreePlanner {
     this.#locks.add(key);
     const restart = yield* restartFromFailure(this.#engine, row, options);
     if (restart.state === undefined || (restart.needsLock && !isClaimed)) return restart;
-    // Another invocation gets the lock first and may change the state, so read the state again if that is possible.
-    try {
-      const reread = yield* restartFromFailure(this.#engine, row, { ...options, rereads: true });
-      // `row` may have been restarted since the first plan, and that must invalidate this plan too.
-      return reread.previous === restart.previous ? reread : restart;
-    } catch (error) {
-      if (error instanceof UnsafeRestart) return restart;
-      throw error;
-    }
+    return yield* withRereads(this.#engine, restart, options);
   }
 
   *#withCallees(restart: Restart, depth: number): Work<Restart> {

@@ -91,7 +91,7 @@ function areEqual(one: Uint8Array | undefined, other: Uint8Array | undefined): b
   return one === undefined || other === undefined ? one === other : Buffer.compare(one, other) === 0;
 }
 
-function isRead({ command: { type } }: Step): boolean {
+export function isRead({ command: { type } }: Step): boolean {
   return type === MessageType.GetEagerState || type === MessageType.GetLazyState;
 }
 
