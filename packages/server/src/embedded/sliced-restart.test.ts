@@ -470,7 +470,7 @@ test("a payment is not repeated if its callee fails while the restart is being p
 
 for (const isNested of [false, true]) {
   test(`a callee that waits for its lock does not repeat a finished step${isNested ? " of its own callee" : ""}`, async () => {
-    for (const sliceSize of isNested ? [100] : [2, 100]) {
+    for (const sliceSize of [2, 100]) {
       const bank = new Bank();
       const shipped: string[] = [];
       const fulfill = async (ctx, account: string) => {
@@ -579,4 +579,38 @@ test("a callee that waits for its lock does not repeat a write that another invo
   bank.mend();
   await restart(engine, invocationId);
   assert.equal(await engine.call(depot.status, "k"), "closed");
+});
+
+test("a callee whose lock is held by a callee of an earlier slice does not repeat a finished step", async () => {
+  for (const sliceSize of [2, 100]) {
+    const bank = new Bank();
+    const shipped: string[] = [];
+    const orders = service("orders", {
+      fulfill: async (ctx, account: string) => {
+        await ctx.run("ship", () => void shipped.push(account));
+        await bank.charge(ctx, account);
+      },
+    });
+    const depot = object("depot", {
+      order: async (ctx, account: string) => {
+        await ctx.call(orders.fulfill, account);
+        await ctx.sleep("1s");
+      },
+    });
+    const shop = service("shop", {
+      run: (ctx) => all(ACCOUNTS.map((account) => ctx.call(depot.order, "k", account))),
+    });
+    await using engine = await createTestEngine({
+      services: [orders, depot, shop],
+      settings: { sliceSize },
+      log: () => {},
+    });
+    for (const account of ACCOUNTS) bank.refused.add(account);
+    const { invocationId } = await engine.send(shop.run);
+    await engine.advance("1m");
+    bank.mend();
+    await restart(engine, invocationId);
+    assert.deepEqual(bank.charged.toSorted(), ACCOUNTS);
+    assert.deepEqual(shipped, ACCOUNTS);
+  }
 });

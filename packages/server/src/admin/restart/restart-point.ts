@@ -34,6 +34,14 @@ export type Diagnosis = {
   readonly takesAll: boolean;
 };
 
+export type PointOptions = {
+  readonly edit?: InputEdit | undefined;
+  /** If true, the handler reads its state again even if the state has not changed. */
+  readonly rereads?: boolean;
+  /** True if an earlier slice of the same restart created the lock holder. That lock does not cause a call to be reissued. */
+  readonly sharesLock?: boolean;
+};
+
 export type RestartPoint = {
   /** The index of the first command that is not kept. */
   readonly before: number;
@@ -70,7 +78,7 @@ export function* restartPointOf(
   tables: Tables,
   diagnosis: Diagnosis,
   state: StateCheck,
-  { edit, rereads = false }: { readonly edit?: InputEdit | undefined; readonly rereads?: boolean },
+  { edit, rereads = false, sharesLock = false }: PointOptions,
 ): Work<RestartPoint> {
   const { history, cause, work, takenBack } = diagnosis;
   const judged = takenBack.size === 0 ? judgedStep(diagnosis) : undefined;
@@ -81,6 +89,7 @@ export function* restartPointOf(
   const reached = work.find(({ issuedAt }) => issuedAt > horizon)?.index ?? work.length;
   const kept = work.slice(0, reached);
   const calls = new Set<Step>();
+  const isLocked = state.isLocked && !sharesLock;
   let lost: Step | undefined;
   for (const step of kept) {
     const isAgain = again.has(step);
@@ -89,7 +98,7 @@ export function* restartPointOf(
     const callee = step.callee === undefined ? undefined : tables.invocations.get(step.callee);
     const hasFailed = hasFailedCallee(history, step, callee, isAgain);
     if (hasFailed) calls.add(step);
-    if (isLost(tables, step, callee, { isAgain, hasFailed, isLocked: state.isLocked })) lost ??= step;
+    if (isLost(tables, step, callee, { isAgain, hasFailed, isLocked })) lost ??= step;
   }
   const limits = [
     {

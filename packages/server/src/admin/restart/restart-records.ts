@@ -35,6 +35,7 @@ import {
   repeatedFrom,
   restartPointOf,
   type Diagnosis,
+  type PointOptions,
 } from "./restart-point.ts";
 import { StateCheck } from "./state-check.ts";
 import { transactionsIn } from "./transactions.ts";
@@ -58,12 +59,7 @@ export type Restart = {
 
 export type How = { readonly deployment?: string | undefined; readonly edit?: InputEdit | undefined };
 
-export type FailureOptions = How & {
-  readonly takesAll: boolean;
-  readonly depth: number;
-  /** If true, the handler reads its state again even if the state has not changed. */
-  readonly rereads?: boolean;
-};
+export type FailureOptions = How & PointOptions & { readonly takesAll: boolean; readonly depth: number };
 
 export type Planner = Pick<EngineAccess, "tables" | "invocationIdFor">;
 

@@ -94,7 +94,7 @@ export class TreePlanner {
   }
 
   *#planOne(row: Readonly<Invocation>, how: How, depth: number): Work<Restart> {
-    const options = { ...how, takesAll: this.#takesAll, depth };
+    const options = { ...how, takesAll: this.#takesAll, depth, sharesLock: this.#sharesLock(row) };
     const isCallee = depth > 0 || this.#preceding !== undefined;
     if (!isCallee || row.target.kind !== "exclusive")
       return yield* restartFromFailure(this.#engine, row, options);
@@ -104,6 +104,13 @@ export class TreePlanner {
     const restart = yield* restartFromFailure(this.#engine, row, options);
     if (restart.state === undefined || (restart.needsLock && !isClaimed)) return restart;
     return yield* withRereads(this.#engine, restart, options);
+  }
+
+  #sharesLock({ target }: Readonly<Invocation>): boolean {
+    if (this.#preceding === undefined || target.kind !== "exclusive") return false;
+    const { objects, invocations } = this.#engine.tables;
+    const holder = invocations.get(objects.get(objectKeyOf(target))?.holder ?? "");
+    return holder?.source.kind === "restart" && this.#preceding.isNew(holder);
   }
 
   *#withCallees(restart: Restart, depth: number): Work<Restart> {
