@@ -614,3 +614,13 @@ test("a callee whose lock is held by a callee of an earlier slice does not repea
     assert.deepEqual(shipped, ACCOUNTS);
   }
 });
+
+test("an unexpected error between slices stops the restart, and the next restart pays each account once", () =>
+  atEveryBoundary({}, async (site, at) => {
+    const seen = beforeSlice(site, at, () => Promise.reject(new Error("defect")));
+    await assert.rejects(site.restart(), { message: "defect" });
+    assert.deepEqual(site.engine.engine.tables.restarts.ids, []);
+    assert.equal(statusOf(site.engine, seen.newId), "completed");
+    await site.finish();
+    await site.assertPaid((await site.restart()).newInvocationId);
+  }));

@@ -62,9 +62,13 @@ type Slice = {
 export function resumeRestarts(engine: EngineAccess, onDefect: (error: unknown) => void): void {
   for (const id of engine.tables.restarts.ids) {
     completeRestart(engine, id).catch((error: unknown) => {
-      if (!(error instanceof HoldfastError && ENDINGS.has(error.code))) onDefect(error);
+      if (!isEnding(error)) onDefect(error);
     });
   }
+}
+
+function isEnding(error: unknown): boolean {
+  return error instanceof HoldfastError && ENDINGS.has(error.code);
 }
 
 /** Runs the remaining slices. Returns the number of callees that could not be restarted. */
@@ -93,10 +97,21 @@ class SlicedRestart {
   }
 
   async run(): Promise<number> {
+    if (!this.#engine.tables.restarts.ids.includes(this.#id)) return 0;
+    try {
+      await this.#proposeSlices(await withPauses(this.#engine, () => this.#readSource()));
+    } catch (error) {
+      // An unfinished restart would hold its lock and postpone retention until the next process starts.
+      if (!isEnding(error)) await this.#proposeSlices(undefined);
+      throw error;
+    }
+    return this.#skipped;
+  }
+
+  /** Without a source, kills the new invocation and discards its buffered notifications. */
+  async #proposeSlices(source: Source | undefined): Promise<void> {
     const { tables } = this.#engine;
     const id = this.#id;
-    if (!tables.restarts.ids.includes(id)) return 0;
-    const source = await withPauses(this.#engine, () => this.#readSource());
     for (let units = tables.settings.sliceSize; tables.restarts.ids.includes(id);) {
       await this.#engine.pause("urgent");
       const row = tables.invocations.get(id);
@@ -114,7 +129,6 @@ class SlicedRestart {
         units = Math.min(2 * units, tables.settings.sliceSize);
       else units = Math.ceil(units / 4);
     }
-    return this.#skipped;
   }
 
   /** Returns undefined if the original journal is gone. Removing the newest run of a workflow also removes the earlier runs. */
