@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { checkTables, objectKeyOf } from "@holdfast/engine";
-import { HoldfastError } from "@holdfast/protocol";
+import { HoldfastError, stepKey } from "@holdfast/protocol";
 import { object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -624,3 +624,26 @@ test("an unexpected error between slices stops the restart, and the next restart
     await site.finish();
     await site.assertPaid((await site.restart()).newInvocationId);
   }));
+
+test("a killed callee that waits for its lock keeps the key of a step that may have started", async () => {
+  const keys: string[] = [];
+  const depot = object("depot", {
+    order: async (ctx) => {
+      await ctx.state.get("address");
+      await ctx.sleep("1h");
+      await ctx.run("ship", ({ idempotencyKey }) => void keys.push(idempotencyKey));
+    },
+    hold: (ctx) => ctx.sleep("1s"),
+  });
+  const shop = service("shop", { run: (ctx) => ctx.call(depot.order, "k") });
+  await using engine = await createTestEngine({ services: [depot, shop], log: () => {} });
+  const { invocationId } = await engine.send(shop.run);
+  await engine.advance("1m");
+  const id = engine.engine.tables.objects.get(objectKeyOf({ service: "depot", key: "k" })).holder;
+  await request(engine, { kind: "kill", id });
+  await engine.advance("1m");
+  await engine.send(depot.hold, "k");
+  await restart(engine, invocationId);
+  await engine.advance("2h");
+  assert.deepEqual(keys, [stepKey(id, 2)]);
+});

@@ -33,6 +33,8 @@ function* keepsWork(
   from: number,
   { takesAll, depth }: FailureOptions,
 ): Work<boolean> {
+  // An interrupted handler may have started a step that is not in its journal. Only the whole journal preserves its key.
+  if (!history.isEndedByHandler) return true;
   const dropped = new Set(record.carryOver?.dropped);
   const steps = history.steps.slice(0, record.fromCommand + 1).filter((step) => step.at >= from);
   const results = steps.filter((step) => !isRead(step)).map(({ doneAt }) => doneAt);
