@@ -647,3 +647,19 @@ test("a killed callee that waits for its lock keeps the key of a step that may h
   await engine.advance("2h");
   assert.deepEqual(keys, [stepKey(id, 2)]);
 });
+
+test("a restart that waits for its lock sees the write of the lock holder", async () => {
+  const bank = new Bank();
+  const { wallet } = servicesOf(bank, undefined);
+  await using engine = await createTestEngine({ services: [wallet], log: () => {} });
+  bank.refused.add("a");
+  const { invocationId } = await engine.send(wallet.pay, "b", "a");
+  await engine.advance("1m");
+  bank.mend();
+  await engine.send(wallet.pay, "b", "b");
+  const { reason } = await performAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
+  await engine.advance("1m");
+  assert.deepEqual(bank.charged, ["b", "a"]);
+  assert.equal(await engine.call(wallet.add, "b", 0), 2);
+  assert.match(reason, /command 1 uses state that the lock holder may change$/);
+});

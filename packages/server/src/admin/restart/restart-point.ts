@@ -114,7 +114,11 @@ export function* restartPointOf(
       step: edit && (yield* find(kept, ROW_COST, (step) => calls.has(step) || edit.isPassedOnBy(step))),
       why: "receives the edited input",
     },
-    { step: state.firstOutdated(cause.since, rereads), why: "uses state that has changed" },
+    { step: state.firstOutdated(cause.since, false), why: "uses state that has changed" },
+    {
+      step: rereads ? state.firstOutdated(cause.since, true) : undefined,
+      why: "uses state that the lock holder may change",
+    },
   ];
   const first = [...takenBack].toSorted((a, b) => a.index - b.index)[0];
   let reason = first === undefined ? cause.reason : `${cause.reason}, and ${nameOf(first)} was undone`;

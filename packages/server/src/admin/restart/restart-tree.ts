@@ -95,9 +95,7 @@ export class TreePlanner {
 
   *#planOne(row: Readonly<Invocation>, how: How, depth: number): Work<Restart> {
     const options = { ...how, takesAll: this.#takesAll, depth, sharesLock: this.#sharesLock(row) };
-    const isCallee = depth > 0 || this.#preceding !== undefined;
-    if (!isCallee || row.target.kind !== "exclusive")
-      return yield* restartFromFailure(this.#engine, row, options);
+    if (row.target.kind !== "exclusive") return yield* restartFromFailure(this.#engine, row, options);
     const key = objectKeyOf(row.target);
     const isClaimed = this.#locks.has(key) || this.#preceding?.locks.has(key) === true;
     this.#locks.add(key);
