@@ -10,8 +10,8 @@ const INLINE_BYTES_MAX = 128 * 1024;
 /** Larger bodies have their own thread, so that a medium body never waits for seconds behind them. */
 const MEDIUM_BYTES_MAX = 1024 * 1024;
 const PENDING_BYTES_MAX = 256 * 1024 * 1024;
-/** The name of that limit in the details of an `overloaded` error. */
-export const BODY_QUEUE_LIMIT = "pendingBodyBytesMax";
+/** The setting that changes that limit in a server. It appears in the details of an `overloaded` error. */
+export const BODY_QUEUE_LIMIT = "ingress.receivingBytesMax";
 
 /** All engines of a process share the threads, which keep no state between tasks. */
 const mediumBodies = new BodyThread();
@@ -42,7 +42,7 @@ export class BodyProcessor {
     cost: number = body.length,
   ): MaybePromise<TaskResult<Name>> {
     if (this.isLarge(cost) && threadFor(body).pendingBytes >= this.#pendingBytesMax) {
-      const reason = `the limit of ${this.#pendingBytesMax} bytes for request bodies that wait for validation has been reached`;
+      const reason = `the limit of ${this.#pendingBytesMax} bytes for request bodies that wait for validation (${BODY_QUEUE_LIMIT}) has been reached`;
       throw new HoldfastError("overloaded", { reason, name: BODY_QUEUE_LIMIT, limit: this.#pendingBytesMax });
     }
     const result = this.run(name, body, argument, cost);

@@ -53,6 +53,8 @@ export type EngineOptions = {
   readonly drainMs?: number;
   /** True if large bodies are processed in worker threads, which requires a real clock. Default: false. */
   readonly usesBodyThreads?: boolean;
+  /** The maximum size of the bodies that wait for one body thread, in bytes. */
+  readonly bodyQueueBytesMax?: number;
   /** The interval between retention sweeps, in ms. */
   readonly retentionIntervalMs?: number;
   /**

@@ -97,7 +97,7 @@ export class Engine implements EngineAccess {
     this.#limits = limits;
     this.#processor = processor;
     this.store = options.store;
-    this.bodies = new BodyProcessor(options.usesBodyThreads === true);
+    this.bodies = new BodyProcessor(options.usesBodyThreads === true, options.bodyQueueBytesMax);
     this.checkedRelease = new CheckedRelease(processor.tables, options);
     this.#endpoints = options.endpoints ?? new Map();
     const now = (): number => options.clock.now();

@@ -33,6 +33,7 @@ export function engineOptions(
   return {
     clock: systemClock,
     usesBodyThreads: true,
+    bodyQueueBytesMax: values["ingress.receivingBytesMax"],
     ...parts,
     settings: foldSettings(values),
     limits: {

@@ -130,7 +130,8 @@ export const settings = {
   "ingress.receivingBytesMax": bytes(
     256 * MIB,
     "Maximum total size of the bodies that the ingress and the admin API are receiving concurrently. Each received chunk " +
-      "counts as 512 additional bytes",
+      "counts as 512 additional bytes. The same limit applies separately to " +
+      "each of the two queues of large bodies that wait for validation",
     "overloaded",
   ),
   "ingress.headerBytesMax": bytes(
