@@ -14,9 +14,15 @@ const MIB = 1024 * 1024;
 const HEAP_MIB = 96;
 /** Covers the heap, off-heap buffers, and accepted data that is not yet durable. */
 const RESIDENT_BYTES_MAX = 640 * MIB;
-const SETTINGS = { "batch.pendingBytesMax": 16 * MIB, "checkpoint.interval": 500 };
+/** Large bodies wait for validation and then for the disk. Either queue can fill first, so both are limited. */
+const SETTINGS = {
+  "ingress.receivingBytesMax": 16 * MIB,
+  "batch.pendingBytesMax": 16 * MIB,
+  "checkpoint.interval": 500,
+};
 /** On a busy machine, the flood may take a long time to exceed the server's write rate. */
 const PRESSED_MS_MAX = 20_000;
+const ACKNOWLEDGEMENTS_MIN = 20;
 
 export const scarceMemory: Experiment = {
   name: "memory",
@@ -47,7 +53,8 @@ async function run(scope: Scope): Promise<Finding> {
       const load = trial.load(engine, { clients: 2 });
       const begun = performance.now();
       const floodMs = byLength(scope, { short: 1_500, long: 8_000 });
-      const isPressed = (): boolean => refused.tooMuch + tooMuchIn(flood) > 0;
+      const isPressed = (): boolean =>
+        refused.tooMuch + tooMuchIn(flood) > 0 && acknowledgements.accepted.length > ACKNOWLEDGEMENTS_MIN;
       for (;;) {
         const elapsedMs = performance.now() - begun;
         if (elapsedMs > (isPressed() ? floodMs : Math.max(floodMs, PRESSED_MS_MAX))) break;
@@ -81,7 +88,7 @@ async function run(scope: Scope): Promise<Finding> {
     vacuous: vacuous(
       [refused.tooLarge > 0, "no request was rejected as too large"],
       [refused.tooMuch > 0, "no request was rejected because of overload: the flood was too light"],
-      [verifier.verified > 20, `only ${verifier.verified} acknowledgements`],
+      [verifier.verified > ACKNOWLEDGEMENTS_MIN, `only ${verifier.verified} acknowledgements`],
     ),
   };
 }
