@@ -137,7 +137,7 @@ for (const hasCheckpoint of [false, true]) {
         assert.deepEqual(checkTables(site.engine.engine.tables).problems, []);
         site.engine = await site.engine.restart();
       });
-      await assert.rejects(site.restart(), { code: "shutting-down" });
+      await assert.rejects(site.restart(), { code: "outcome-unknown" });
       assert.partialDeepStrictEqual(await site.restart(), {
         outcome: "unchanged",
         newInvocationId: seen.newId,

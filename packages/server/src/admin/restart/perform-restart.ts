@@ -28,7 +28,10 @@ export type RestartOptions = {
   readonly onProposed?: () => void;
 };
 
-/** Resolves when the last slice is durable. Throws if the restart is rejected, in which case nothing has changed. */
+/**
+ * Resolves when the last slice is durable. Throws if the restart is rejected, in which case nothing has changed. Throws
+ * `outcome-unknown` if the server stops during the restart.
+ */
 export async function performRestart(
   engine: EngineAccess,
   id: string,
@@ -52,8 +55,7 @@ export async function performRestart(
       return { ...response, ...reasonOf(tree) };
     }
     const { ok } = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
-    if (ok)
-      return { ...response, ...reasonOf(tree, await completeRestart(withoutAudit(engine), newInvocationId)) };
+    if (ok) return { ...response, ...reasonOf(tree, await awaitSlices(engine, newInvocationId)) };
   }
   throw new HoldfastError(
     "restart-unsafe",
@@ -63,6 +65,19 @@ export async function performRestart(
     },
     { hint: "Nothing was changed. Retry when the object is idle." },
   );
+}
+
+/** Runs the slices that follow a durable first slice. Returns the number of callees that could not be restarted. */
+async function awaitSlices(engine: EngineAccess, newInvocationId: string): Promise<number> {
+  try {
+    return await completeRestart(withoutAudit(engine), newInvocationId);
+  } catch (error) {
+    if (!(error instanceof HoldfastError && error.code === "shutting-down")) throw error;
+    // Clients resend a request after `shutting-down`, which could restart the invocation a second time.
+    const message = `The server stopped before it finished restarting the invocation as ${newInvocationId}`;
+    const hint = "The restart resumes automatically. Check the new invocation before you restart again.";
+    throw new HoldfastError("outcome-unknown", { newInvocationId }, { cause: error, message, hint });
+  }
 }
 
 function hasPendingStop(tables: Tables, id: string): boolean {
