@@ -477,3 +477,23 @@ test("an unexpected error between slices stops the restart, and the next restart
     await site.finish();
     await site.assertPaid((await site.restart()).newInvocationId);
   }));
+
+test("a restart reports an unknown outcome if its leader is replaced before the first slice is durable", async () => {
+  for (const fromCommand of ["failed", 45]) {
+    const body = async (ctx) => {
+      for (let i = 0; i < 50; i++) await ctx.run("count", () => i);
+      throw new TerminalError("out of stock");
+    };
+    await using site = await failed({ body });
+    const { engine } = site.engine;
+    const propose = engine.propose.bind(engine);
+    engine.propose = (record, documents) => {
+      const outcome = propose(record, documents);
+      engine.dismiss();
+      return outcome;
+    };
+    const { code, outcome } = await site.restart(site.id, { fromCommand }).catch((error) => error);
+    site.engine = await site.engine.restart();
+    assert.equal(code ?? outcome, "outcome-unknown");
+  }
+});

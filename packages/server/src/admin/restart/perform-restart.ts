@@ -54,8 +54,10 @@ export async function performRestart(
       if (!outcome.ok) throw refusalOf(outcome, { invocationId: id });
       return { ...response, ...reasonOf(tree) };
     }
-    const { ok } = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
-    if (ok) return { ...response, ...reasonOf(tree, await awaitSlices(engine, newInvocationId)) };
+    const first = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
+    if (first.ok) return { ...response, ...reasonOf(tree, await awaitSlices(engine, newInvocationId)) };
+    // The tables contain a slice that may not be durable, so they cannot be used for another plan.
+    if (first.code === "outcome-unknown") throw refusalOf(first, { invocationId: id });
   }
   throw new HoldfastError(
     "restart-unsafe",
