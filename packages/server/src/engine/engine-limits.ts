@@ -9,6 +9,8 @@ export type EngineLimits = {
   readonly messageBytesMax: number;
   /** The maximum number of concurrent attempts. */
   readonly attemptsMax: number;
+  /** The total size of the large journals in flight at which further attempts with a large journal wait, in bytes. */
+  readonly journalBudgetBytes: number;
   /** The maximum disk space for completed invocations, in bytes. The oldest are removed first. 0 means no limit. */
   readonly diskBudgetBytes: number;
   /**
@@ -25,6 +27,7 @@ export const defaultEngineLimits: EngineLimits = {
   pendingBytesMax: 64 * 1024 * 1024,
   messageBytesMax: 32 * 1024 * 1024,
   attemptsMax: 100_000,
+  journalBudgetBytes: 256 * 1024 * 1024,
   diskBudgetBytes: 20 * 1024 * 1024 * 1024,
   crashesMax: 20,
   crashHoldMs: 30_000,

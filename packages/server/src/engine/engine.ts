@@ -117,6 +117,7 @@ export class Engine implements EngineAccess {
       bodies: this.bodies,
       meters: processor.meters,
       attemptsMax: limits.attemptsMax,
+      journalBudgetBytes: limits.journalBudgetBytes,
       submit: (body, done) => processor.submit(body, done),
       requestTurn: () => processor.requestTurn(),
       position: () => processor.durablePosition,

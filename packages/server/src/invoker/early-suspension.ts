@@ -25,6 +25,11 @@ export const IDLE_MS: Readonly<Record<EarlySuspension, number>> = { "if-blocked"
  */
 const IDLE_MS_PER_ENTRY = 0.5;
 
+/** Returns how long an attempt must be idle before it receives the request, in ms. */
+export function idleMsBefore(request: EarlySuspension, journalLength: number): number {
+  return IDLE_MS[request] + journalLength * IDLE_MS_PER_ENTRY;
+}
+
 /** Counts the attempts that share a limit. */
 export class Capacity {
   used = 0;
@@ -76,7 +81,7 @@ export class SuspensionPass {
       requests > 0 && (isFirst || (isExhausted && exemptions < 0));
     if (!quotas.some(isNeeded)) return undefined;
     const request = isFirst ? "if-blocked" : "provisional";
-    if (idleMs < IDLE_MS[request] + journalLength * IDLE_MS_PER_ENTRY) return "later";
+    if (idleMs < idleMsBefore(request, journalLength)) return "later";
     for (const quota of quotas) quota.requests -= 1;
     return request;
   }

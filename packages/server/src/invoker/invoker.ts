@@ -56,6 +56,7 @@ import { childIdOf } from "./child-id.ts";
 import { DigestingListener } from "./digesting-listener.ts";
 import { Capacity } from "./early-suspension.ts";
 import { inEngineTime } from "./engine-time.ts";
+import { JournalBudget } from "./journal-budget.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
@@ -93,6 +94,8 @@ export type InvokerOptions = {
   readonly meters: HandlerMeters;
   /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
   readonly attemptsMax: number;
+  /** See `JournalBudget`. */
+  readonly journalBudgetBytes: number;
   /** Throws if the record cannot be encoded. */
   readonly submit: (body: RecordBody, done: () => void) => void;
   /** Requests a call to `flush` at the end of the current tick. */
@@ -131,6 +134,9 @@ export class Invoker implements AttemptEffects {
   readonly #capacities = new WeakMap<Wire, readonly Capacity[]>();
   /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`, by invocation id, oldest first. */
   readonly #waiting = new Map<string, WaitingAttempt>();
+  readonly #budget: JournalBudget;
+  /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
+  readonly #waitingForBudget = new Map<string, WaitingAttempt>();
   #areLossesPaused = false;
   #isDraining = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
@@ -156,6 +162,16 @@ export class Invoker implements AttemptEffects {
       onTimeout: (attempt) => this.#abortOverdue(attempt),
     });
     this.#capacity = new Capacity(() => options.attemptsMax);
+    this.#budget = new JournalBudget({
+      clock: options.clock,
+      tables: options.tables,
+      bytesMax: options.journalBudgetBytes,
+      isExecutingStep: (attempt) => this.#watch.isExecutingStep(attempt),
+      onChecked: () => {
+        this.#makeRoom();
+        if (this.#waitingForBudget.size > 0) this.#budget.scheduleCheck();
+      },
+    });
     this.#awaited = new AwaitedAnswers(options.clock);
     this.#resting = new RestingKeys(options.clock, () => this.#makeRoom());
   }
@@ -245,6 +261,11 @@ export class Invoker implements AttemptEffects {
       if (waiting.effect.attempt === effect.attempt) waiting.missed.push(effect);
       return;
     }
+    const delayed = this.#waitingForBudget.get(effect.id);
+    if (delayed?.effect.attempt === effect.attempt) {
+      delayed.missed.push(effect);
+      return;
+    }
     const session = this.#session(effect.id, effect.attempt);
     session?.deliver(effect.entry);
     // A cancel does not interrupt an undo that is running after a failure.
@@ -265,6 +286,11 @@ export class Invoker implements AttemptEffects {
     const row = tables.invocations.get(effect.id);
     // A later record may already have ended the attempt. That record's effects are performed next.
     if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
+    if (this.#budget.mustWait(row)) {
+      this.#waitingForBudget.set(effect.id, { effect, missed: [] });
+      this.#budget.scheduleCheck();
+      return;
+    }
     const wire = this.#wireTo(effect.deployment, row);
     if ("isGone" in wire) {
       meters.of(row.target).attempts.lost += 1;
@@ -279,6 +305,7 @@ export class Invoker implements AttemptEffects {
     }
     const timeouts = tables.handlerSettings(effect.deployment, row.target.service, row.target.handler);
     const attempt = new AttemptSession(row, meters.of(row.target), timeouts, clock.elapsed());
+    this.#budget.reserve(attempt, row);
     attempt.handsOver = wire.handsOver === true;
     this.#abort(effect.id, this.#attempts.get(effect.id)?.attempt ?? 0, "a newer attempt started");
     this.#attempts.set(effect.id, attempt);
@@ -450,6 +477,7 @@ export class Invoker implements AttemptEffects {
 
   #abort(id: string, number: number, reason: string): void {
     if (this.#waiting.get(id)?.effect.attempt === number) this.#waiting.delete(id);
+    if (this.#waitingForBudget.get(id)?.effect.attempt === number) this.#waitingForBudget.delete(id);
     const attempt = this.#attempts.get(id);
     if (attempt === undefined || attempt.attempt !== number) return;
     if (reason === KILLED && attempt.leavesSteps) this.#resting.add(attempt.target);
@@ -517,6 +545,7 @@ export class Invoker implements AttemptEffects {
 
   #remove(attempt: AttemptSession): void {
     this.#awaited.tell(attempt, undefined);
+    this.#budget.release(attempt);
     if (this.#attempts.get(attempt.id) === attempt) {
       this.#attempts.delete(attempt.id);
       for (const capacity of attempt.capacities) capacity.used -= 1;
@@ -532,6 +561,8 @@ export class Invoker implements AttemptEffects {
   #makeRoom(): void {
     // Confirm leadership before starting attempts, because the process may have been frozen for a long time while they were
     // waiting.
+    if (this.#waitingForBudget.size > 0 && !this.#budget.isExhausted)
+      this.#options.whenLeading(() => this.#startWithinBudget());
     if (this.#waiting.size > 0) this.#options.whenLeading(() => this.#startWaiting());
   }
 
@@ -540,6 +571,15 @@ export class Invoker implements AttemptEffects {
       if (this.#attempts.size >= this.#options.attemptsMax) return;
       if (this.#isResting(id)) continue;
       this.#waiting.delete(id);
+      this.#start(waiting.effect);
+      for (const missed of waiting.missed) this.#deliver(missed);
+    }
+  }
+
+  #startWithinBudget(): void {
+    for (const [id, waiting] of this.#waitingForBudget) {
+      if (this.#budget.isExhausted || this.#attempts.size >= this.#options.attemptsMax) return;
+      this.#waitingForBudget.delete(id);
       this.#start(waiting.effect);
       for (const missed of waiting.missed) this.#deliver(missed);
     }
@@ -587,6 +627,8 @@ export class Invoker implements AttemptEffects {
   close(): void {
     this.#closed = true;
     this.#resting.close();
+    this.#budget.close();
+    this.#waitingForBudget.clear();
     this.#watch.close();
     for (const attempt of this.#attempts.values()) {
       attempt.end();
