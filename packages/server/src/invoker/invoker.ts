@@ -10,7 +10,6 @@ import {
   isAnyWaitingForSlot,
   isCancel,
   isMetered,
-  nextRetryOf,
   openSteps,
   usesRestateSdk,
   waitingForCapacity,
@@ -37,7 +36,7 @@ import type { EngineClock } from "../partition/engine-clock.ts";
 import type { InvocationIds } from "../partition/invocation-ids.ts";
 import type { AttemptEffects } from "../partition/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import type { AttemptFailure, FailureListener } from "./attempt-failure.ts";
+import type { FailureListener } from "./attempt-failure.ts";
 import {
   isOnlyWaiting,
   LOSSES_PAUSE_MS,
@@ -47,7 +46,7 @@ import {
   timeoutLoss,
   type Loss,
 } from "./attempt-loss.ts";
-import { AttemptSession, outcomeOf, type FailureMessage } from "./attempt-session.ts";
+import { AttemptSession, outcomeOf } from "./attempt-session.ts";
 import { AttemptWatch } from "./attempt-watch.ts";
 import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
 import { AwaitedAnswers } from "./awaited.ts";
@@ -56,23 +55,18 @@ import { childIdOf } from "./child-id.ts";
 import { DigestingListener } from "./digesting-listener.ts";
 import { Capacity } from "./early-suspension.ts";
 import { inEngineTime } from "./engine-time.ts";
+import { logFailure, logSent } from "./failure-reports.ts";
 import { JournalBudget } from "./journal-budget.ts";
 import { isHeldByPause, mustRetryInTurn } from "./limited-attempts.ts";
 import { RestingKeys } from "./resting-keys.ts";
 import { SessionOpener } from "./session-opener.ts";
+import { silentIds } from "./silent-attempts.ts";
 import { TickQueue } from "./tick-queue.ts";
 import { waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** The number of messages after which a tick proposes no further record. */
 const MESSAGES_PER_TICK = 500;
-
-/** The idle time before a handler is asked what it awaits. A busier handler's response would already be out of date. */
-const SILENT_MS_MIN = 100;
-/** The maximum number of idle handlers that are queried in one call. Querying this many takes a few milliseconds. */
-const SILENT_ASKED_MAX = 1_000;
-/** The maximum number of attempts that are searched for idle handlers in one call. */
-const SILENT_VISITED_MAX = 10_000;
 
 /** The interval at which draining attempts are polled. */
 const DRAIN_LOOK_MS = 10;
@@ -186,7 +180,9 @@ export class Invoker implements AttemptEffects {
   }
 
   /** See `EngineAccess.askWhatFor`. */
-  awaited(ids = this.#silent()): Promise<ReadonlyMap<string, AwaitingSet>> {
+  awaited(
+    ids = silentIds(this.#attempts.values(), this.#options.clock.elapsed()),
+  ): Promise<ReadonlyMap<string, AwaitingSet>> {
     const { tables } = this.#options;
     const tellsIt = (id: string): boolean => {
       const row = tables.invocations.get(id);
@@ -198,18 +194,6 @@ export class Invoker implements AttemptEffects {
 
   askToSuspend(id: string, drains = false): void {
     this.#attempts.get(id)?.session?.requestSuspend(drains);
-  }
-
-  #silent(): readonly string[] {
-    const now = this.#options.clock.elapsed();
-    const found: string[] = [];
-    let visited = 0;
-    for (const attempt of this.#attempts.values()) {
-      if (++visited > SILENT_VISITED_MAX) break;
-      if (attempt.silentMs(now) < SILENT_MS_MIN) continue;
-      if (found.push(attempt.id) === SILENT_ASKED_MAX) break;
-    }
-    return found;
   }
 
   /** The number of attempts held back by `attemptsMax`. It is 0 while fewer attempts than that are running. */
@@ -244,7 +228,7 @@ export class Invoker implements AttemptEffects {
         this.#abort(effect.id, effect.attempt, effect.reason);
         if (effect.refusal !== undefined) {
           const { attempt, refusal: code, reason: message } = effect;
-          this.#logFailure(effect.id, { attempt, by: "engine", code, message, step: "" });
+          logFailure(this.#options, effect.id, { attempt, by: "engine", code, message, step: "" });
         }
         return;
       case "deployments-changed":
@@ -448,7 +432,7 @@ export class Invoker implements AttemptEffects {
       if (continues) this.#continued.add(attempt);
       if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
       this.#watch.checkIfShort(attempt);
-      for (const failure of taken.failures) this.#logSent(attempt, failure);
+      for (const failure of taken.failures) logSent(this.#options, attempt, failure);
       if (!attempt.isMetered && mustRetryInTurn(this.#options.tables, attempt.id, taken.failures))
         attempt.session?.requestSuspend(true);
     } catch (error) {
@@ -504,39 +488,7 @@ export class Invoker implements AttemptEffects {
   #lose(id: string, attempt: number, loss: Loss, by: "connection" | "engine" = "engine"): void {
     if (this.#closed) return;
     this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
-    this.#logFailure(id, { attempt, by, code: publicCodeOf(loss), message: loss.message, step: "" });
-  }
-
-  /** Call this after the failure has been applied, because the invocation's status then determines what happens next. */
-  #logFailure(id: string, failure: Omit<AttemptFailure, "invocation" | "nextTryMs">): void {
-    const { failureLog, tables, clock } = this.#options;
-    const invocation = failureLog === undefined ? undefined : tables.invocations.get(id);
-    if (invocation === undefined) return;
-    const { status } = invocation;
-    const isOver = status === "paused" || status === "completed";
-    const nextTryMs = isOver
-      ? undefined
-      : status === "backing-off"
-        ? Math.max(0, nextRetryOf(tables, invocation) - clock.now())
-        : 0;
-    failureLog?.write({ ...failure, invocation, nextTryMs });
-  }
-
-  #logSent({ id, attempt }: AttemptSession, message: FailureMessage): void {
-    const invocation = this.#options.tables.invocations.get(id);
-    const by = "handler";
-    if (message.type === MessageType.Error) {
-      const code =
-        invocation?.events.findLast(({ kind }) => kind === "attempt-failed")?.code ?? "handler-error";
-      const { message: reason, relatedCommandName: step = "" } = message;
-      this.#logFailure(id, { attempt, by, code, message: reason, step });
-      return;
-    }
-    const { completionId, failure, failures: executions, nextDelayMs: nextTryMs } = message;
-    const step = invocation?.open.get(completionId)?.detail ?? "";
-    if (invocation === undefined) return;
-    const failed = { invocation, attempt, by, code: "handler-error", step, executions, nextTryMs } as const;
-    this.#options.failureLog?.write({ ...failed, message: failure.message });
+    logFailure(this.#options, id, { attempt, by, code: publicCodeOf(loss), message: loss.message, step: "" });
   }
 
   #count({ meter, begun }: AttemptSession, outcome: AttemptOutcome): void {
