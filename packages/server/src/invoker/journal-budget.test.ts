@@ -75,6 +75,14 @@ describe("the journal budget", () => {
     assert.equal(await handle.attach(), LARGE.length);
   });
 
+  it("starts a large attempt if the budget is 0", async () => {
+    const files = service("files", { size: async (_ctx: Context, text: string) => text.length });
+    await using engine = await createTestEngine({ services: [files], limits: { journalBudgetBytes: 0 } });
+    const handle = await engine.send(files.size, LARGE);
+    await engine.advance("1s");
+    assertCompleted(engine, [handle.invocationId]);
+  });
+
   it("delivers a cancellation that arrives while the attempt is delayed", async () => {
     await using queue = await drainingQueue(2);
     const { engine, files, gate } = queue;

@@ -40,7 +40,7 @@ export class JournalBudget {
 
   /** The last reservation may exceed the budget, so a journal of any size can be loaded. */
   get isExhausted(): boolean {
-    return this.#reservedBytes >= this.#options.bytesMax;
+    return this.#reservedBytes > 0 && this.#reservedBytes >= this.#options.bytesMax;
   }
 
   /** Rate-limited attempts never wait. Delayed attempts could start together and exceed the rate. */
