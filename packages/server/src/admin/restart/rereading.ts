@@ -5,6 +5,7 @@
 import { ROW_COST, type Work } from "@holdfast/engine";
 
 import { failureOf, newestOf, UnsafeRestart } from "./history.ts";
+import { DEPTH_MAX } from "./inheritance.ts";
 import { passOver } from "./pausing.ts";
 import { restartFromFailure, type FailureOptions, type Planner, type Restart } from "./restart-records.ts";
 import { isRead } from "./state-check.ts";
@@ -33,6 +34,8 @@ function* keepsWork(
   from: number,
   { takesAll, depth }: FailureOptions,
 ): Work<boolean> {
+  // Deeper calls are not inspected, so assume that they have work to keep.
+  if (depth > DEPTH_MAX) return true;
   // An interrupted handler may have started a step that is not in its journal. Only the whole journal preserves its key.
   if (!history.isEndedByHandler) return true;
   const dropped = new Set(record.carryOver?.dropped);
