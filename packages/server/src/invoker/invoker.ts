@@ -248,6 +248,10 @@ export class Invoker implements AttemptEffects {
     const delayed = this.#waitingForBudget.get(effect.id);
     if (delayed?.effect.attempt === effect.attempt) {
       delayed.missed.push(effect);
+      if (!isCancel(effect.entry)) return;
+      // Include the cancel in the initial journal. Otherwise, the handler could start a step before it receives the cancel.
+      const { start } = delayed.effect;
+      Object.assign(start, { knownEntries: start.knownEntries + delayed.missed.splice(0).length });
       return;
     }
     const session = this.#session(effect.id, effect.attempt);

@@ -83,6 +83,42 @@ describe("the journal budget", () => {
     assertCompleted(engine, [handle.invocationId]);
   });
 
+  it("runs no step of a delayed attempt that was cancelled or killed", async () => {
+    await using queue = await drainingQueue(2);
+    const { engine, files, gate } = queue;
+    const cancelled = await engine.send(files.store, LARGE);
+    const killed = await engine.send(files.store, LARGE);
+    await cancelled.cancel();
+    await engine.engine.propose({ kind: "kill", id: killed.invocationId });
+    gate.open();
+    await engine.advance("1s");
+    assertCompleted(engine, [cancelled.invocationId, killed.invocationId]);
+    assert.equal(gate.arrivals, 2);
+    await assert.rejects(cancelled.attach(), { status: 409 });
+  });
+
+  it("runs the undo once if a delayed attempt that resumes an invocation is cancelled", async () => {
+    const gate = new Gate();
+    const ran: string[] = [];
+    const files = service("files", {
+      store: (ctx: Context, _content: string) => ctx.run("store", () => gate.pass()),
+      publish: async (ctx: Context, _content: string) => {
+        await ctx.run("copy", () => void ran.push("copy"), { undo: () => void ran.push("undo") });
+        await ctx.sleep("5s");
+        await ctx.run("publish", () => void ran.push("publish"));
+      },
+    });
+    await using engine = await createTestEngine({ services: [files], limits: { journalBudgetBytes: 1 } });
+    const handle = await engine.send(files.publish, LARGE);
+    await engine.send(files.store, LARGE);
+    await engine.advance("7s");
+    await handle.cancel();
+    gate.open();
+    await engine.advance("1s");
+    assertCompleted(engine, [handle.invocationId]);
+    assert.deepEqual(ran, ["copy", "undo"]);
+  });
+
   it("delivers a cancellation that arrives while the attempt is delayed", async () => {
     await using queue = await drainingQueue(2);
     const { engine, files, gate } = queue;
