@@ -229,7 +229,9 @@ function hasHadItsTime({ begun, stopped }: Execution, { elapsed, at }: Moment): 
   if (stopped === undefined) return false;
   const { stopTimeoutMs, timeoutMs = 0 } = begun;
   const ms = stopped.hasTimedOut ? Math.min(stopTimeoutMs, timeoutMs) : stopTimeoutMs;
-  return Math.max(elapsed - stopped.elapsed, at - stopped.at) >= ms - ROUNDING_MS;
+  // Both of the SDK's clocks count whole milliseconds.
+  const monotonicMs = Math.floor(elapsed + ROUNDING_MS) - Math.floor(stopped.elapsed);
+  return Math.max(monotonicMs, at - stopped.at) >= ms;
 }
 
 function together(begun: EventOf<"step-began">, other: Execution | undefined): string {
