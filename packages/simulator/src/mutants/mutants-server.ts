@@ -159,8 +159,8 @@ export const serverMutants: readonly Mutant[] = [
     breaks:
       "Notifications that arrive while an attempt waits for a free slot are not delivered when it starts.",
     file: INVOKER,
-    find: "for (const missed of waiting.missed) this.#deliver(missed);",
-    replace: "",
+    find: "this.#waiting.delete(id);\n      this.#start(waiting.effect);\n      for (const missed of waiting.missed) this.#deliver(missed);",
+    replace: "this.#waiting.delete(id);\n      this.#start(waiting.effect);",
   },
   {
     name: "place-of-attempt-leaks",
@@ -173,8 +173,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "step-acknowledged-before-durable",
     breaks: "A step's result is acknowledged to the handler before it is durable.",
     file: INVOKER,
-    find: "clock.elapsed())) this.#dirty.add(attempt, attempt.meter);",
-    replace: `clock.elapsed())) this.#dirty.add(attempt, attempt.meter);
+    find: "clock.elapsed())) this.#markDirty(attempt);",
+    replace: `clock.elapsed())) this.#markDirty(attempt);
       if (message.type === MessageType.ProposeRunCompletion) attempt.session?.ackRun(message.completionId);`,
   },
   {
