@@ -36,7 +36,7 @@ async function open() {
     const { invocationId, attach } = await engine.send(ref);
     await engine.advance("1m");
     await assert.rejects(attach());
-    bank.mend();
+    bank.clearFailures();
     return invocationId;
   };
   const succeeds = async (id) => void (await engine.handle(await id).attach());
@@ -49,7 +49,7 @@ const SITUATIONS = [
     const { invocationId } = await engine.send(payments.patient);
     await engine.advance("1m");
     await using next = await engine.restart();
-    bank.mend();
+    bank.clearFailures();
     await next.advance("2h");
     await next.handle(invocationId).attach();
     assert.ok(bank.asked.length > 1);

@@ -284,7 +284,7 @@ describe("a restart from the failed step", () => {
           refunded.filter((each) => !charged.includes(each + each) || each === "fee"),
           [],
         );
-        bank.mend();
+        bank.clearFailures();
         bank.asked.length = 0;
         await engine.handle(await restart(engine, id, action)).attach();
         assert.deepEqual([sorted(bank.asked), sorted(bank.charged)], [asked, charged]);
@@ -340,7 +340,7 @@ describe("a restart from the failed step", () => {
     await using _ = engine;
     bank.refused.add("a");
     const first = await start();
-    bank.mend();
+    bank.clearFailures();
     const id = await restart(engine, first);
     await engine.advance("10d");
     assert.equal(await engine.resolveAwakeable(link, "yes"), true);
@@ -354,7 +354,7 @@ describe("a restart from the failed step", () => {
     await using _ = engine;
     bank.refused.add("a");
     const first = await start();
-    bank.mend();
+    bank.clearFailures();
     await engine.send(shop.hold, "k");
     await restart(engine, first);
     assert.deepEqual(bank.charged, ["fee"]);
@@ -407,7 +407,7 @@ describe("a restart from the failed step", () => {
     bank.silent.add("a");
     const { invocationId } = await engine.send(wallet.add, "k", "a");
     await engine.advance("1m");
-    bank.mend();
+    bank.clearFailures();
     await engine.call(wallet.add, "k", "b");
     assert.equal(await engine.handle(await restart(engine, invocationId)).attach(), 20);
     assert.deepEqual(bank.charged, ["a", "b"]);
@@ -421,7 +421,7 @@ describe("a restart from the failed step", () => {
     await using _ = engine;
     bank.silent.add("a").add("b");
     await start();
-    bank.mend();
+    bank.clearFailures();
     bank.asked.length = 0;
     const { done, leftOutCount } = await restartFailures(engine);
     assert.deepEqual([done, leftOutCount, sorted(bank.asked), bank.charged.length], [2, 1, "ab", 6]);

@@ -44,7 +44,7 @@ for (const isNested of [false, true]) {
       for (const account of ACCOUNTS) bank.refused.add(account);
       const { invocationId } = await engine.send(shop.run);
       await engine.advance("1m");
-      bank.mend();
+      bank.clearFailures();
       await performAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
       await engine.advance("1m");
       assert.deepEqual(bank.charged.toSorted(), ["a", "b"]);
@@ -75,7 +75,7 @@ test("a callee that waits for its lock keeps a signal that it has received", asy
     await request(engine, { kind: "signal", id, index: undefined, name: "approval", result, cause: "admin" });
     await engine.advance("1m");
   }
-  bank.mend();
+  bank.clearFailures();
   await restart(engine, invocationId);
   assert.deepEqual(bank.charged, ["a", "b"]);
 });
@@ -99,7 +99,7 @@ for (const hasKey of [false, true]) {
     for (const account of ACCOUNTS) bank.refused.add(account);
     const { invocationId } = await engine.send(shop.run);
     await engine.advance("1m");
-    bank.mend();
+    bank.clearFailures();
     await restart(engine, invocationId);
     assert.deepEqual(bank.charged, ["a", "b"]);
     if (!hasKey) assert.equal(await engine.call(depot.total, "k"), 2);
@@ -125,7 +125,7 @@ test("a callee that waits for its lock does not repeat a write that another invo
   const { invocationId } = await engine.send(shop.run);
   await engine.advance("1m");
   await engine.call(depot.close, "k");
-  bank.mend();
+  bank.clearFailures();
   await restart(engine, invocationId);
   assert.equal(await engine.call(depot.status, "k"), "closed");
 });
@@ -157,7 +157,7 @@ test("a callee whose lock is held by a callee of an earlier slice does not repea
     for (const account of ACCOUNTS) bank.refused.add(account);
     const { invocationId } = await engine.send(shop.run);
     await engine.advance("1m");
-    bank.mend();
+    bank.clearFailures();
     await restart(engine, invocationId);
     assert.deepEqual(bank.charged.toSorted(), ACCOUNTS);
     assert.deepEqual(shipped, ACCOUNTS);
@@ -202,7 +202,7 @@ test("a restart that waits for its lock sees the write of the lock holder", asyn
   bank.refused.add("a");
   const { invocationId } = await engine.send(wallet.pay, "k", "a");
   await engine.advance("1m");
-  bank.mend();
+  bank.clearFailures();
   await engine.send(wallet.pay, "k", "b");
   const { reason } = await performAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
   await engine.advance("1m");

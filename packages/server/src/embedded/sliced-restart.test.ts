@@ -68,7 +68,7 @@ async function failed({ items = NESTED, root = "shop", sliceSize = 2, body } = {
   );
   await engine.advance("1m");
   assert.equal(rowOf(engine, id).result?.kind, "failure");
-  bank.mend();
+  bank.clearFailures();
   const site = {
     ...services,
     bank,

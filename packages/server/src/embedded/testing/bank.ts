@@ -48,7 +48,7 @@ export class Bank {
     if (this.silent.has(account)) throw new Error("socket hang up");
   }
 
-  mend(): void {
+  clearFailures(): void {
     this.refused.clear();
     this.silent.clear();
   }
