@@ -15,6 +15,14 @@ it("finds the shortest such integer at any offset", () => {
     assert.equal(find(`${" ".repeat(offset)}9007199254740993`), "9007199254740993");
 });
 
+it("finds such an integer after other digits of any length", () => {
+  for (let length = 1; length < 50; length++) {
+    const digits = "1".repeat(length);
+    for (const before of [`"${digits}"`, `0.${digits}`, digits.slice(0, 15)])
+      assert.equal(find(`[${before},9007199254740993]`), "9007199254740993", before);
+  }
+});
+
 it("ignores strings, fractions and every number that JavaScript writes", () => {
   const written = JSON.stringify([2 ** 53, 2 ** 60, -(2 ** 63), 1e21, 0.1 + 0.2, 1e-7]);
   const strings = '["9007199254740993", "\\" 9007199254740993"]';

@@ -41,7 +41,10 @@ export function roundedIntegerMessage(subject: string, integer: string): string 
   return `${subject} contains the integer ${shown}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${shown}"}.`;
 }
 
-/** Returns true if `json` has `DIGITS_MIN` consecutive digits. Sampling one byte in every `DIGITS_MIN` finds any such run. */
+/**
+ * Returns true if `json` has `DIGITS_MIN` consecutive digits that do not begin a string or a fraction. Sampling one byte in
+ * every `DIGITS_MIN` finds any such run.
+ */
 function hasLongDigitRun(json: Uint8Array): boolean {
   for (let at = DIGITS_MIN - 1; at < json.length; at += DIGITS_MIN) {
     if (!isDigit(json[at] ?? 0)) continue;
@@ -49,7 +52,8 @@ function hasLongDigitRun(json: Uint8Array): boolean {
     let end = at + 1;
     while (start > 0 && isDigit(json[start - 1] ?? 0)) start--;
     while (end < json.length && isDigit(json[end] ?? 0)) end++;
-    if (end - start >= DIGITS_MIN) return true;
+    if (end - start >= DIGITS_MIN && json[start - 1] !== QUOTE && json[start - 1] !== POINT) return true;
+    at = end;
   }
   return false;
 }
