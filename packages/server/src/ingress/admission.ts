@@ -19,10 +19,10 @@ export const BURST_MS = 5_000;
 /** How long a request waits before it can be rejected. */
 export const WAIT_MS = 500;
 /**
- * A rejection costs about a quarter as much as an empty call. Without this limit, clients that ignore `Retry-After` could
+ * A rejection costs almost half as much as an empty call. Without this limit, clients that ignore `Retry-After` could
  * keep the thread busy with rejections.
  */
-const REJECTIONS_PER_TICK = 16;
+const REJECTIONS_PER_TICK = 4;
 /** At this multiple of the limit, new requests are rejected immediately. */
 export const HARD_LIMIT_FACTOR = 10;
 
