@@ -43,6 +43,9 @@ export type TaskContext = {
   readonly result?: Result | undefined;
 };
 
+/** The maximum number of tasks in a page. Stored logs depend on this value. */
+export const PAGE_TASKS = 500;
+
 /** A page in a stack of tasks. A timer of the kind `tasks` has the key of the top page. */
 export type TaskPage = TaskContext & {
   /** The key of the next page, or "" at the bottom of the stack. */

@@ -4,12 +4,9 @@
  * Invariant: a task never affects a later invocation that reuses its subject's id. The tasks of an id are withdrawn when the
  * invocation completes, and again when an invocation with that id is created.
  */
-import type { Task, TaskContext } from "../task-rows.ts";
+import { PAGE_TASKS, type Task, type TaskContext } from "../task-rows.ts";
 import type { Fold } from "./fold.ts";
 import { continueLater } from "./slices.ts";
-
-/** Stored logs depend on this value. */
-const PAGE_TASKS = 500;
 
 /** The key of the top page of a stack, or "" if the stack is empty. */
 export type TaskStack = { top: string };

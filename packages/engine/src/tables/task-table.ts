@@ -6,25 +6,17 @@ import { must } from "../assert.ts";
 import { decodeTaskPage, encodeTaskPage } from "../codec/task-codec.ts";
 import type { Task, TaskPage } from "../task-rows.ts";
 import { simpleTable, type RowSource, type Table } from "./table.ts";
+import { TaskIndex, type PendingTask } from "./task-index.ts";
 
 const PREFIX = "tasks/";
 /** The number of pages that are read at a time at startup. */
 const SCAN_ROWS = 1_000;
 
-export type PendingTask = {
-  readonly task: Task;
-  readonly page: Readonly<TaskPage>;
-  readonly key: string;
-  readonly position: number;
-};
-
-const NONE: readonly PendingTask[] = [];
-
 export class TaskTable {
   /** Only this class may modify the rows. */
   readonly pages: Table<TaskPage>;
-  /** Each list is sorted by key and position, so the order is the same after a reload. */
-  readonly #bySubject = new Map<string, PendingTask[]>();
+  /** Pages are added in key order, so the tasks of a subject have the same order after a reload. */
+  readonly #bySubject = new TaskIndex();
   /** The number of pages for each value of `stopped`. */
   readonly #stopped = new Map<string, number>();
 
@@ -49,7 +41,7 @@ export class TaskTable {
   }
 
   of(subject: string): readonly PendingTask[] {
-    return this.#bySubject.size === 0 ? NONE : (this.#bySubject.get(subject) ?? NONE);
+    return this.#bySubject.of(subject);
   }
 
   page(key: string): Readonly<TaskPage> {
@@ -74,26 +66,28 @@ export class TaskTable {
     while (page.tasks.length > 0) {
       const task = page.tasks.pop();
       if (task === undefined) continue;
-      this.#unindex(task);
+      this.#bySubject.remove(task.subject, key, page.tasks.length);
       return task;
     }
     this.pages.delete(key);
+    this.#bySubject.removePage(key);
     this.#countStopped(page, -1);
     return undefined;
   }
 
   withdraw({ key, position, task }: PendingTask): void {
     this.pages.edit(key).tasks[position] = undefined;
-    this.#unindex(task);
+    this.#bySubject.remove(task.subject, key, position);
   }
 
   /** Removes and returns all tasks of a subject. */
   withdrawAll(subject: string): readonly PendingTask[] {
     const pending = this.of(subject);
     if (pending.length === 0) return pending;
-    this.#bySubject.delete(subject);
     let edited: TaskPage | undefined;
-    for (const { key, page, position } of pending) {
+    // The index removes the newest task fastest.
+    for (const { key, page, position } of pending.toReversed()) {
+      this.#bySubject.remove(subject, key, position);
       if (edited !== page) edited = this.pages.edit(key);
       edited.tasks[position] = undefined;
     }
@@ -102,21 +96,7 @@ export class TaskTable {
 
   #index(key: string, page: Readonly<TaskPage>): void {
     this.#countStopped(page, 1);
-    for (let position = 0; position < page.tasks.length; position++) {
-      const task = page.tasks[position];
-      if (task === undefined) continue;
-      const pending = { task, page, key, position };
-      const known = this.#bySubject.get(task.subject);
-      if (known === undefined) this.#bySubject.set(task.subject, [pending]);
-      else known.push(pending);
-    }
-  }
-
-  #unindex(task: Task): void {
-    const known = must(this.#bySubject.get(task.subject), "indexed task");
-    const at = known.findLastIndex((pending) => pending.task === task);
-    if (known.length === 1) this.#bySubject.delete(task.subject);
-    else known.splice(at, 1);
+    this.#bySubject.addPage(key, page);
   }
 
   #countStopped({ stopped }: Readonly<TaskPage>, change: number): void {
