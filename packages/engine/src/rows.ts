@@ -61,9 +61,9 @@ export type OpenOperation = {
   /** The timer key, for a sleep. */
   readonly timer: string;
   /** Number of failed executions of a step, and the last failure. */
-  failures: number;
-  lastFailure: string;
-  nextTryAt: number;
+  readonly failures: number;
+  readonly lastFailure: string;
+  readonly nextTryAt: number;
 };
 
 /** An operation that is waiting for an invocation to complete. */

@@ -4,6 +4,7 @@
  * codec in `protocol`.
  */
 import { AssertionFailedError } from "../assert.ts";
+import type { ByteParts } from "./byte-parts.ts";
 import { latin1Text } from "./latin1.ts";
 
 /** The bytes cannot be decoded: they are corrupt, or were written by a version that this program does not support. */
@@ -16,6 +17,8 @@ const INITIAL_BYTES = 4096;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** The size of a `SpareBuffer`, which is enough for a typical batch plus a body of 10 MiB. */
 const SPARE_BYTES = 12 * 1024 * 1024;
+/** The size from which a writer created by `referencing` does not copy a value. */
+const REFERENCED_BYTES_MIN = 32 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
@@ -46,6 +49,18 @@ export class BinaryWriter {
   #length = 0;
   #block = new Uint8Array(0);
   #blockUsed = 0;
+  /** In a writer created by `referencing`, the large values and the offsets at which they belong. */
+  #references: Array<{ readonly at: number; readonly value: Uint8Array }> | undefined;
+
+  /**
+   * Returns a writer that refers to large values instead of copying them. Those values must not change afterwards. Read the
+   * output with `takeParts`.
+   */
+  static referencing(): BinaryWriter {
+    const writer = new BinaryWriter();
+    writer.#references = [];
+    return writer;
+  }
 
   /** Returns a factory for writers that share one spare buffer for large output. */
   static sharingSpare(): () => BinaryWriter {
@@ -117,6 +132,10 @@ export class BinaryWriter {
   }
 
   raw(value: Uint8Array): void {
+    if (value.length >= REFERENCED_BYTES_MIN && this.#references !== undefined) {
+      this.#references.push({ at: this.#length, value });
+      return;
+    }
     this.#reserve(value.length);
     this.#bytes.set(value, this.#length);
     this.#length += value.length;
@@ -195,9 +214,25 @@ export class BinaryWriter {
     return taken;
   }
 
+  /** Like `takeShared`, but includes the referenced values. */
+  takeParts(): ByteParts {
+    if (this.#references === undefined || this.#references.length === 0) return this.takeShared();
+    const references = this.#references.splice(0);
+    const copied = this.takeShared();
+    const parts: Uint8Array[] = [];
+    let from = 0;
+    for (const { at, value } of references) {
+      parts.push(copied.subarray(from, at), value);
+      from = at;
+    }
+    parts.push(copied.subarray(from));
+    return parts;
+  }
+
   /** Empties the writer. */
   clear(): void {
     this.#length = 0;
+    if (this.#references !== undefined && this.#references.length > 0) this.#references = [];
     if (this.#bytes.length > KEPT_BYTES_MAX) {
       if (this.#spare !== undefined && this.#bytes.length === SPARE_BYTES) this.#spare.bytes = this.#bytes;
       this.#bytes = new Uint8Array(INITIAL_BYTES);

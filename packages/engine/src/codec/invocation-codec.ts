@@ -23,6 +23,7 @@ import type {
   Waiter,
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter } from "./binary.ts";
+import { joinParts, partsOf, lengthOf, type ByteParts } from "./byte-parts.ts";
 import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
 import { checkVersion } from "./row-version.ts";
 import {
@@ -37,6 +38,8 @@ import {
 } from "./target-codec.ts";
 
 const NEWEST_VERSION = 7;
+/** The number of open operations that `encodeWideInvocation` encodes in one step. */
+const OPERATIONS_PER_STEP = 1_000;
 
 /** Array indexes are stored on disk, so only append to these lists. */
 const STATUSES: readonly InvocationStatus[] = [
@@ -62,13 +65,7 @@ const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [
 
 const BREAK_KINDS: ReadonlyArray<Break["why"]> = ["suspended", "ready", "backing-off", "paused"];
 
-const writer = new BinaryWriter();
-
-/** Starts a row, discarding any partial output of a failed write. */
-function begin(version: number): void {
-  writer.truncate(0);
-  writer.byte(version);
-}
+const writer = BinaryWriter.referencing();
 
 function versionFor(row: Invocation): number {
   const { target, failuresSinceCommand, restateVersion, breaks, inherited } = row;
@@ -81,8 +78,51 @@ function versionFor(row: Invocation): number {
 }
 
 export function encodeInvocation(row: Invocation): Uint8Array {
-  const version = versionFor(row);
-  begin(version);
+  return joinParts(encodeInvocationParts(row));
+}
+
+/** Like `encodeInvocation`, but does not copy a large result. */
+export function encodeInvocationParts(row: Invocation): ByteParts {
+  writeBeforeOperations(row);
+  for (const [completionId, operation] of row.open) writeOperation(completionId, operation);
+  writeAfterOperations(row);
+  return writer.takeParts();
+}
+
+/**
+ * Encodes the row as it is now, but leaves its open operations to the returned iterator. The row may change in the meantime.
+ * Each step yields the number of bytes that it has encoded.
+ */
+export function encodeWideInvocation(row: Invocation): Generator<number, ByteParts, void> {
+  writeBeforeOperations(row);
+  const before = writer.takeParts();
+  writeAfterOperations(row);
+  return withOperations(before, [...row.open.keys()], [...row.open.values()], writer.takeParts());
+}
+
+function* withOperations(
+  before: ByteParts,
+  completionIds: readonly number[],
+  operations: readonly OpenOperation[],
+  after: ByteParts,
+): Generator<number, ByteParts, void> {
+  const parts = [...partsOf(before)];
+  for (let from = 0; from < operations.length; from += OPERATIONS_PER_STEP) {
+    writer.clear();
+    operations
+      .slice(from, from + OPERATIONS_PER_STEP)
+      .forEach((operation, index) => writeOperation(completionIds[from + index] as number, operation));
+    const encoded = writer.takeParts();
+    parts.push(...partsOf(encoded));
+    yield lengthOf(encoded);
+  }
+  return [...parts, ...partsOf(after)];
+}
+
+/** Starts a row, discarding any partial output of a failed write. */
+function writeBeforeOperations(row: Invocation): void {
+  writer.clear();
+  writer.byte(versionFor(row));
   writer.string(row.id);
   writeTarget(writer, row.target);
   writeSource(writer, row.source);
@@ -106,7 +146,11 @@ export function encodeInvocation(row: Invocation): Uint8Array {
   if (row.lastFailure !== undefined) writeEvent(row.lastFailure);
   writer.uint(row.events.length);
   for (const event of row.events) writeEvent(event);
-  writeOpen(row.open);
+  writer.uint(row.open.size);
+}
+
+function writeAfterOperations(row: Invocation): void {
+  const version = versionFor(row);
   writer.uint(row.waiters.length);
   for (const waiter of row.waiters) {
     writer.string(waiter.id);
@@ -133,13 +177,12 @@ export function encodeInvocation(row: Invocation): Uint8Array {
   writeNumbers(row.chunks);
   if (version >= 2) writer.uint(row.failuresSinceCommand);
   if (version >= 3) writer.uint(row.restateVersion);
-  if (version < 4) return writer.takeShared();
+  if (version < 4) return;
   writeFlow(writer, row.target);
   writer.bool(row.hasSlot);
   if (version >= 5) writeBreaks(row.breaks);
   if (version >= 6) writer.string(JSON.stringify(row.inherited ?? null));
   if (version >= 7) writer.string(JSON.stringify(row.extras));
-  return writer.takeShared();
 }
 
 /** Writes each timestamp as a delta from the previous one, which takes two or three bytes. */
@@ -190,18 +233,15 @@ function writeEvent(event: InvocationEvent): void {
   writer.uint(event.count);
 }
 
-function writeOpen(open: Invocation["open"]): void {
-  writer.uint(open.size);
-  for (const [completionId, operation] of open) {
-    writer.uint(completionId);
-    writeWord(writer, OPEN_KINDS, operation.kind);
-    writer.string(operation.detail);
-    writer.uint(operation.since);
-    writer.string(operation.timer);
-    writer.uint(operation.failures);
-    writer.string(operation.lastFailure);
-    writer.uint(operation.nextTryAt);
-  }
+function writeOperation(completionId: number, operation: OpenOperation): void {
+  writer.uint(completionId);
+  writeWord(writer, OPEN_KINDS, operation.kind);
+  writer.string(operation.detail);
+  writer.uint(operation.since);
+  writer.string(operation.timer);
+  writer.uint(operation.failures);
+  writer.string(operation.lastFailure);
+  writer.uint(operation.nextTryAt);
 }
 
 function writeNumbers(numbers: readonly number[]): void {

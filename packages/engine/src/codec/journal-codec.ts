@@ -9,6 +9,7 @@ import { MessageType, type Result } from "@holdfast/protocol";
 
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
+import { joinParts, type ByteParts } from "./byte-parts.ts";
 import { checkVersion } from "./row-version.ts";
 
 const CHUNK_FORMAT_VERSION = 3;
@@ -27,7 +28,7 @@ const DEPLOYMENT_BITS = 2;
 /** The high bits of an entry's origin hold the cause's index in `CAUSES` plus one, or 0 if the cause follows as a string. */
 const CAUSE_FOLLOWS = 0;
 
-const writer = new BinaryWriter();
+const writer = BinaryWriter.referencing();
 
 /** Returns the key of the chunk whose first entry has this index. Keys sort by index. */
 export function chunkKey(invocationId: string, firstIndex: number): string {
@@ -47,9 +48,14 @@ type ResultPlace = {
  * same result.
  */
 export function encodeChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
+  return joinParts(encodeChunkParts(entries, result));
+}
+
+/** Like `encodeChunk`, but does not copy large bodies. */
+export function encodeChunkParts(entries: readonly JournalEntry[], result?: Result): ByteParts {
   const place = placeOfResult(entries, result);
   // Discard any partial output of a failed write.
-  writer.truncate(0);
+  writer.clear();
   writer.byte(place === undefined ? WHOLE_CHUNK_VERSION : CHUNK_FORMAT_VERSION);
   if (place !== undefined) {
     writer.uint(place.index);
@@ -74,7 +80,7 @@ export function encodeChunk(entries: readonly JournalEntry[], result?: Result): 
     } else writer.bytes(body);
     lastAt = at;
   }
-  return writer.takeShared();
+  return writer.takeParts();
 }
 
 /**

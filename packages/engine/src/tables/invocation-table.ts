@@ -1,10 +1,11 @@
 /** The table of invocations. Each row is stored together with the new chunks of its journal. */
 import { must } from "../assert.ts";
-import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
-import { chunkKey, decodeChunk, encodeChunk } from "../codec/journal-codec.ts";
-import type { Invocation, InvocationStatus } from "../rows.ts";
-import type { CheckpointWrite, InvocationColumns } from "./packed-writes.ts";
-import { Table, type RowSource } from "./table.ts";
+import { lengthOf } from "../codec/byte-parts.ts";
+import { decodeInvocation, encodeInvocationParts, encodeWideInvocation } from "../codec/invocation-codec.ts";
+import { chunkKey, decodeChunk, encodeChunkParts } from "../codec/journal-codec.ts";
+import type { Invocation, InvocationStatus, JournalEntry } from "../rows.ts";
+import type { CheckpointWrite, InvocationColumns, NewWrite } from "./packed-writes.ts";
+import { Table, type Encoding, type RowSource } from "./table.ts";
 import { reasonOf } from "./wait-reason.ts";
 
 /** A chunk ends with the entry that reaches either limit. Chunks that older servers wrote can be larger. */
@@ -12,19 +13,21 @@ export const CHUNK_ENTRIES_MAX = 1_000;
 const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
- * The maximum number of operations, waiters and unstored entries in a sealed row. Every read of a sealed row decodes all of
- * them, and the row of a large fan-out is read once for each callee.
+ * A row with more operations, waiters and unstored entries than this is *wide*. A checkpoint encodes a wide row in steps. A wide
+ * row is never sealed, because every read of a sealed row decodes all of it, and the row of a large fan-out is read once for
+ * each callee.
  */
-const SEALED_ITEMS_MAX = 256;
+const NARROW_ITEMS_MAX = 256;
 
 export function invocationTable(source: RowSource): Table<Invocation> {
   return new Table<Invocation>(source, {
     name: "invocations",
     decode: decodeInvocation,
     encode: (key, row, writes) => {
-      if (row.tail.length > 0) encodeTail(key, row, writes);
-      writes.push({ table: "invocations", key, value: encodeInvocation(row), columns: columnsOf(row) });
+      for (const chunk of beginStoring(row)) writes.push(chunkWrite(key, chunk, row.result));
+      writes.push({ table: "invocations", key, value: encodeInvocationParts(row), columns: columnsOf(row) });
     },
+    encodeInSteps: (key, row) => (isWide(row) ? encodeWide(key, row) : undefined),
     encodeDelete: (key, writes) => writes.push({ table: "invocations", key, value: undefined }),
     isPinned: (row) => row.status === "running",
     sealing: {
@@ -71,11 +74,15 @@ export function columnsOf(row: Readonly<Invocation>): InvocationColumns {
 }
 
 function isWide({ open, waiters, tail }: Invocation): boolean {
-  return open.size + waiters.length + tail.length > SEALED_ITEMS_MAX;
+  return open.size + waiters.length + tail.length > NARROW_ITEMS_MAX;
 }
 
-function encodeTail(key: string, row: Invocation, writes: CheckpointWrite[]): void {
+type Chunk = { readonly first: number; readonly entries: readonly JournalEntry[] };
+
+/** Splits the unstored entries into chunks, and adds the chunks to the row. Call this before encoding the row. */
+function beginStoring(row: Invocation): Chunk[] {
   const { tail } = row;
+  const chunks: Chunk[] = [];
   let from = 0;
   let to = 0;
   let bytes = 0;
@@ -84,11 +91,33 @@ function encodeTail(key: string, row: Invocation, writes: CheckpointWrite[]): vo
     bytes += body.length;
     if (to < tail.length && to - from < CHUNK_ENTRIES_MAX && bytes < CHUNK_BYTES_MAX) continue;
     const first = row.journalLength - tail.length + from;
-    const value = encodeChunk(to - from === tail.length ? tail : tail.slice(from, to), row.result);
     row.chunks.push(first);
-    writes.push({ table: "journal", key: chunkKey(key, first), value });
+    chunks.push({ first, entries: tail.slice(from, to) });
     from = to;
     bytes = 0;
   }
   row.storing = tail.length;
+  return chunks;
+}
+
+function chunkWrite(key: string, { first, entries }: Chunk, result: Invocation["result"]): NewWrite {
+  return { table: "journal", key: chunkKey(key, first), value: encodeChunkParts(entries, result) };
+}
+
+/** Takes everything from the row before it returns, because the row can change between the steps. */
+function encodeWide(key: string, row: Invocation): Encoding {
+  const chunks = beginStoring(row);
+  const encodingRow = encodeWideInvocation(row);
+  const columns = columnsOf(row);
+  const { result } = row;
+  function* steps(): Encoding {
+    const writes: NewWrite[] = [];
+    for (const chunk of chunks) {
+      const write = chunkWrite(key, chunk, result);
+      writes.push(write);
+      yield lengthOf(must(write.value, "chunk"));
+    }
+    return [...writes, { table: "invocations", key, value: yield* encodingRow, columns }];
+  }
+  return steps();
 }

@@ -3,7 +3,14 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { keysIn, PackedWrites, writesIn, type CheckpointWrite } from "./packed-writes.ts";
+import {
+  copiedBlock,
+  keysIn,
+  PackedWrites,
+  partsOfBlock,
+  writesIn,
+  type CheckpointWrite,
+} from "./packed-writes.ts";
 
 /** Includes lone surrogates, which are legal in keys. */
 const text = fc.string({
@@ -90,6 +97,24 @@ test("large rows leave little unused memory, even between small rows", () => {
     .flatMap(({ bytes, largeValues }) => [bytes].concat(largeValues))
     .reduce((sum, bytes) => sum + bytes.buffer.byteLength, 0);
   assert.ok(allocated < 1.2 * 20 * 132_000, `${allocated} bytes`);
+});
+
+test("a copy of a block has the joined values, even if the block is read while it is being copied", () => {
+  const parts = [3, 40_000, 0, 5].map((length, index) => new Uint8Array(length).fill(index));
+  const values = [parts, [parts[0], parts[3]], parts[1]];
+  const packed = PackedWrites.of(values.map((value) => ({ table: "objects", key: "k", value })));
+  const expected = values.map((value) => new Uint8Array(Buffer.concat([value].flat())));
+  const [original] = packed.blocks();
+  const copy = new Uint8Array(Buffer.concat(partsOfBlock(original)));
+  assert.deepEqual(
+    Array.from(packed, ({ value }) => value),
+    expected,
+  );
+  const block = copiedBlock(original, copy);
+  assert.deepEqual(
+    Array.from(writesIn(block), ({ value }) => value),
+    expected,
+  );
 });
 
 test("large values are not copied, and are spread over blocks", () => {

@@ -12,6 +12,7 @@
  * code.
  */
 import { must } from "../assert.ts";
+import { joinParts, lengthOf, type ByteParts } from "../codec/byte-parts.ts";
 import { latin1Text } from "../codec/latin1.ts";
 
 /**
@@ -46,13 +47,16 @@ export type CheckpointWrite = {
   readonly columns?: InvocationColumns;
 };
 
+/** A write that is being added. Its value can consist of parts, which are joined only if the write is read. */
+export type NewWrite = Omit<CheckpointWrite, "value"> & { readonly value: ByteParts | undefined };
+
 /** A self-contained block of writes, which can also be read in another thread. */
 export type WriteBlock = {
   readonly bytes: Uint8Array;
   /** Strings that many writes share. A write refers to one by its index. */
   readonly names: readonly string[];
   /** Values that are not in `bytes`. A write refers to one by its index. */
-  readonly largeValues: readonly Uint8Array[];
+  readonly largeValues: ByteParts[];
 };
 
 /**
@@ -94,7 +98,7 @@ class Block {
   readonly view: DataView;
   readonly names: string[] = [];
   readonly #numbers = new Map<string, number>();
-  readonly largeValues: Uint8Array[] = [];
+  readonly largeValues: ByteParts[] = [];
   referencedBytes = 0;
   length = 0;
 
@@ -148,7 +152,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Adds the writes of one row. */
-  addRow(writes: readonly CheckpointWrite[]): Place {
+  addRow(writes: readonly NewWrite[]): Place {
     const size = writes.reduce((sum, write) => sum + sizeOf(write), 0);
     const block = this.#blockFor(size);
     const place = (this.#blocks.length - 1) * BLOCK_BYTES + block.length;
@@ -157,7 +161,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return place;
   }
 
-  add(write: CheckpointWrite): void {
+  add(write: NewWrite): void {
     append(this.#blockFor(sizeOf(write)), write, false);
     this.#count += 1;
   }
@@ -230,6 +234,18 @@ export function* writesIn(block: WriteBlock): IterableIterator<CheckpointWrite> 
   }
 }
 
+/** Returns all bytes of a block, in the order that `copiedBlock` expects. */
+export function partsOfBlock({ bytes, largeValues }: WriteBlock): Uint8Array[] {
+  return [bytes, ...largeValues.flat()];
+}
+
+/** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `partsOfBlock`. */
+export function copiedBlock({ bytes, names, largeValues }: WriteBlock, copy: Uint8Array): WriteBlock {
+  let end = 0;
+  const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += lengthOf(value)));
+  return { bytes: next(bytes), names, largeValues: largeValues.map(next) };
+}
+
 /** Yields the keys of the rows that the block writes to a table. */
 export function* keysIn({ bytes, names }: WriteBlock, table: string): IterableIterator<string> {
   const number = names.indexOf(table);
@@ -242,16 +258,17 @@ export function* keysIn({ bytes, names }: WriteBlock, table: string): IterableIt
 }
 
 /** Returns an upper bound on the encoded size of a write. */
-function sizeOf({ key, value, columns }: CheckpointWrite): number {
+function sizeOf({ key, value, columns }: NewWrite): number {
   const columnBytes = columns === undefined ? 0 : COLUMNS_BYTES + 2 * columns.key.length;
   return HEADER_BYTES + 2 * key.length + inlineBytesOf(value) + columnBytes;
 }
 
-function inlineBytesOf(value: Uint8Array | undefined): number {
-  return value === undefined || value.length >= LARGE_VALUE_BYTES_MIN ? 0 : value.length;
+function inlineBytesOf(value: ByteParts | undefined): number {
+  const length = value === undefined ? 0 : lengthOf(value);
+  return length >= LARGE_VALUE_BYTES_MIN ? 0 : length;
 }
 
-function append(block: Block, write: CheckpointWrite, continues: boolean): void {
+function append(block: Block, write: NewWrite, continues: boolean): void {
   const { view, bytes, length: start } = block;
   const { table, key, value, columns } = write;
   let flags = (continues ? CONTINUES : 0) | (value === undefined ? DELETES : 0);
@@ -268,11 +285,11 @@ function append(block: Block, write: CheckpointWrite, continues: boolean): void 
   if (isWide) flags |= WIDE_KEY;
   const inlineBytes = inlineBytesOf(value);
   let lengthOrIndex = inlineBytes;
-  if (value !== undefined && value.length > inlineBytes) {
+  if (value !== undefined && lengthOf(value) > inlineBytes) {
     flags |= LARGE_VALUE;
     lengthOrIndex = block.largeValues.push(value) - 1;
-    block.referencedBytes += value.length;
-  } else if (value !== undefined) bytes.set(value, end);
+    block.referencedBytes += lengthOf(value);
+  } else if (value !== undefined) bytes.set(joinParts(value), end);
   view.setUint8(start, flags);
   view.setUint16(start + 1, block.numberOf(table));
   view.setUint32(start + 3, end - at);
@@ -346,9 +363,14 @@ function readWrite(block: WriteBlock, view: DataView, start: number): Checkpoint
   const value =
     (view.getUint8(start) & LARGE_VALUE) === 0
       ? bytes.subarray(valueAt, valueAt + lengthOrIndex)
-      : must(block.largeValues[lengthOrIndex], "large value of a packed write");
+      : readLargeValue(block, lengthOrIndex);
   const columns = readColumns(block, view, start);
   return columns === undefined ? { table, key, value } : { table, key, value, columns };
+}
+
+/** Keeps the joined value, because a sealed row can be read many times. */
+function readLargeValue({ largeValues }: WriteBlock, index: number): Uint8Array {
+  return (largeValues[index] = joinParts(must(largeValues[index], "large value of a packed write")));
 }
 
 function readKey(bytes: Uint8Array, view: DataView, start: number): string {

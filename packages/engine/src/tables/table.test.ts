@@ -305,6 +305,14 @@ test("a table and its stored rows match a model map under any sequence of change
           const scanned = table.scan("b", "e", limit).map(([name, row]) => [name, row.value] as const);
           const expected = entries(model).filter(([name]) => name >= "b" && name < "e");
           assert.deepEqual(scanned, expected.slice(0, limit));
+          const paged = [];
+          for (let from = "b"; from !== undefined;) {
+            const page = table.scanPage(from, "e", limit);
+            assert.ok(page.rows.length <= limit);
+            paged.push(...page.rows.map(([name, row]) => [name, row.value]));
+            from = page.last === undefined ? undefined : `${page.last}\0`;
+          }
+          assert.deepEqual(paged, expected);
           assert.deepEqual(
             [...table.each("b", "e")].map(([name, row]) => [name, row.value]),
             expected,

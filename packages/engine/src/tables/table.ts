@@ -14,8 +14,15 @@
  * no objects for the garbage collector to visit. `get` decodes a copy, and `edit` breaks the seal.
  */
 import { assert, must } from "../assert.ts";
+import { lengthOf } from "../codec/byte-parts.ts";
 import { byCodeUnit } from "./key-order.ts";
-import { PackedWrites, type CheckpointWrite, type InvocationColumns, type Place } from "./packed-writes.ts";
+import {
+  PackedWrites,
+  type CheckpointWrite,
+  type InvocationColumns,
+  type NewWrite,
+  type Place,
+} from "./packed-writes.ts";
 
 /** Synchronous access to the rows of the newest checkpoint. */
 export interface RowSource {
@@ -28,12 +35,17 @@ export interface RowSource {
   ): Array<readonly [key: string, value: Uint8Array]>;
 }
 
+/** Encodes a large row. Each step yields the number of bytes that it has encoded. */
+export type Encoding = Generator<number, readonly NewWrite[], void>;
+
 export type TableOptions<Row> = {
   readonly name: string;
   readonly decode: (value: Uint8Array, key: string) => Row;
   /** Appends the writes that store the row, usually one. */
-  readonly encode: (key: string, row: Row, writes: CheckpointWrite[]) => void;
-  readonly encodeDelete: (key: string, writes: CheckpointWrite[]) => void;
+  readonly encode: (key: string, row: Row, writes: NewWrite[]) => void;
+  /** Replaces `encode` in a checkpoint, unless it returns undefined. The result must not depend on later changes to the row. */
+  readonly encodeInSteps?: (key: string, row: Row) => Encoding | undefined;
+  readonly encodeDelete: (key: string, writes: NewWrite[]) => void;
   /** Returns true if the row should stay in memory after it is stored. */
   readonly isPinned?: (row: Row) => boolean;
   /** Called when the row's writes are durable. */
@@ -47,6 +59,12 @@ export type Sealing<Row> = {
   readonly isAtRest: (row: Row) => boolean;
   /** Decodes a row from its writes. Returns the row as it was before `encode` or, if `encoded` is true, as `encode` left it. */
   readonly unseal: (key: string, writes: readonly CheckpointWrite[], encoded: boolean) => Row;
+};
+
+export type Page<Row> = {
+  readonly rows: Array<readonly [key: string, row: Readonly<Row>]>;
+  /** The page has all rows up to and including this key. Undefined if it has all rows of the range. */
+  readonly last: string | undefined;
 };
 
 /** The remaining work budget for one event-loop tick. Each function subtracts the work that it has done. */
@@ -112,6 +130,8 @@ export class Table<Row> {
   /** During a checkpoint, the keys that `encodeFrozen` has yet to process. */
   #frozen: IterableIterator<string> | undefined;
   #frozenGeneration = 0;
+  /** The frozen rows whose encoding has begun. */
+  readonly #encodings: Encoding[] = [];
   /**
    * The writes of the checkpoint in progress. That checkpoint's sealed rows are read from here until `thaw` has evicted
    * them.
@@ -258,7 +278,7 @@ export class Table<Row> {
       const slot = this.#slots.get(key);
       if (slot?.row === undefined || !sealing.isAtRest(slot.row)) continue;
       if (slot.brokenIn === this.#generation && slot.broken >= SEALS_BROKEN_MAX) continue;
-      const writes: CheckpointWrite[] = [];
+      const writes: NewWrite[] = [];
       this.#options.encode(key, slot.row, writes);
       slot.sealed = this.#writes.addRow(writes);
       slot.row = undefined;
@@ -305,17 +325,31 @@ export class Table<Row> {
 
   /** Returns up to `limit` rows with `from <= key < to`, in key order, from memory and the store. */
   scan(from: string, to: string, limit: number): Array<readonly [key: string, row: Readonly<Row>]> {
-    const inMemory: string[] = [];
+    const { keys, deleted } = this.#inMemory(from, to);
     // Each deleted row can hide a stored one, so read that many extra rows.
-    let hidden = 0;
+    return this.#merge(keys, from, to, limit, limit + deleted).rows;
+  }
+
+  /** Like `scan`, but reads at most `limit` rows from the store, so deleted rows can leave the page short or empty. */
+  scanPage(from: string, to: string, limit: number): Page<Row> {
+    return this.#merge(this.#inMemory(from, to).keys, from, to, limit, limit);
+  }
+
+  #inMemory(from: string, to: string): { readonly keys: readonly string[]; readonly deleted: number } {
+    const keys: string[] = [];
+    let deleted = 0;
     for (const [key, slot] of this.#slots) {
       if (key < from || key >= to) continue;
-      if (exists(slot)) inMemory.push(key);
-      else hidden++;
+      if (exists(slot)) keys.push(key);
+      else deleted++;
     }
-    const stored = this.#source.scan(this.#options.name, from, to, limit + hidden);
+    return { keys, deleted };
+  }
+
+  #merge(inMemory: readonly string[], from: string, to: string, limit: number, storedMax: number): Page<Row> {
+    const stored = this.#source.scan(this.#options.name, from, to, storedMax);
     // If the store has more rows, in-memory rows beyond the last one read could be out of order, so they are excluded.
-    const last = stored.length < limit + hidden ? undefined : stored.at(-1)?.[0];
+    const last = stored.length < storedMax ? undefined : stored.at(-1)?.[0];
     const merged = new Map<string, Uint8Array | undefined>();
     for (const key of inMemory) if (last === undefined || key <= last) merged.set(key, undefined);
     for (const [key, value] of stored) if (!this.#slots.has(key)) merged.set(key, value);
@@ -326,7 +360,7 @@ export class Table<Row> {
       const row = value === undefined ? this.peek(key) : this.#options.decode(value, key);
       rows.push([key, must(row, "merged row")]);
     }
-    return rows;
+    return { rows, last: merged.size > limit ? rows.at(-1)?.[0] : last };
   }
 
   /**
@@ -423,6 +457,14 @@ export class Table<Row> {
   encodeFrozen(budget: TurnBudget): boolean {
     const keys = must(this.#frozen, `${this.#options.name}: not frozen`);
     while (budget.rows > 0 && budget.bytes > 0) {
+      const step = this.#encodings.at(-1)?.next();
+      if (step !== undefined) {
+        if (step.done === true) {
+          this.#encodings.pop();
+          for (const write of step.value) this.#frozenWrites.add(write);
+        } else budget.bytes -= step.value;
+        continue;
+      }
       const next = keys.next();
       if (next.done === true) return true;
       const slot = this.#slots.get(next.value);
@@ -438,13 +480,18 @@ export class Table<Row> {
     slot.generation = 0;
     slot.stored = true;
     if (slot.sealed !== NOT_SEALED) return 0;
-    const writes: CheckpointWrite[] = [];
+    const encoding = slot.row === undefined ? undefined : this.#options.encodeInSteps?.(key, slot.row);
+    if (encoding !== undefined) {
+      this.#encodings.push(encoding);
+      return 0;
+    }
+    const writes: NewWrite[] = [];
     if (slot.row === undefined) this.#options.encodeDelete(key, writes);
     else this.#options.encode(key, slot.row, writes);
     let bytes = 0;
     for (const write of writes) {
       this.#frozenWrites.add(write);
-      bytes += write.value?.length ?? 0;
+      if (write.value !== undefined) bytes += lengthOf(write.value);
     }
     return bytes;
   }

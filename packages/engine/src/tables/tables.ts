@@ -194,8 +194,18 @@ export class Tables {
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
   #limits: LimitRuleIndex = indexOfRules();
   #settings: FoldSettings = defaultFoldSettings;
+  /** The number of rows that were read from the store by key so far. */
+  storeReads = 0;
 
-  constructor(source: RowSource) {
+  constructor(store: RowSource) {
+    const source: RowSource = {
+      get: (table, key) => {
+        const value = store.get(table, key);
+        if (value !== undefined) this.storeReads += 1;
+        return value;
+      },
+      scan: (table, from, to, limit) => store.scan(table, from, to, limit),
+    };
     this.#source = source;
     this.invocations = invocationTable(source);
     this.objects = simpleTable(source, "objects", encodeObject, decodeObject);

@@ -21,17 +21,23 @@ class World {
   readonly rows = new Map<string, true>();
   readonly fired: Array<{ readonly key: string; readonly at: number }> = [];
   readonly service: TimerService;
+  loads = 0;
+  readonly #removed = new Set<string>();
   #seq = 0;
 
   constructor(window: number) {
     this.service = new TimerService({
       clock: this.clock,
       timers: {
-        scan: (from, to, limit) =>
-          [...this.rows]
-            .filter(([key]) => key >= from && key < to)
-            .sort(([a], [b]) => (a < b ? -1 : 1))
-            .slice(0, limit),
+        scanPage: (from, to, limit) => {
+          this.loads += 1;
+          // A removed row stays in the store until the next checkpoint, and takes a place in the page.
+          const stored = [...this.rows.keys(), ...this.#removed]
+            .filter((key) => key >= from && key < to)
+            .sort();
+          const rows = stored.slice(0, limit).flatMap((key) => (this.rows.has(key) ? [[key, true]] : []));
+          return { rows, last: stored[limit - 1] };
+        },
       },
       fire: (keys) => {
         for (const key of keys) {
@@ -50,7 +56,7 @@ class World {
   }
 
   remove(key: string): void {
-    this.rows.delete(key);
+    if (this.rows.delete(key)) this.#removed.add(key);
   }
 
   run(until: number): void {
@@ -59,6 +65,23 @@ class World {
 }
 
 describe("the timer service", () => {
+  it("loads no distant timers while they are being cleared, and fires the one that remains on time", () => {
+    const world = new World(4);
+    const cleared = Array.from({ length: 100 }, (_, i) => world.add(START + HOUR + i));
+    const kept = world.add(START + 2 * HOUR);
+    world.service.start();
+    for (const [i, key] of cleared.entries()) {
+      world.remove(key);
+      world.service.clear(key);
+      world.service.set(world.add(START + i));
+      world.run(START + i);
+    }
+    assert.deepEqual([world.fired.length, world.loads], [100, 1]);
+    world.run(START + 3 * HOUR);
+    assert.deepEqual(world.fired.slice(100), [{ key: kept, at: START + 2 * HOUR }]);
+    assert.equal(world.service.nextDue(), Infinity);
+  });
+
   it("fires timers in due order and never early, with a window much smaller than the table", () => {
     const world = new World(4);
     const dues = Array.from({ length: 500 }, (_, i) => START + ((i * 7_919) % 1_000));
@@ -184,9 +207,10 @@ describe("the timer service", () => {
     const service = new TimerService({
       clock: world.clock,
       timers: {
-        scan: (from, to, limit) => {
+        scanPage: (from, to, limit) => {
           reads.push(from);
-          return [...world.rows].filter(([key]) => key >= from && key < to).slice(0, limit);
+          const rows = [...world.rows].filter(([key]) => key >= from && key < to).slice(0, limit);
+          return { rows, last: rows[limit - 1]?.[0] };
         },
       },
       // The rows remain, as they do in the store until the next checkpoint.
@@ -208,7 +232,7 @@ describe("the timer service", () => {
     const portions: number[] = [];
     const service = new TimerService({
       clock: world.clock,
-      timers: { scan: () => [...world.rows].sort(([a], [b]) => (a < b ? -1 : 1)) },
+      timers: { scanPage: () => ({ rows: [...world.rows], last: undefined }) },
       fire: (keys) => {
         portions.push(keys.length);
         for (const key of keys) world.rows.delete(key);

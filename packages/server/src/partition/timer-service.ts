@@ -4,7 +4,7 @@
  * reloaded from the table.
  */
 
-import { timerDue } from "@holdfast/engine";
+import { timerDue, type Tables } from "@holdfast/engine";
 
 import type { Clock } from "../base/clock.ts";
 
@@ -12,7 +12,7 @@ import type { Clock } from "../base/clock.ts";
  * The number of timers kept in memory after a load. At twice this number, the latest ones are evicted. Loading and evicting
  * take a few milliseconds of one tick.
  */
-const WINDOW_DEFAULT = 2_000;
+const WINDOW_DEFAULT = 1_000;
 /**
  * The maximum number of timers that one record fires. This bounds the time needed to apply a record while a backlog is
  * processed. Each timer may wake an invocation that must be read from the store.
@@ -27,10 +27,7 @@ const LAST_KEY = ":";
 
 export type TimerServiceOptions = {
   readonly clock: Clock;
-  /** The timers table. `scan` returns rows in key order. */
-  readonly timers: {
-    scan(from: string, to: string, limit: number): ReadonlyArray<readonly [key: string, row: unknown]>;
-  };
+  readonly timers: Pick<Tables["timers"], "scanPage">;
   /** Proposes the record that fires these timers. Their rows are removed immediately. */
   readonly fire: (keys: readonly string[]) => void;
   /** Returns true while no timer may fire, even if it is overdue. */
@@ -79,11 +76,11 @@ export class TimerService {
     this.#stopWaiting?.();
   }
 
-  /** Returns the due time of the next timer, or infinity. Used by virtual clocks. */
+  /** Returns a time before which no timer is due, or infinity if there is no timer. */
   nextDue(): number {
     this.#dropCleared();
-    const first = this.#heap[0];
-    return first === undefined ? Number.POSITIVE_INFINITY : timerDue(first);
+    const next = this.#heap[0] ?? this.#horizon;
+    return next === LAST_KEY ? Number.POSITIVE_INFINITY : timerDue(next);
   }
 
   set(key: string): void {
@@ -102,11 +99,11 @@ export class TimerService {
 
   /** Loads the next window of timers, starting at `from`. All earlier timers are already in memory. */
   #load(from: string): void {
-    const rows = this.#timers.scan(from, LAST_KEY, this.#window);
+    const { rows, last } = this.#timers.scanPage(from, LAST_KEY, this.#window);
     const keys = rows.map(([key]) => key);
     this.#live = new Set(keys);
     this.#rebuild(keys);
-    this.#horizon = keys.length < this.#window ? LAST_KEY : `${keys.at(-1) ?? ""}~`;
+    this.#horizon = last === undefined ? LAST_KEY : `${last}~`;
   }
 
   #shrink(): void {
@@ -135,13 +132,14 @@ export class TimerService {
     }
     const now = this.#clock.now();
     const keys: string[] = [];
-    while (keys.length < FIRE_MAX && this.nextDue() <= now) {
+    while (keys.length < FIRE_MAX && this.#live.size > 0 && this.nextDue() <= now) {
       const key = this.#pop();
       this.#live.delete(key);
       keys.push(key);
     }
     if (keys.length > 0) this.#fire(keys);
-    if (this.#live.size === 0 && this.#horizon !== LAST_KEY) this.#load(this.#horizon);
+    // Load the next window only when it may be due, because most distant timers are cleared before they fire.
+    if (this.#live.size === 0 && this.nextDue() <= now) this.#load(this.#horizon);
     this.#wait();
   }
 

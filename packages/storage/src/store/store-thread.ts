@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
-import type { WriteBlock } from "@holdfast/engine/packed-writes";
+import { copiedBlock, partsOfBlock, type WriteBlock } from "@holdfast/engine/packed-writes";
 
 import { copyInSlices } from "../sliced-copy.ts";
 import { startWorker } from "../worker-source.ts";
@@ -52,13 +52,11 @@ export class StoreThread {
   }
 
   /** Sends a copy of the block, because the in-memory tables still read the original. Returns its size in bytes. */
-  async write({ bytes, names, largeValues }: WriteBlock): Promise<number> {
-    const copy = await copyInSlices([bytes, ...largeValues]);
-    let end = 0;
-    const nextPart = ({ length }: Uint8Array): Uint8Array => copy.subarray(end, (end += length));
-    const block = { bytes: nextPart(bytes), names, largeValues: largeValues.map(nextPart) };
-    this.#post({ kind: "write", block }, [copy.buffer]);
-    return end;
+  async write(block: WriteBlock): Promise<number> {
+    const copy = await copyInSlices(partsOfBlock(block));
+    const { length } = copy;
+    this.#post({ kind: "write", block: copiedBlock(block, copy) }, [copy.buffer]);
+    return length;
   }
 
   async commit(appliedPosition: number): Promise<void> {

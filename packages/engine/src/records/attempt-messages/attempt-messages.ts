@@ -108,9 +108,12 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
       if (operation === undefined) return undefined;
       if (operation.kind !== "run") return refuseUnknownStep(message.completionId, operation.kind);
       countStall(fold, row);
-      operation.failures = message.failures;
-      operation.lastFailure = message.failure.message;
-      operation.nextTryAt = timeAfter(fold, message.nextDelayMs);
+      row.open.set(message.completionId, {
+        ...operation,
+        failures: message.failures,
+        lastFailure: message.failure.message,
+        nextTryAt: timeAfter(fold, message.nextDelayMs),
+      });
       row.modifiedAt = fold.at;
       return undefined;
     }
