@@ -39,7 +39,7 @@ export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
 const NO_FAILURES: readonly FailureMessage[] = [];
 
 /** The maximum number of messages in one record. */
-export const RECORD_MESSAGES_MAX = 250;
+export const RECORD_MESSAGES_MAX = 100;
 
 /** The messages of one record, and their size for flow control. */
 type Pending = {

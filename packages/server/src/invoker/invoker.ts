@@ -52,6 +52,7 @@ import { AWAITED_SLOT_SILENCE_MS } from "./awaited-slot.ts";
 import { AwaitedAnswers } from "./awaited.ts";
 import { boundFailure, type Sent } from "./bounded-failure.ts";
 import { childIdOf } from "./child-id.ts";
+import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { DigestingListener } from "./digesting-listener.ts";
 import { Capacity } from "./early-suspension.ts";
 import { inEngineTime } from "./engine-time.ts";
@@ -66,7 +67,11 @@ import { waitIfUnfit, type HadOtherCode } from "./unfit-code.ts";
 import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** The number of messages after which a tick proposes no further record. */
-const MESSAGES_PER_TICK = 500;
+const MESSAGES_PER_TICK = 250;
+/** The time after which a tick proposes no further record. It applies if messages are unusually slow, as in unoptimized code. */
+const MESSAGES_MS_PER_TICK = 8;
+/** Reading and decoding a stored row takes as long as applying this many messages to rows that are in memory. */
+const MESSAGES_PER_STORE_READ = 3;
 
 /** The interval at which draining attempts are polled. */
 const DRAIN_LOOK_MS = 10;
@@ -110,8 +115,6 @@ export type InvokerOptions = {
   readonly hadOtherCode?: HadOtherCode | undefined;
 };
 
-type WaitingAttempt = { readonly effect: StartAttemptEffect; readonly missed: DeliverEffect[] };
-
 export class Invoker implements AttemptEffects {
   readonly #options: InvokerOptions;
   readonly #attempts = new BusyMap<string, AttemptSession>();
@@ -126,11 +129,11 @@ export class Invoker implements AttemptEffects {
   readonly #capacity: Capacity;
   /** The limits that apply to the attempts on each transport. */
   readonly #capacities = new WeakMap<Wire, readonly Capacity[]>();
-  /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`, by invocation id, oldest first. */
-  readonly #waiting = new Map<string, WaitingAttempt>();
+  /** Attempts that are waiting because of `attemptsMax` or `RestingKeys`. */
+  readonly #waiting = new DelayedAttempts();
   readonly #budget: JournalBudget;
   /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
-  readonly #waitingForBudget = new Map<string, WaitingAttempt>();
+  readonly #waitingForBudget = new DelayedAttempts();
   #areLossesPaused = false;
   #isDraining = false;
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
@@ -214,7 +217,7 @@ export class Invoker implements AttemptEffects {
     switch (effect.kind) {
       case "start-attempt":
         if (this.#attempts.size >= this.#options.attemptsMax || this.#isResting(effect.id))
-          this.#waiting.set(effect.id, { effect, missed: [] });
+          this.#waiting.add(effect);
         else this.#start(effect);
         return;
       case "deliver":
@@ -239,21 +242,7 @@ export class Invoker implements AttemptEffects {
   }
 
   #deliver(effect: DeliverEffect): void {
-    const waiting = this.#waiting.get(effect.id);
-    if (waiting !== undefined) {
-      // The attempt starts with the journal as it was when the attempt became due. Later entries are delivered afterwards.
-      if (waiting.effect.attempt === effect.attempt) waiting.missed.push(effect);
-      return;
-    }
-    const delayed = this.#waitingForBudget.get(effect.id);
-    if (delayed?.effect.attempt === effect.attempt) {
-      delayed.missed.push(effect);
-      if (!isCancel(effect.entry)) return;
-      // Include the cancel in the initial journal. Otherwise, the handler could start a step before it receives the cancel.
-      const { start } = delayed.effect;
-      Object.assign(start, { knownEntries: start.knownEntries + delayed.missed.splice(0).length });
-      return;
-    }
+    if (this.#waiting.hold(effect) || this.#waitingForBudget.hold(effect)) return;
     const session = this.#session(effect.id, effect.attempt);
     session?.deliver(effect.entry);
     // A cancel does not interrupt an undo that is running after a failure.
@@ -275,7 +264,7 @@ export class Invoker implements AttemptEffects {
     // A later record may already have ended the attempt. That record's effects are performed next.
     if (row === undefined || row.status !== "running" || row.attempt !== effect.attempt) return;
     if (this.#budget.mustWait(row)) {
-      this.#waitingForBudget.set(effect.id, { effect, missed: [] });
+      this.#waitingForBudget.add(effect);
       this.#budget.scheduleCheck();
       return;
     }
@@ -390,7 +379,11 @@ export class Invoker implements AttemptEffects {
 
   flush(): void {
     if (!this.#areLossesPaused) this.#handleLosses();
-    this.#dirty.run();
+    if (!this.#dirty.isEmpty) {
+      const { clock } = this.#options;
+      const deadline = clock.elapsed() + MESSAGES_MS_PER_TICK;
+      this.#dirty.run(() => clock.elapsed() >= deadline);
+    }
     this.#opener.flush();
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
     // An invocation may have started waiting for a concurrency slot in this tick, which requires more frequent checks.
@@ -410,7 +403,9 @@ export class Invoker implements AttemptEffects {
 
   /** Proposes the next record of an attempt, and its loss if no messages remain. Returns the cost, in messages. */
   #submitNext(attempt: AttemptSession): number {
-    const count = this.#submitMessages(attempt);
+    const { tables } = this.#options;
+    const readsBefore = tables.storeReads;
+    const count = this.#submitMessages(attempt) + MESSAGES_PER_STORE_READ * (tables.storeReads - readsBefore);
     if (attempt.hasPending) return count;
     if (this.#unrecorded.get(attempt.id) === attempt) this.#unrecorded.delete(attempt.id);
     const { proposeLoss } = attempt;
@@ -464,8 +459,8 @@ export class Invoker implements AttemptEffects {
   }
 
   #abort(id: string, number: number, reason: string): void {
-    if (this.#waiting.get(id)?.effect.attempt === number) this.#waiting.delete(id);
-    if (this.#waitingForBudget.get(id)?.effect.attempt === number) this.#waitingForBudget.delete(id);
+    this.#waiting.remove(id, number);
+    this.#waitingForBudget.remove(id, number);
     const attempt = this.#attempts.get(id);
     if (attempt === undefined || attempt.attempt !== number) return;
     if (reason === KILLED && attempt.leavesSteps) this.#resting.add(attempt.target);
@@ -523,22 +518,20 @@ export class Invoker implements AttemptEffects {
   }
 
   #startWaiting(): void {
-    for (const [id, waiting] of this.#waiting) {
-      if (this.#attempts.size >= this.#options.attemptsMax) return;
-      if (this.#isResting(id)) continue;
-      this.#waiting.delete(id);
-      this.#start(waiting.effect);
-      for (const missed of waiting.missed) this.#deliver(missed);
-    }
+    const hasRoom = (): boolean => this.#attempts.size < this.#options.attemptsMax;
+    for (const delayed of this.#waiting.take(hasRoom, (id) => this.#isResting(id)))
+      this.#startDelayed(delayed);
   }
 
   #startWithinBudget(): void {
-    for (const [id, waiting] of this.#waitingForBudget) {
-      if (this.#budget.isExhausted || this.#attempts.size >= this.#options.attemptsMax) return;
-      this.#waitingForBudget.delete(id);
-      this.#start(waiting.effect);
-      for (const missed of waiting.missed) this.#deliver(missed);
-    }
+    const hasRoom = (): boolean =>
+      this.#attempts.size < this.#options.attemptsMax && !this.#budget.isExhausted;
+    for (const delayed of this.#waitingForBudget.take(hasRoom)) this.#startDelayed(delayed);
+  }
+
+  #startDelayed({ effect, missed }: DelayedAttempt): void {
+    this.#start(effect);
+    for (const delivery of missed) this.#deliver(delivery);
   }
 
   #abortOverdue(attempt: AttemptSession): void {

@@ -34,12 +34,12 @@ export class TickQueue<Item> {
     this.#requestTurn();
   }
 
-  /** Serves items until the budget is spent. */
-  run(): void {
+  /** Serves items until the budget is spent or `isLate` returns true. Serves at least one item. */
+  run(isLate?: () => boolean): void {
     let cost = 0;
     // The iteration also visits the groups that are inserted again.
     for (const [key, group] of this.#groups) {
-      if (cost >= this.#budget) return this.#requestTurn();
+      if (cost >= this.#budget || (cost > 0 && isLate?.() === true)) return this.#requestTurn();
       if (group.front.length === 0) {
         group.front = group.back.toReversed();
         group.back = [];

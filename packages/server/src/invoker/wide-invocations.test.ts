@@ -132,6 +132,20 @@ it("a tick queue stops at its budget and serves its items in rotation", () => {
   assert.equal(served.join(""), "abca");
 });
 
+it("a tick queue that is late serves one item and requests another turn", () => {
+  const served = [];
+  let turnsRequested = 0;
+  const queue = new TickQueue(
+    100,
+    (item) => (served.push(item), 1),
+    () => (turnsRequested += 1),
+  );
+  for (const item of "abc") queue.add(item);
+  turnsRequested = 0;
+  queue.run(() => true);
+  assert.deepEqual([served, turnsRequested], [["a"], 1]);
+});
+
 it("a burst in one group of a tick queue does not delay another group", () => {
   const served = [];
   const queue = new TickQueue(

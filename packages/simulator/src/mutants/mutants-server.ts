@@ -159,8 +159,8 @@ export const serverMutants: readonly Mutant[] = [
     breaks:
       "Notifications that arrive while an attempt waits for a free slot are not delivered when it starts.",
     file: INVOKER,
-    find: "this.#waiting.delete(id);\n      this.#start(waiting.effect);\n      for (const missed of waiting.missed) this.#deliver(missed);",
-    replace: "this.#waiting.delete(id);\n      this.#start(waiting.effect);",
+    find: "for (const delivery of missed) this.#deliver(delivery);",
+    replace: "",
   },
   {
     name: "place-of-attempt-leaks",

@@ -1,0 +1,52 @@
+/** A queue of attempts that the state machine has started, but for which the invoker has not opened a session yet. */
+import { isCancel, type DeliverEffect, type StartAttemptEffect } from "@holdfast/engine";
+
+export type DelayedAttempt = {
+  readonly effect: StartAttemptEffect;
+  /** The entries that were recorded during the delay. They are delivered after the initial journal. */
+  readonly missed: DeliverEffect[];
+};
+
+export class DelayedAttempts {
+  /** By invocation ID, oldest first. */
+  readonly #attempts = new Map<string, DelayedAttempt>();
+
+  get size(): number {
+    return this.#attempts.size;
+  }
+
+  add(effect: StartAttemptEffect): void {
+    this.#attempts.set(effect.id, { effect, missed: [] });
+  }
+
+  remove(id: string, attempt: number): void {
+    if (this.#attempts.get(id)?.effect.attempt === attempt) this.#attempts.delete(id);
+  }
+
+  /** Keeps an entry until its attempt starts. Returns false if the attempt is not in this queue. */
+  hold(delivery: DeliverEffect): boolean {
+    const delayed = this.#attempts.get(delivery.id);
+    if (delayed?.effect.attempt !== delivery.attempt) return false;
+    delayed.missed.push(delivery);
+    if (isCancel(delivery.entry)) {
+      // Include the cancel in the initial journal. Otherwise, the handler could start a step before it receives the cancel.
+      const { start } = delayed.effect;
+      Object.assign(start, { knownEntries: start.knownEntries + delayed.missed.splice(0).length });
+    }
+    return true;
+  }
+
+  /** Removes and yields attempts, oldest first, while `hasRoom` returns true. Skips those for which `mustWait` is true. */
+  *take(hasRoom: () => boolean, mustWait?: (id: string) => boolean): Generator<DelayedAttempt, void, void> {
+    for (const [id, delayed] of this.#attempts) {
+      if (!hasRoom()) return;
+      if (mustWait?.(id) === true) continue;
+      this.#attempts.delete(id);
+      yield delayed;
+    }
+  }
+
+  clear(): void {
+    this.#attempts.clear();
+  }
+}
