@@ -6,7 +6,7 @@
  * be performed, because the process that proposed those records has exited.
  */
 
-import type { JournalEntry } from "@holdfast/engine";
+import { isCancel, type JournalEntry } from "@holdfast/engine";
 
 import { describeEntry } from "../../../engine/src/testing/describe.ts";
 import type { DurableFold, Step } from "./durable-fold.ts";
@@ -112,9 +112,13 @@ export class ActMonitor implements Monitor {
   #checkStart({ invocation, attempt, knownEntries, deployment }: EventOf<"attempt-started">): void {
     const allowance = this.#allowances.get(`${invocation}#${attempt}`);
     const start = allowance?.start;
+    // The initial journal of a delayed attempt also has the durable entries up to a cancel.
+    const added = allowance?.ahead.splice(0, Math.max(0, knownEntries - (start?.knownEntries ?? 0))) ?? [];
+    const last = added.at(-1);
+    const endsWithCancel = last === undefined || ("entry" in last && isCancel(last.entry));
     this.#judge.holds(
       "LOG-4",
-      start !== undefined && start.knownEntries === knownEntries,
+      start !== undefined && start.knownEntries + added.length === knownEntries && endsWithCancel,
       () =>
         `attempt ${attempt} of ${invocation} started with ${knownEntries} entries; ${start === undefined ? "no durable record starts it" : `position ${start.position} starts it with ${start.knownEntries}`} (durable up to ${this.#log.durableTo})`,
     );
