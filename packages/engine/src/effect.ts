@@ -26,7 +26,7 @@ export type StartAttemptEffect = {
   readonly deployment: string | undefined;
   /**
    * The start message, including `knownEntries`, at the time the record was applied. Entries from later records are
-   * delivered separately.
+   * delivered separately. If the attempt is cancelled before its session opens, the invoker raises `knownEntries` instead.
    */
   readonly start: StartMessage;
 };

@@ -32,3 +32,14 @@ test("writers reuse a spare buffer only after it has been released", () => {
   );
   assert.ok(results.every((bytes, index) => Buffer.alloc(5_000_000, index + 1).equals(bytes)));
 });
+
+test("a referencing writer copies a large value only if the value is a small part of its buffer", () => {
+  const whole = new Uint8Array(40_000).fill(1);
+  const view = new Uint8Array(4_000_000).fill(2).subarray(0, 40_000);
+  const writer = BinaryWriter.referencing();
+  for (const value of [view, whole, view]) writer.raw(value);
+  const parts = writer.takeParts();
+  assert.deepEqual(Buffer.concat(parts), Buffer.concat([view, whole, view]));
+  assert.ok(parts.includes(whole));
+  assert.ok(parts.every(({ buffer }) => buffer !== view.buffer));
+});

@@ -132,7 +132,7 @@ export class BinaryWriter {
   }
 
   raw(value: Uint8Array): void {
-    if (value.length >= REFERENCED_BYTES_MIN && this.#references !== undefined) {
+    if (this.#references !== undefined && isWorthReferencing(value)) {
       this.#references.push({ at: this.#length, value });
       return;
     }
@@ -239,6 +239,11 @@ export class BinaryWriter {
       this.#view = new DataView(this.#bytes.buffer);
     }
   }
+}
+
+/** A reference keeps the whole buffer of a value in memory, so a small part of a buffer is copied. */
+function isWorthReferencing({ length, buffer }: Uint8Array): boolean {
+  return length >= REFERENCED_BYTES_MIN && 2 * length >= buffer.byteLength;
 }
 
 function encodeText(value: string): Uint8Array {

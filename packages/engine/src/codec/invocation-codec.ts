@@ -106,6 +106,7 @@ function* withOperations(
   operations: readonly OpenOperation[],
   after: ByteParts,
 ): Generator<number, ByteParts, void> {
+  yield lengthOf(before) + lengthOf(after);
   const parts = [...partsOf(before)];
   for (let from = 0; from < operations.length; from += OPERATIONS_PER_STEP) {
     writer.clear();

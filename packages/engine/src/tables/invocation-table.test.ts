@@ -56,7 +56,7 @@ test("a checkpoint encodes a wide row in steps, and stores the row as it was whe
     attempt.propose(steps.at(-100 - slices), "done");
     slices += 1;
   }
-  assert.equal(slices, 6, "three chunks and three parts of the open steps");
+  assert.equal(slices, 7, "three chunks, three parts of the open steps, and the rest of the row");
   const stored = [...w.tables.invocations.frozenWrites()].find(({ table }) => table === "invocations");
   assert.deepEqual(stored.value, expected);
   w.commitCheckpoint();

@@ -104,7 +104,7 @@ function chunkWrite(key: string, { first, entries }: Chunk, result: Invocation["
   return { table: "journal", key: chunkKey(key, first), value: encodeChunkParts(entries, result) };
 }
 
-/** Takes everything from the row before it returns, because the row can change between the steps. */
+/** Takes a snapshot of the row, because the row can change between steps. */
 function encodeWide(key: string, row: Invocation): Encoding {
   const chunks = beginStoring(row);
   const encodingRow = encodeWideInvocation(row);

@@ -43,7 +43,7 @@ export type TableOptions<Row> = {
   readonly decode: (value: Uint8Array, key: string) => Row;
   /** Appends the writes that store the row, usually one. */
   readonly encode: (key: string, row: Row, writes: NewWrite[]) => void;
-  /** Replaces `encode` in a checkpoint, unless it returns undefined. The result must not depend on later changes to the row. */
+  /** Encodes a snapshot of a large row in steps during a checkpoint. Returns undefined to use `encode` instead. */
   readonly encodeInSteps?: (key: string, row: Row) => Encoding | undefined;
   readonly encodeDelete: (key: string, writes: NewWrite[]) => void;
   /** Returns true if the row should stay in memory after it is stored. */
@@ -63,7 +63,7 @@ export type Sealing<Row> = {
 
 export type Page<Row> = {
   readonly rows: Array<readonly [key: string, row: Readonly<Row>]>;
-  /** The page has all rows up to and including this key. Undefined if it has all rows of the range. */
+  /** The last key that the page covers. Undefined if the page reaches the end of the range. */
   readonly last: string | undefined;
 };
 

@@ -194,7 +194,7 @@ export class Tables {
   readonly #handlerSettings = new Map<string, Map<string, Map<string, HandlerSettings>>>();
   #limits: LimitRuleIndex = indexOfRules();
   #settings: FoldSettings = defaultFoldSettings;
-  /** The number of rows that were read from the store by key so far. */
+  /** The number of key lookups that have found a row in the store. */
   storeReads = 0;
 
   constructor(store: RowSource) {

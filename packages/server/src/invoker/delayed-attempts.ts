@@ -23,7 +23,10 @@ export class DelayedAttempts {
     if (this.#attempts.get(id)?.effect.attempt === attempt) this.#attempts.delete(id);
   }
 
-  /** Keeps an entry until its attempt starts. Returns false if the attempt is not in this queue. */
+  /**
+   * Keeps an entry until its attempt starts. A cancel extends the attempt's initial journal instead. Returns false if the
+   * attempt is not in this queue.
+   */
   hold(delivery: DeliverEffect): boolean {
     const delayed = this.#attempts.get(delivery.id);
     if (delayed?.effect.attempt !== delivery.attempt) return false;

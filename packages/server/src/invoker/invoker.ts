@@ -68,7 +68,7 @@ import type { NoWire, Session, SessionListener, Wire } from "./wire.ts";
 
 /** The number of messages after which a tick proposes no further record. */
 const MESSAGES_PER_TICK = 250;
-/** The time after which a tick proposes no further record. It applies if messages are unusually slow, as in unoptimized code. */
+/** The time budget for proposing records in one tick, in ms. It matters if messages are slow, as in unoptimized code. */
 const MESSAGES_MS_PER_TICK = 8;
 /** Reading and decoding a stored row takes as long as applying this many messages to rows that are in memory. */
 const MESSAGES_PER_STORE_READ = 3;

@@ -299,7 +299,7 @@ export class PartitionProcessor {
     ];
   }
 
-  /** Returns the due time of the next timer. Used by virtual clocks. */
+  /** Returns a time before which no timer is due. */
   nextTimerDue(): number {
     return this.#timers.nextDue();
   }

@@ -76,7 +76,7 @@ export class TimerService {
     this.#stopWaiting?.();
   }
 
-  /** Returns a time before which no timer is due, or infinity if there is no timer. */
+  /** Returns a time before which no timer is due, which can be earlier than the next timer. */
   nextDue(): number {
     this.#dropCleared();
     const next = this.#heap[0] ?? this.#horizon;
