@@ -39,12 +39,23 @@ export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
 const NO_FAILURES: readonly FailureMessage[] = [];
 
 /** The maximum number of messages in one record. */
-export const RECORD_MESSAGES_MAX = 100;
+export const RECORD_MESSAGES_MAX = 250;
+/** A command for another invocation counts as this many messages, because that invocation may have to be read from the store. */
+export const ADDRESSED_COMMAND_COST = 5;
+const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
+  MessageType.SendSignal,
+  MessageType.CompleteAwakeable,
+  MessageType.AttachInvocation,
+  MessageType.GetInvocationOutput,
+  MessageType.Reschedule,
+]);
 
 /** The messages of one record, and their size for flow control. */
 type Pending = {
   readonly messages: Array<Sent & { readonly type: number }>;
   bytes: number;
+  /** Counts toward `RECORD_MESSAGES_MAX`. */
+  cost: number;
 };
 
 export type TimeoutAction = "none" | "request-suspend" | "abort";
@@ -125,11 +136,13 @@ export class AttemptSession {
   add({ message, body }: Sent, bytes: number, now: number): boolean {
     const last = this.#pending.at(-1);
     const sent = { type: message.type, body, message };
-    if (last === undefined || last.messages.length === RECORD_MESSAGES_MAX) {
-      this.#pending.push({ messages: [sent], bytes });
+    const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
+    if (last === undefined || last.cost + cost > RECORD_MESSAGES_MAX) {
+      this.#pending.push({ messages: [sent], bytes, cost });
     } else {
       last.messages.push(sent);
       last.bytes += bytes;
+      last.cost += cost;
     }
     this.noteActivity(now);
     if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);

@@ -5,7 +5,7 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { turns } from "../partition/testing/partition-harness.ts";
-import { RECORD_MESSAGES_MAX } from "./attempt-session.ts";
+import { ADDRESSED_COMMAND_COST, RECORD_MESSAGES_MAX } from "./attempt-session.ts";
 import { JOURNAL_SLICE_COST, LoadingSession } from "./loading-session.ts";
 import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
 import { TickQueue } from "./tick-queue.ts";
@@ -39,6 +39,25 @@ for (const [name, reach] of Object.entries({ inProcess, overSocket, overRequests
     });
   });
 }
+
+it("a record holds fewer signals than other messages", async () => {
+  const signals = service("signals", {
+    wait: (ctx) => ctx.signal("done"),
+    send: async (ctx, target: string) => {
+      world.log.isHeld = true;
+      for (const n of range(RECORD_MESSAGES_MAX)) ctx.sendSignal(target, "progress", n);
+    },
+  });
+  await using world = await SessionWorld.open(await inProcess([signals]));
+  const { invocationId: target } = await world.client.send(signals.wait);
+  const { invocationId: id } = await world.client.send(signals.send, target);
+  await until(() => world.row(id).commandCount > 1);
+  await turns(20);
+  assert.equal(world.row(id).commandCount, 1 + RECORD_MESSAGES_MAX / ADDRESSED_COMMAND_COST);
+  world.log.resume();
+  await until(() => world.status(id) === "completed");
+  assert.equal(world.row(target).namedSignals.get("progress"), RECORD_MESSAGES_MAX);
+});
 
 it("a graceful shutdown records the step results of an attempt that has already ended", async () => {
   let executions = 0;
