@@ -3,6 +3,7 @@ import type { StallClient } from "./stall-client.ts";
 
 /** The number of sends that one handler issues. */
 const BATCH_SIZE = 1_000;
+const BODY_BYTES = 10_000_000;
 const BODY_ROUNDS = 3;
 
 /** The measured part of a workload. It resolves when all work has completed, and rejects if the results are wrong. */
@@ -12,17 +13,56 @@ export interface Workload {
   readonly name: string;
   readonly title: string;
   readonly size: number;
+  /** Long workloads run only once. */
+  readonly roundsMax: number;
   readonly prepare: (client: StallClient, size: number) => Promise<Measured>;
 }
 
 type Sent = { readonly invocationId: string };
 
 export const WORKLOADS: readonly Workload[] = [
-  { name: "resume", title: "a resume of queued calls", size: 1_000_000, prepare: prepareResume },
-  { name: "restart", title: "a restart of failed children", size: 50_000, prepare: prepareRestart },
-  { name: "cancel", title: "a cancellation of sleeping children", size: 50_000, prepare: prepareCancel },
-  { name: "waiting", title: "a buildup of waiting handlers", size: 200_000, prepare: prepareWaiting },
-  { name: "bodies", title: "calls with large bodies", size: 10_000_000, prepare: prepareBodies },
+  {
+    name: "resume",
+    title: "a resume of queued calls",
+    size: 1_000_000,
+    roundsMax: 1,
+    prepare: prepareResume,
+  },
+  {
+    name: "restart",
+    title: "a restart of failed children",
+    size: 50_000,
+    roundsMax: 3,
+    prepare: prepareRestart,
+  },
+  {
+    name: "cancel",
+    title: "a cancellation of sleeping children",
+    size: 50_000,
+    roundsMax: 3,
+    prepare: prepareCancel,
+  },
+  {
+    name: "waiting",
+    title: "a buildup of waiting handlers",
+    size: 200_000,
+    roundsMax: 1,
+    prepare: prepareWaiting,
+  },
+  {
+    name: "bodies",
+    title: "twelve calls with large bodies",
+    size: BODY_BYTES,
+    roundsMax: 3,
+    prepare: (client, bytes) => prepareBodies(client, bytes, BODY_ROUNDS),
+  },
+  {
+    name: "volume",
+    title: "a fixed volume of large bodies",
+    size: BODY_BYTES,
+    roundsMax: 3,
+    prepare: prepareVolume,
+  },
 ];
 
 async function prepareResume(client: StallClient, size: number): Promise<Measured> {
@@ -69,7 +109,12 @@ async function prepareWaiting(client: StallClient, size: number): Promise<Measur
   };
 }
 
-async function prepareBodies(client: StallClient, bytes: number): Promise<Measured> {
+/** Sends ten times as many bodies at a tenth of the size, so that both sizes allocate the same amount of memory. */
+function prepareVolume(client: StallClient, bytes: number): Promise<Measured> {
+  return prepareBodies(client, bytes, BODY_ROUNDS * Math.min(10, BODY_BYTES / bytes));
+}
+
+async function prepareBodies(client: StallClient, bytes: number, rounds: number): Promise<Measured> {
   // Single-digit numbers give the largest number of values per byte.
   const numbers = `[${"7,".repeat(Math.floor(bytes / 2) - 2)}7]`;
   // Each record has about 100 bytes. At full size, the records have 200,000 keys, and the ingress accepts 250,000.
@@ -80,7 +125,7 @@ async function prepareBodies(client: StallClient, bytes: number): Promise<Measur
     if (received !== body.length) throw new Error(`the handler received ${received} of ${body.length} bytes`);
   };
   return async () => {
-    for (let round = 0; round < BODY_ROUNDS; round++) {
+    for (let round = 0; round < rounds; round++) {
       for (const body of bodies) {
         await send(body, {});
         await send(body, { "idempotency-key": crypto.randomUUID() });
