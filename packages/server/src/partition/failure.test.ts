@@ -257,6 +257,7 @@ describe("a record that cannot be encoded", () => {
     let mustWait = true;
     await using harness = await PartitionHarness.open();
     const held = new HeldProposals({
+      thresholds: { dirtyRows: 0, logBytes: 0 },
       soon: (run) => setImmediate(run),
       mustWait: () => mustWait,
       submit: (body, told, urgency) => harness.processor.submit(body, told, urgency),

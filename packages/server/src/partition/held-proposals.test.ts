@@ -21,14 +21,20 @@ class World {
   readonly urgencies: Urgency[] = [];
   /** The callbacks that were deferred to the next tick. */
   readonly soon: Array<() => void> = [];
-  readonly held: HeldProposals = new HeldProposals({
-    soon: (run) => this.soon.push(run),
-    mustWait: () => this.isBehind,
-    submit: (body, _done, urgency) => {
-      this.submitted.push("id" in body ? body.id : body.kind);
-      this.urgencies.push(urgency);
-    },
-  });
+  readonly held: HeldProposals;
+
+  /** Without `dirtyRows`, there is no allowance. */
+  constructor(dirtyRows = 0) {
+    this.held = new HeldProposals({
+      thresholds: { dirtyRows, logBytes: Infinity },
+      soon: (run) => this.soon.push(run),
+      mustWait: () => this.isBehind,
+      submit: (body, _done, urgency) => {
+        this.submitted.push("id" in body ? body.id : body.kind);
+        this.urgencies.push(urgency);
+      },
+    });
+  }
 
   take(body: RecordBody): void {
     this.held.take(body, done);
@@ -50,6 +56,24 @@ describe("held proposals", () => {
     const { held, submitted, urgencies } = Object.assign(new World(), { isBehind: false });
     held.take({ kind: "cancel", id: "a" }, done, "deferrable");
     assert.deepEqual([submitted, urgencies, held.count], [["a"], ["deferrable"], 0]);
+  });
+
+  it("are not held within the allowance of a checkpoint", () => {
+    const world = new World(70);
+    const ids = world.takeMany(5);
+    assert.deepEqual(world.submitted, ids.slice(0, 3));
+    world.isBehind = false;
+    world.held.release();
+    world.isBehind = true;
+    world.takeMany(5);
+    assert.deepEqual(world.submitted, [...ids, ...ids.slice(0, 3)]);
+  });
+
+  it("do not use the allowance to overtake a larger proposal", () => {
+    const world = new World(70);
+    world.take({ kind: "cancel", id: "x".repeat(2_000) });
+    world.takeMany(1);
+    assert.deepEqual([world.submitted, world.held.count], [[], 2]);
   });
 
   it("keep their order and precede proposals that arrive after the wait is over", () => {

@@ -1,12 +1,16 @@
 /**
  * Holds external proposals while the store is falling behind. Their callers wait for a response and send nothing more in the
  * meantime, which provides backpressure. The number and size of held proposals are limited, because they use memory.
+ *
+ * Handlers can also make the store fall behind, for example with a large fan-out. A small allowance of proposals per checkpoint
+ * is therefore not held, so that light traffic does not wait for that work.
  */
 
 import type { DocumentChange, Outcome, RecordBody } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { Urgency } from "./batcher.ts";
+import type { CheckpointThresholds } from "./checkpointer.ts";
 
 const COUNT_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
@@ -14,8 +18,11 @@ const BYTES_MAX = 32 * 1024 * 1024;
 const RELEASED_PER_TURN = 200;
 /** The estimated memory overhead of a proposal, in bytes. It covers the proposal's objects and the caller's open request. */
 const BYTES_EACH = 500;
+/** The allowance, as a share of the changes that trigger a checkpoint. By default, it covers about 700 small calls. */
+const ALLOWANCE_SHARE = 1 / 20;
 
 export type HeldProposalsDeps = {
+  readonly thresholds: Pick<CheckpointThresholds, "dirtyRows" | "logBytes">;
   readonly soon: (run: () => void) => void;
   readonly mustWait: () => boolean;
   /** Throws a `HoldfastError` if it rejects the record. */
@@ -40,9 +47,14 @@ export class HeldProposals {
   #next = 0;
   #bytes = 0;
   #isReleasing = false;
+  readonly #allowanceBytes: number;
+  /** The part of the allowance that was used since the last `release`. */
+  #allowedBytes = 0;
 
   constructor(deps: HeldProposalsDeps) {
     this.#deps = deps;
+    const { dirtyRows, logBytes } = deps.thresholds;
+    this.#allowanceBytes = ALLOWANCE_SHARE * Math.min(dirtyRows * BYTES_EACH, logBytes);
   }
 
   get count(): number {
@@ -66,12 +78,18 @@ export class HeldProposals {
       return;
     }
     const bytes = bytesOf(body);
+    if (this.count === 0 && this.#allowedBytes + bytes <= this.#allowanceBytes) {
+      this.#allowedBytes += bytes;
+      this.#deps.submit(body, done, urgency, documents);
+      return;
+    }
     this.#held.push({ body, done, documents, bytes });
     this.#bytes += bytes;
   }
 
-  /** Submits the held proposals if the store has caught up. Call this whenever the store might have caught up. */
+  /** Submits the held proposals if the store has caught up. Call this whenever a checkpoint ends. */
   release(): void {
+    this.#allowedBytes = 0;
     if (this.#isReleasing || this.count === 0) return;
     for (let left = RELEASED_PER_TURN; left > 0 && this.count > 0 && !this.#deps.mustWait(); left--)
       this.#submitNext();

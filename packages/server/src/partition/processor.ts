@@ -149,6 +149,7 @@ export class PartitionProcessor {
       onBroken: (reason) => this.#fail(reason),
     });
     this.#held = new HeldProposals({
+      thresholds: options.checkpoints,
       soon: (run) => options.clock.soon(run),
       mustWait: () => this.#failure !== undefined || (this.#checkpointer.isBehind && !this.#closing),
       submit: (body, done, urgency, documents) => this.submit(body, done, urgency, documents),
