@@ -39,7 +39,7 @@ test("every stall scenario completes and verifies its work", async (t) => {
   await using run = new Child({ command: process.execPath, args });
   assert.equal((await run.ended).code, 0);
   const { scenarios } = readResults(json);
-  assert.equal(scenarios.length, 6);
+  assert.equal(scenarios.length, 7);
   for (const { name, holdfast } of scenarios)
     assert.ok((figuresOf(holdfast)?.median ?? 0) > 0, `${name}: ${JSON.stringify(holdfast)}`);
 });

@@ -13,56 +13,24 @@ export interface Workload {
   readonly name: string;
   readonly title: string;
   readonly size: number;
-  /** Long workloads run only once. */
-  readonly roundsMax: number;
   readonly prepare: (client: StallClient, size: number) => Promise<Measured>;
 }
 
 type Sent = { readonly invocationId: string };
 
 export const WORKLOADS: readonly Workload[] = [
-  {
-    name: "resume",
-    title: "a resume of queued calls",
-    size: 1_000_000,
-    roundsMax: 1,
-    prepare: prepareResume,
-  },
-  {
-    name: "restart",
-    title: "a restart of failed children",
-    size: 50_000,
-    roundsMax: 3,
-    prepare: prepareRestart,
-  },
-  {
-    name: "cancel",
-    title: "a cancellation of sleeping children",
-    size: 50_000,
-    roundsMax: 3,
-    prepare: prepareCancel,
-  },
-  {
-    name: "waiting",
-    title: "a buildup of waiting handlers",
-    size: 200_000,
-    roundsMax: 1,
-    prepare: prepareWaiting,
-  },
+  { name: "resume", title: "a resume of queued calls", size: 1_000_000, prepare: prepareResume },
+  { name: "fan-out", title: "a fan-out of sleeping children", size: 50_000, prepare: prepareFanOut },
+  { name: "restart", title: "a restart of failed children", size: 50_000, prepare: prepareRestart },
+  { name: "cancel", title: "a cancellation of sleeping children", size: 50_000, prepare: prepareCancel },
+  { name: "waiting", title: "a buildup of waiting handlers", size: 200_000, prepare: prepareWaiting },
   {
     name: "bodies",
     title: "twelve calls with large bodies",
     size: BODY_BYTES,
-    roundsMax: 3,
     prepare: (client, bytes) => prepareBodies(client, bytes, BODY_ROUNDS),
   },
-  {
-    name: "volume",
-    title: "a fixed volume of large bodies",
-    size: BODY_BYTES,
-    roundsMax: 3,
-    prepare: prepareVolume,
-  },
+  { name: "volume", title: "a fixed volume of large bodies", size: BODY_BYTES, prepare: prepareVolume },
 ];
 
 async function prepareResume(client: StallClient, size: number): Promise<Measured> {
@@ -72,6 +40,13 @@ async function prepareResume(client: StallClient, size: number): Promise<Measure
     await client.administer("/limits/rules/resume", { handler: "work/*" });
     await client.untilReported("finished", size);
     await client.untilCompleted("work", { succeeded: size });
+  };
+}
+
+async function prepareFanOut(client: StallClient, size: number): Promise<Measured> {
+  return async () => {
+    await client.call("/parent/callSleeping/send", size);
+    await client.untilReported("started", size);
   };
 }
 
