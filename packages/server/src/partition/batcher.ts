@@ -222,11 +222,14 @@ export class Batcher {
   requestTurn(): void {
     if (this.#turnScheduled || this.#failed) return;
     this.#turnScheduled = true;
-    this.#deps.clock.soon(() => this.#endTurn());
+    this.#deps.clock.soon(() => {
+      // Only this callback may reset the flag. Otherwise, each append could add another callback to every later tick.
+      this.#turnScheduled = false;
+      this.#endTurn();
+    });
   }
 
   #endTurn(): void {
-    this.#turnScheduled = false;
     this.#deps.beforeClose();
     // The batch stays open while the maximum number of appends is in flight. `#appended` calls this again.
     if (this.#isOpenUrgent && this.#appending.length < this.#appendsMax) this.close();
