@@ -40,7 +40,7 @@ const NO_FAILURES: readonly FailureMessage[] = [];
 
 /** The maximum number of messages in one record. */
 export const RECORD_MESSAGES_MAX = 250;
-/** A command for another invocation counts as this many messages, because that invocation may have to be read from the store. */
+/** A command for an existing invocation counts as this many messages, because that invocation may have to be read from the store. */
 export const ADDRESSED_COMMAND_COST = 5;
 const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
   MessageType.SendSignal,

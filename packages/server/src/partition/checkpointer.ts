@@ -27,7 +27,7 @@ const ENCODE_BYTES = 512 * 1024;
 const THAW_ROWS = 2_000;
 /**
  * Changes made during a checkpoint accumulate in memory for the next checkpoint. When they reach this multiple of the
- * checkpoint threshold, the store is considered to be falling behind, and external proposals must wait.
+ * checkpoint threshold, the store is considered to be falling behind, and `HeldProposals` applies backpressure.
  */
 const BEHIND = 2;
 /** Lower bounds for that backlog limit, so that very low checkpoint thresholds do not make the store count as behind. */

@@ -69,6 +69,13 @@ describe("held proposals", () => {
     assert.deepEqual(world.submitted, [...ids, ...ids.slice(0, 3)]);
   });
 
+  it("count their documents against the allowance", () => {
+    const { held } = new World(70);
+    const documents = ["a", "b", "c"].map((key) => ({ collection: "notes", key, value: undefined }));
+    held.take({ kind: "keep-documents" }, done, "urgent", documents);
+    assert.equal(held.count, 1);
+  });
+
   it("do not use the allowance to overtake a larger proposal", () => {
     const world = new World(70);
     world.take({ kind: "cancel", id: "x".repeat(2_000) });

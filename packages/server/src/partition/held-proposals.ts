@@ -49,11 +49,12 @@ export class HeldProposals {
   #isReleasing = false;
   readonly #allowanceBytes: number;
   /** The part of the allowance that was used since the last `release`. */
-  #allowedBytes = 0;
+  #allowanceUsedBytes = 0;
 
   constructor(deps: HeldProposalsDeps) {
     this.#deps = deps;
     const { dirtyRows, logBytes } = deps.thresholds;
+    // A small proposal changes about one row.
     this.#allowanceBytes = ALLOWANCE_SHARE * Math.min(dirtyRows * BYTES_EACH, logBytes);
   }
 
@@ -77,9 +78,9 @@ export class HeldProposals {
       this.#deps.submit(body, done, urgency, documents);
       return;
     }
-    const bytes = bytesOf(body);
-    if (this.count === 0 && this.#allowedBytes + bytes <= this.#allowanceBytes) {
-      this.#allowedBytes += bytes;
+    const bytes = bytesOf(body, documents);
+    if (this.count === 0 && this.#allowanceUsedBytes + bytes <= this.#allowanceBytes) {
+      this.#allowanceUsedBytes += bytes;
       this.#deps.submit(body, done, urgency, documents);
       return;
     }
@@ -87,9 +88,9 @@ export class HeldProposals {
     this.#bytes += bytes;
   }
 
-  /** Submits the held proposals if the store has caught up. Call this whenever a checkpoint ends. */
+  /** Submits the held proposals if the store has caught up, and renews the allowance. Call this whenever a checkpoint ends. */
   release(): void {
-    this.#allowedBytes = 0;
+    this.#allowanceUsedBytes = 0;
     if (this.#isReleasing || this.count === 0) return;
     for (let left = RELEASED_PER_TURN; left > 0 && this.count > 0 && !this.#deps.mustWait(); left--)
       this.#submitNext();
@@ -143,9 +144,9 @@ export class HeldProposals {
  * Estimates the memory that a record of any kind uses: all of its byte arrays and strings, including header and metadata
  * names. This is not recursive, because the sender controls how deeply a manifest is nested.
  */
-function bytesOf(body: RecordBody): number {
-  let bytes = BYTES_EACH;
-  const parts: unknown[] = [body];
+function bytesOf(body: RecordBody, documents: readonly DocumentChange[] = []): number {
+  let bytes = BYTES_EACH * (1 + documents.length);
+  const parts: unknown[] = [body, documents];
   while (parts.length > 0) {
     const part = parts.pop();
     if (typeof part === "string") bytes += part.length;

@@ -255,6 +255,25 @@ describe("overload", () => {
 });
 
 describe("a store that cannot keep up", () => {
+  it("accepts a few more external proposals after it has fallen behind", async () => {
+    const storeMemory = new StoreMemory();
+    const slow = await slowStore(storeMemory);
+    const checkpoints = { dirtyRows: 500, logBytes: 1e9, intervalMs: 1e9 };
+    await using harness = await PartitionHarness.open({ store: slow.store, storeMemory, checkpoints });
+    slow.hold();
+    for (let count = 1; count <= 2_000; count++) {
+      harness.processor.submit(harness.invoke(), () => {});
+      if (count % 100 === 0) await turns();
+    }
+    const outcomes = harness.propose(Array.from({ length: 100 }, () => harness.invoke()));
+    await turns();
+    assert.ok(outcomes.length > 10 && outcomes.length <= 25, `${outcomes.length}`);
+    slow.release();
+    await harness.advance(5_000);
+    await turns(200);
+    assert.equal(outcomes.length, 100);
+  });
+
   it("makes external proposals and timers wait until it catches up, and rejects proposals that cannot wait", async () => {
     const storeMemory = new StoreMemory();
     const slow = await slowStore(storeMemory);
