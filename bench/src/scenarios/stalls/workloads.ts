@@ -84,7 +84,7 @@ async function prepareWaiting(client: StallClient, size: number): Promise<Measur
   };
 }
 
-/** Sends ten times as many bodies at a tenth of the size, so that both sizes allocate the same amount of memory. */
+/** Sends ten times as many bodies at a tenth of the default size, so that both runs allocate as much memory. */
 function prepareVolume(client: StallClient, bytes: number): Promise<Measured> {
   return prepareBodies(client, bytes, BODY_ROUNDS * Math.min(10, BODY_BYTES / bytes));
 }
