@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { MessageType } from "@holdfast/protocol";
 import { StepExhaustedError, TerminalError } from "@holdfast/sdk";
 
-import { wasRefused, type Step } from "./history.ts";
+import { stepFailureOf, wasRefused, type Step } from "./history.ts";
 
 /** Builds a failed step as older SDKs recorded it, with the error name and no marker for earlier executions. */
 function failedWith({ name, message }: Error): Step {
-  const failure: Step["failure"] = { code: 500, message, metadata: [["holdfast.name", name]] };
+  const failure = stepFailureOf({ code: 500, message, metadata: [["holdfast.name", name]] });
   return { command: { type: MessageType.Run, completionId: 1 }, failure, isLate: false } as Step;
 }
 

@@ -21,6 +21,15 @@ import {
 
 import { readJournal } from "./pausing.ts";
 
+/** The parts of a failure that planning needs. A plan can hold thousands of failures, so it does not keep their stack traces. */
+type StepFailure = {
+  readonly message: string;
+  /** True if the SDK recorded that the step may have taken effect, for example after a timeout. */
+  readonly mayHaveHappened: boolean;
+  /** True if the SDK recorded that the step threw a TerminalError without having been retried. */
+  readonly isImmediate: boolean;
+};
+
 /** A command and its outcome. Positions are indexes of journal entries. */
 export type Step = {
   /** The index of the command. The input has index 0. */
@@ -32,7 +41,7 @@ export type Step = {
   readonly issuedAt: number;
   /** The position of the result, or Infinity if there is none. */
   doneAt: number;
-  failure: Failure | undefined;
+  failure: StepFailure | undefined;
   /** The value that a state read returned. */
   value: Uint8Array | undefined;
   callee: string | undefined;
@@ -114,13 +123,23 @@ export function* readHistory(tables: Tables, current: Readonly<Invocation>): Wor
       else step.doneAt = at;
       // Entries that a restart copied have attempt 0.
       step.isLate = entry.attempt > Math.max(1, step.attempt);
-      if (result.kind === "failure") step.failure = result.failure;
+      if (result.kind === "failure") step.failure = stepFailureOf(result.failure);
       if (result.kind === "value") step.value = result.value;
     }
   }
   const isEndedByHandler = steps.at(-1)?.command.type === MessageType.Output;
   if (isEndedByHandler) steps.pop();
   return { row, journal, steps, isEndedByHandler, cancels, signals, counts, cancelled };
+}
+
+export function stepFailureOf(failure: Failure): StepFailure {
+  const metadata = new Map(failure.metadata);
+  const name = metadata.get("holdfast.name");
+  return {
+    message: failure.message,
+    mayHaveHappened: metadata.has("holdfast.may-have-happened"),
+    isImmediate: name !== undefined && name !== "StepExhausted" && !metadata.has("holdfast.retried"),
+  };
 }
 
 /** Commands that change nothing outside the handler and its state. */
@@ -153,25 +172,14 @@ export function hasSucceeded({ doneAt, failure }: Step): boolean {
   return doneAt < Infinity && failure === undefined;
 }
 
-/** Returns true if the step failed, and the SDK recorded that it may have taken effect, for example after a timeout. */
-export function mayHaveHappened({ failure }: Step): boolean {
-  return failure?.metadata?.some(([key]) => key === "holdfast.may-have-happened") === true;
-}
-
 /**
  * Returns true if the step's only execution threw a TerminalError, which declares that the step had no effect. After any
  * other failure the work may have been done, possibly by an earlier execution. Restate's SDKs do not distinguish these
  * cases.
  */
 export function wasRefused({ command, failure, isLate }: Step): boolean {
-  const metadata = new Map(failure?.metadata);
-  const name = metadata.get("holdfast.name");
-  if (command.type !== MessageType.Run || name === undefined || isLate) return false;
-  return (
-    name !== "StepExhausted" &&
-    !metadata.has("holdfast.may-have-happened") &&
-    !metadata.has("holdfast.retried")
-  );
+  if (command.type !== MessageType.Run || failure === undefined || isLate) return false;
+  return failure.isImmediate && !failure.mayHaveHappened;
 }
 
 /**

@@ -40,22 +40,42 @@ export async function performRestart(
 ): Promise<InvocationActionResponse> {
   for (let waitedMs = 0; waitedMs < STOP_WAIT_MS && hasPendingStop(engine.tables, id); waitedMs += POLL_MS)
     await engine.delay(POLL_MS);
+  const started = await startRestart(engine, id, request, options);
+  if ("outcome" in started) return started;
+  const { newInvocationId, reason, mayHaveSlices } = started;
+  const skipped = mayHaveSlices ? await awaitSlices(engine, newInvocationId) : 0;
+  return { id, action: "restart", outcome: "done", newInvocationId, ...reasonOf(reason, skipped) };
+}
+
+/** The result of `startRestart`. It omits the plan, so the decoded journal is freed before the slices run. */
+type Started = {
+  readonly newInvocationId: string;
+  readonly reason: string | undefined;
+  readonly mayHaveSlices: boolean;
+};
+
+/** Plans the restart and records its first slice. Returns the response if there is nothing to do. */
+async function startRestart(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  options: RestartOptions,
+): Promise<Started | InvocationActionResponse> {
   for (let plans = 0; plans < PLANS_MAX; plans++) {
     const preparing = withPauses(engine, () => prepareRestart(engine, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
     const restarts = withPreconditions(engine.tables, tree, request.fromCommand === "all-failed");
     if (restarts === undefined) continue;
-    const newInvocationId = tree.root.record.newId;
-    const response = { id, action: "restart", outcome: "done", newInvocationId } as const;
+    const started = { newInvocationId: tree.root.record.newId, reason: tree.root.reason };
     // A plan that was paused can be stale in any part, so it needs a record that is applied entirely or not at all.
     if (!tree.isLarge && tree === preparing) {
       const outcome = await proposeAll(engine, tree, options);
       if (!outcome.ok) throw refusalOf(outcome, { invocationId: id });
-      return { ...response, ...reasonOf(tree) };
+      return { ...started, mayHaveSlices: false };
     }
     const first = await engine.propose({ kind: "restart-slice", restarts }, options.documents);
-    if (first.ok) return { ...response, ...reasonOf(tree, await awaitSlices(engine, newInvocationId)) };
+    if (first.ok) return { ...started, mayHaveSlices: true };
     // The tables contain a slice that may not be durable, so they cannot be used for another plan.
     if (first.code === "outcome-unknown") throw refusalOf(first, { invocationId: id });
   }
@@ -111,7 +131,7 @@ export async function previewRestart(
   return await withPauses(engine, function* (): Work<InvocationActionResponse> {
     const tree = yield* prepareRestart(engine, id, request);
     if ("outcome" in tree) return tree;
-    const response = { id, action: "restart", outcome: "done", ...reasonOf(tree) } as const;
+    const response = { id, action: "restart", outcome: "done", ...reasonOf(tree.root.reason) } as const;
     if (request.dryRun !== true) return response;
     const { root, changes } = tree;
     const plan = yield* planOf(root.history, root.record);
@@ -124,7 +144,7 @@ export async function previewRestart(
   });
 }
 
-function reasonOf({ root: { reason } }: RestartTree, skipped = 0): Pick<InvocationActionResponse, "reason"> {
+function reasonOf(reason: string | undefined, skipped = 0): Pick<InvocationActionResponse, "reason"> {
   if (reason === undefined) return {};
   const except =
     skipped === 0 ? "" : `. Callees that changed during the restart and remain failed: ${skipped}`;

@@ -12,7 +12,6 @@ import {
   withCallees,
   type Invocation,
   type JournalEntry,
-  type Kept,
   type Outcome,
   type RecordBody,
   type RestartPart,
@@ -38,7 +37,8 @@ const running = new WeakMap<Tables, Map<string, Promise<number>>>();
 /** Identifies the invocations that one request has created. The time is less exact than the IDs, but survives a crash. */
 type Created = { readonly ids: Set<string>; readonly after: number };
 
-type Wait = NonNullable<ReturnType<Kept["unanswered"]["get"]>>;
+/** A kept command that has no result. `index` is its command index. */
+type Wait = { readonly index: number; readonly completionId: number; readonly callee: string | undefined };
 
 type Source = {
   readonly entries: readonly JournalEntry[];
@@ -140,8 +140,8 @@ class SlicedRestart {
     const kept = yield* keptJournal(yield* readJournal(tables, original), record);
     if ("ok" in kept) return undefined;
     const waits = new Map<JournalEntry, Wait>();
-    for (const wait of kept.unanswered.values()) {
-      waits.set(wait.entry, wait);
+    for (const { entry, index, completionId, callee } of kept.unanswered.values()) {
+      waits.set(entry, { index, completionId, callee });
       yield 1;
     }
     const { completedAt } = original;

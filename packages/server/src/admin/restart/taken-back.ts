@@ -4,7 +4,7 @@
  */
 import { isUndoName, MessageType, UNDO_PREFIX, type RunCommand } from "@holdfast/protocol";
 
-import { hasSucceeded, mayHaveHappened, wasRefused, type Step } from "./history.ts";
+import { hasSucceeded, wasRefused, type Step } from "./history.ts";
 
 /** Given the name of an undo step, returns the name of the step that it undoes. */
 export function undoneBy(name = ""): string | undefined {
@@ -134,7 +134,7 @@ function mayHaveBeenSkipped(undo: RunStep, step: RunStep): boolean {
 
 /** The SDK does not undo a failed step, unless the step may have timed out. */
 function isDueForUndo(step: Step): boolean {
-  return step.failure === undefined || mayHaveHappened(step);
+  return step.failure === undefined || step.failure.mayHaveHappened;
 }
 
 function isRun(step: Step): step is RunStep {

@@ -4,7 +4,7 @@
  */
 import { MessageType, TICKET_PREFIX } from "@holdfast/protocol";
 
-import { hasSucceeded, mayHaveHappened, nameOf, UnsafeRestart, type Step } from "./history.ts";
+import { hasSucceeded, nameOf, UnsafeRestart, type Step } from "./history.ts";
 
 /** Maps each transaction step to the step that issued its ticket. */
 export function transactionsIn(steps: readonly Step[]): ReadonlyMap<Step, Step> {
@@ -34,7 +34,7 @@ export function refuseSecondCommit(work: readonly Step[], repeated: readonly Ste
   for (const step of repeated) {
     const ticket = transactions.get(step);
     if (ticket === undefined) continue;
-    const isUnknown = step.doneAt === Infinity || mayHaveHappened(step);
+    const isUnknown = step.doneAt === Infinity || step.failure?.mayHaveHappened === true;
     // A transaction that keeps its old ticket can determine its earlier outcome.
     if (hasSucceeded(step) || (isUnknown && ticket.index >= before))
       throw new UnsafeRestart(`the transaction of ${nameOf(step)} could be committed a second time`);
