@@ -50,12 +50,19 @@ const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
   MessageType.Reschedule,
 ]);
 
+/** A record with at least this many calls and sends is a fan-out. */
+const FAN_OUT_CALLS_MIN = 10;
+/** The estimated number of messages that a callee sends before it completes or suspends. */
+const MESSAGES_PER_CALLEE = 4;
+
 /** The messages of one record, and their size for flow control. */
 type Pending = {
   readonly messages: Array<Sent & { readonly type: number }>;
   bytes: number;
   /** Counts toward `RECORD_MESSAGES_MAX`. */
   cost: number;
+  /** The number of calls and sends. */
+  calls: number;
 };
 
 export type TimeoutAction = "none" | "request-suspend" | "abort";
@@ -137,12 +144,14 @@ export class AttemptSession {
     const last = this.#pending.at(-1);
     const sent = { type: message.type, body, message };
     const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
+    const calls = message.type === MessageType.Call || message.type === MessageType.OneWayCall ? 1 : 0;
     if (last === undefined || last.cost + cost > RECORD_MESSAGES_MAX) {
-      this.#pending.push({ messages: [sent], bytes, cost });
+      this.#pending.push({ messages: [sent], bytes, cost, calls });
     } else {
       last.messages.push(sent);
       last.bytes += bytes;
       last.cost += cost;
+      last.calls += calls;
     }
     this.noteActivity(now);
     if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
@@ -153,6 +162,12 @@ export class AttemptSession {
 
   get hasPending(): boolean {
     return this.#pending.length > 0;
+  }
+
+  /** If the next record is a fan-out, the estimated number of messages that its callees will send. Otherwise, 0. */
+  get fanOutCost(): number {
+    const calls = this.#pending[0]?.calls ?? 0;
+    return calls < FAN_OUT_CALLS_MIN ? 0 : MESSAGES_PER_CALLEE * calls;
   }
 
   /** True if the start or the result of a step has not been proposed yet. */

@@ -147,7 +147,8 @@ export class Invoker implements AttemptEffects {
   constructor(options: InvokerOptions) {
     this.#options = options;
     const { requestTurn } = options;
-    this.#dirty = new TickQueue(MESSAGES_PER_TICK, (attempt) => this.#submitNext(attempt), requestTurn);
+    const submitNext = (attempt: AttemptSession): number => this.#submitNext(attempt);
+    this.#dirty = new TickQueue(MESSAGES_PER_TICK, submitNext, requestTurn, (each) => each.fanOutCost);
     const handleLoss = (handle: () => void): number => {
       handle();
       return 1;

@@ -177,3 +177,48 @@ it("a burst in one group of a tick queue does not delay another group", () => {
   queue.run();
   assert.deepEqual(served, [0, "small", 1, 2]);
 });
+
+describe("a paced item of a tick queue", () => {
+  /** Upper-case items cause work of cost 4. Each other item costs 2. The first letter is the group. */
+  function orderOf(items) {
+    const served = [];
+    const serve = (item) => (served.push(item), 2);
+    const queue = new TickQueue(
+      3,
+      serve,
+      () => {},
+      (item) => (/[A-Z]/.test(item) ? 4 : 0),
+    );
+    for (const item of items.split(" ")) queue.add(item, item[0].toLowerCase());
+    while (!queue.isEmpty) queue.run();
+    return served.join(" ");
+  }
+
+  it("waits for ordinary items of the previous paced item's cost, however many remain", () => {
+    assert.equal(orderOf("A1 A2 A3 b1 b2 b3 b4 b5 b6"), "A1 b1 b2 A2 b3 b4 A3 b5 b6");
+  });
+
+  it("does not wait if no ordinary item is left, and does not delay the ordinary items of its group", () => {
+    assert.equal(orderOf("A1 A2 A3 a4"), "A1 a4 A2 A3");
+  });
+
+  it("is served in rotation with the paced items of other groups", () => {
+    assert.equal(orderOf("A1 A2 A3 A4 B1"), "A1 B1 A2 A3 A4");
+  });
+});
+
+for (const parents of [1, 40]) {
+  it(`fan-outs do not start callees faster than their results are recorded (${parents} at once)`, async () => {
+    const callees = 16 * RECORD_MESSAGES_MAX;
+    let runningMax = 0;
+    const child = service("child", {
+      go: async () => void (runningMax = Math.max(runningMax, world.engine.tables.backlog.running)),
+    });
+    const parent = service("parent", {
+      go: async (ctx) => void (await Promise.all(range(callees / parents).map(() => ctx.call(child.go)))),
+    });
+    await using world = await SessionWorld.open(await inProcess([parent, child]));
+    await Promise.all(range(parents).map(() => world.client.call(parent.go)));
+    assert.ok(runningMax <= callees / 2, `${runningMax} invocations were running at once`);
+  });
+}
