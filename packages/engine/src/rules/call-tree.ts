@@ -28,20 +28,22 @@ export function visitCallTree(fold: Fold, root: string, visit: (row: Invocation)
 }
 
 /**
- * Returns true if the descendants of `root` fit in the record's budget. `childrenOf` returns `undefined` if an invocation
- * alone is too large. If they do not fit, the rows that were read to find that out are charged to the budget.
+ * Returns true if the descendants of `root` fit in the record's budget. If they do not fit, the rows that were read
+ * to find that out are charged to the budget.
+ *
+ * `childrenOf` may stop after `limit` children. It returns `undefined` if an invocation alone is too large.
  */
 export function fitsInRecord(
   fold: Fold,
   root: string,
-  childrenOf: (row: Readonly<Invocation>) => readonly string[] | undefined,
+  childrenOf: (row: Readonly<Invocation>, limit: number) => readonly string[] | undefined,
 ): boolean {
   if (fold.budget === Number.POSITIVE_INFINITY) return true;
   const ids = new Set([root]);
   for (const id of ids) {
     const row = fold.tables.invocations.get(id);
     if (row === undefined || row.status === "completed") continue;
-    const children = childrenOf(row);
+    const children = childrenOf(row, Math.max(0, fold.budget) + 1);
     if (children === undefined || ids.size - 1 + children.length > Math.max(0, fold.budget)) {
       fold.budget -= ids.size - 1;
       return false;
@@ -51,8 +53,8 @@ export function fitsInRecord(
   return true;
 }
 
-export function calleesOf(tables: Tables, row: Readonly<Invocation>): string[] {
-  return awaitedBy(tables, row, false);
+export function calleesOf(tables: Tables, row: Readonly<Invocation>, limit?: number): string[] {
+  return awaitedBy(tables, row, false, limit);
 }
 
 export function stopTasks(

@@ -27,7 +27,7 @@ const CANCELLED: Failure = { code: 409, message: "cancelled" };
  * invocation, if there is one.
  */
 export function cancelCallTree(fold: Fold, id: string, by: string): void {
-  if (fitsInRecord(fold, id, (row) => calleesOf(fold.tables, row))) {
+  if (fitsInRecord(fold, id, (row, limit) => calleesOf(fold.tables, row, limit))) {
     visitCallTree(fold, id, (row) => cancel(fold, row, by, row.id === id));
     return;
   }

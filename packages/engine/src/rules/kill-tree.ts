@@ -14,8 +14,8 @@ import { currentWaiters } from "./waiters.ts";
 /** Kills an in-flight invocation in this record. Its descendants are killed in slices if there are many. */
 export function killCallTree(fold: Fold, id: string): void {
   const { tables } = fold;
-  const fits = fitsInRecord(fold, id, (row) =>
-    needsJournalTasks(row) ? undefined : calleesOf(tables, row).concat(invokedBy(tables, row)),
+  const fits = fitsInRecord(fold, id, (row, limit) =>
+    needsJournalTasks(row) ? undefined : calleesOf(tables, row, limit).concat(invokedBy(tables, row)),
   );
   if (!fits) {
     const stack: TaskStack = { top: "" };

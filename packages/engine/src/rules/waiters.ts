@@ -91,14 +91,20 @@ export function currentWaiters({ tasks }: Tables, { id, waiters }: Readonly<Invo
   });
 }
 
-/** Returns the in-flight invocations that `row` has called, and optionally those that it has attached to. */
-export function awaitedBy({ tasks }: Tables, row: Readonly<Invocation>, withAttached: boolean): string[] {
+/** Returns up to `limit` in-flight invocations that `row` has called, and optionally those that it has attached to. */
+export function awaitedBy(
+  { tasks }: Tables,
+  row: Readonly<Invocation>,
+  withAttached: boolean,
+  limit: number = Number.POSITIVE_INFINITY,
+): string[] {
   const settled = new Set<number>();
   for (const { task } of tasks.of(row.id)) if (isDelivery(task)) settled.add(task.number);
   const ids: string[] = [];
-  row.open.forEach(({ kind, detail }, completionId) => {
+  for (const [completionId, { kind, detail }] of row.open) {
+    if (ids.length >= limit) break;
     if ((kind === "call" || (withAttached && kind === "attach")) && !settled.has(completionId))
       ids.push(detail);
-  });
+  }
   return ids;
 }

@@ -133,8 +133,8 @@ export const foldMutants: readonly Mutant[] = [
     breaks:
       "A cancellation also propagates to other callers' invocations that the handler is only attached to.",
     file: `${RULES}call-tree.ts`,
-    find: "awaitedBy(tables, row, false)",
-    replace: "awaitedBy(tables, row, true)",
+    find: "awaitedBy(tables, row, false, limit)",
+    replace: "awaitedBy(tables, row, true, limit)",
   },
   {
     name: "promise-settled-again",
