@@ -87,6 +87,7 @@ function collect(
   });
   const joinLarge = async (chunks: readonly Uint8Array[], reserved: number): Promise<void> => {
     const body = await copyInSlices(chunks);
+    for (const chunk of chunks) free(chunk);
     limit.budget.giveBack(reserved);
     done(body);
   };
@@ -105,6 +106,19 @@ function collect(
   });
   // Release the budget if the client disconnects early. After "end", there is nothing left to release.
   req.on("close", () => giveUp());
+}
+
+/**
+ * Frees a large body that `readBody` has collected. The body is empty afterwards, so nothing may refer to any part of it.
+ * `req.body` is never freed, because a forwarded request may be sent again.
+ */
+export function releaseBody(req: HttpRequest, body: Uint8Array): void {
+  if (body.length > COPY_SLICE_BYTES && !("body" in req)) free(body);
+}
+
+/** Frees the memory now, unless other arrays may share it. Large unused buffers cause full garbage collections. */
+function free({ buffer, length }: Uint8Array): void {
+  if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
 }
 
 /** Discards the rest of the body for a short time. If the client is still sending after that, closes the connection. */

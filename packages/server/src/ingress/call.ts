@@ -29,7 +29,7 @@ import { costOfCheck, digestRequest, type PreparedInput } from "../bodies/call-i
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { refuseIfPaused } from "../engine/limit-rule-changes.ts";
 import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
-import { readBody } from "../http/request-body.ts";
+import { readBody, releaseBody } from "../http/request-body.ts";
 import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import type { HeaderFilter } from "../http/stored-headers.ts";
@@ -91,9 +91,11 @@ export function handleCall(
     catchErrors(
       () => {
         const request = { idempotencyKey, startAt, body, flow, depthMax: settings.jsonDepthMax };
-        return andThen(prepareCall(context, req, address, request), (prepared) =>
-          propose(invokeRecord(context, req, address, request, prepared)),
-        );
+        return andThen(prepareCall(context, req, address, request), (prepared) => {
+          propose(invokeRecord(context, req, address, request, prepared));
+          // The record contains a copy.
+          releaseBody(req, body);
+        });
       },
       (error) => {
         engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
