@@ -6,6 +6,7 @@ export {
   type AppendOutcome,
   type CheckpointStore,
   type LogBatch,
+  type NewBatch,
   LogCorruptError,
   LogMemory,
   LogVersionError,

@@ -2,6 +2,7 @@
 export {
   type AppendOutcome,
   type LogBatch,
+  type NewBatch,
   LogCorruptError,
   LogFailedError,
   LogTrimmedError,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { BinaryWriter } from "./binary.ts";
+import { BinaryReader, BinaryWriter } from "./binary.ts";
 
 test("taken bytes do not change when the writer is reused, and retain little extra memory", () => {
   for (const size of [100, 4 * 1024 * 1024 - 1, 4 * 1024 * 1024, 5_000_000]) {
@@ -15,22 +15,34 @@ test("taken bytes do not change when the writer is reused, and retain little ext
   }
 });
 
-test("writers reuse a spare buffer only after it has been released", () => {
-  const newWriter = BinaryWriter.sharingSpare();
-  const filledWith = (byte: number): BinaryWriter => {
-    const writer = newWriter();
-    writer.raw(Buffer.alloc(5_000_000, byte));
-    return writer;
-  };
-  const first = filledWith(1);
-  const { buffer } = first.written();
-  const taken = first.take();
-  const results = [taken, filledWith(2).written(), filledWith(3).written()];
-  assert.deepEqual(
-    results.map((bytes) => bytes.buffer === buffer),
-    [false, true, false],
+test("a referencing writer counts its references, and truncation removes only the later ones", () => {
+  const values = [1, 2, 3].map((byte) => new Uint8Array(40_000).fill(byte));
+  for (let kept = 0; kept <= values.length; kept++) {
+    const writer = BinaryWriter.referencing();
+    const lengths = [0];
+    for (const value of values) {
+      writer.raw(value);
+      lengths.push(writer.length);
+    }
+    writer.byte(4);
+    writer.truncate(lengths[kept]);
+    writer.byte(5);
+    assert.equal(writer.length, kept * 40_000 + 1);
+    assert.deepEqual(
+      Buffer.concat([writer.written()].flat()),
+      Buffer.concat([...values.slice(0, kept), Uint8Array.of(5)]),
+    );
+  }
+});
+
+test("a referencing writer keeps every long string intact", () => {
+  const texts = [200, 8_192, 8_193, 40_000].flatMap((length) =>
+    ["a", "€"].map((text) => text.repeat(length)),
   );
-  assert.ok(results.every((bytes, index) => Buffer.alloc(5_000_000, index + 1).equals(bytes)));
+  const writer = BinaryWriter.referencing();
+  for (const text of texts) writer.string(text);
+  const reader = new BinaryReader(Buffer.concat(writer.takeParts()));
+  for (const text of texts) assert.ok(reader.string() === text, `${text.length} times ${text[0]}`);
 });
 
 test("a referencing writer copies a large value only if the value is a small part of its buffer", () => {

@@ -15,16 +15,13 @@ export class DecodeError extends Error {
 const INITIAL_BYTES = 4096;
 /** The size above which a writer frees its buffer after use. Typical batches are much smaller. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
-/** The size of a `SpareBuffer`, which is enough for a typical batch plus a body of 10 MiB. */
-const SPARE_BYTES = 12 * 1024 * 1024;
 /** The size from which a writer created by `referencing` does not copy a value. */
 const REFERENCED_BYTES_MIN = 32 * 1024;
 /** Size of the blocks for `takeShared`, and the largest result that is placed in one. */
 const BLOCK_BYTES = 64 * 1024;
 const PIECE_BYTES_MAX = BLOCK_BYTES / 8;
 /**
- * Longer strings go through `TextEncoder` and `TextDecoder`, because a string built by concatenation takes 32 bytes per
- * character.
+ * Longer strings go through `TextDecoder`, because a string built by concatenation takes 32 bytes per character.
  */
 const SHORT_TEXT_BYTES = 64;
 /**
@@ -33,28 +30,32 @@ const SHORT_TEXT_BYTES = 64;
  */
 const JOINED_CHARACTERS = 4096;
 
+/**
+ * Strings of up to this length are encoded in `scratch`, which avoids allocating a buffer for each. The scratch buffer is too
+ * small to become a reference, so a writer always copies from it.
+ */
+const SCRATCH_UNITS = REFERENCED_BYTES_MIN / 4;
+const scratch = new Uint8Array(3 * SCRATCH_UNITS);
+
 const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/**
- * Holds one large buffer that several writers borrow in turn. Reusing it avoids page faults, which cost more than the copy
- * itself. `bytes` is undefined until the first use and while a writer has the buffer.
- */
-type SpareBuffer = { bytes?: Uint8Array<ArrayBuffer> | undefined };
+/** A value that is not copied. In the output, it follows the first `at` bytes of the writer's own buffer. */
+type Reference = { readonly at: number; readonly value: Uint8Array };
 
 export class BinaryWriter {
-  #spare: SpareBuffer | undefined;
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #length = 0;
   #block = new Uint8Array(0);
   #blockUsed = 0;
-  /** In a writer created by `referencing`, the large values and the offsets at which they belong. */
-  #references: Array<{ readonly at: number; readonly value: Uint8Array }> | undefined;
+  /** In a writer created by `referencing`, the large values. */
+  #references: Reference[] | undefined;
+  #referencedBytes = 0;
 
   /**
    * Returns a writer that refers to large values instead of copying them. Those values must not change afterwards. Read the
-   * output with `takeParts`.
+   * output with `written` or `takeParts`.
    */
   static referencing(): BinaryWriter {
     const writer = new BinaryWriter();
@@ -62,36 +63,19 @@ export class BinaryWriter {
     return writer;
   }
 
-  /** Returns a factory for writers that share one spare buffer for large output. */
-  static sharingSpare(): () => BinaryWriter {
-    const spare: SpareBuffer = {};
-    return () => {
-      const writer = new BinaryWriter();
-      writer.#spare = spare;
-      return writer;
-    };
-  }
-
+  /** The size of the output, including referenced values. */
   get length(): number {
-    return this.#length;
+    return this.#length + this.#referencedBytes;
   }
 
   #reserve(extra: number): void {
     const needed = this.#length + extra;
     if (needed <= this.#bytes.length) return;
     // Leave room for the fields that follow a large value. Otherwise the next byte would cause the value to be copied again.
-    const grown = this.#allocate(Math.max(needed + INITIAL_BYTES, this.#bytes.length * 2));
+    const grown = new Uint8Array(Math.max(needed + INITIAL_BYTES, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
     this.#view = new DataView(grown.buffer);
-  }
-
-  #allocate(size: number): Uint8Array<ArrayBuffer> {
-    const spare = this.#spare;
-    if (spare === undefined || size <= KEPT_BYTES_MAX || size > SPARE_BYTES) return new Uint8Array(size);
-    const bytes = spare.bytes ?? new Uint8Array(SPARE_BYTES);
-    spare.bytes = undefined;
-    return bytes;
   }
 
   byte(value: number): void {
@@ -134,6 +118,7 @@ export class BinaryWriter {
   raw(value: Uint8Array): void {
     if (this.#references !== undefined && isWorthReferencing(value)) {
       this.#references.push({ at: this.#length, value });
+      this.#referencedBytes += value.length;
       return;
     }
     this.#reserve(value.length);
@@ -165,9 +150,9 @@ export class BinaryWriter {
     // Reject non-strings. JavaScript callers can pass any value, but stored bytes must always remain decodable.
     if (typeof value !== "string")
       throw new TypeError(`Expected a string, but got a value of type ${typeof value}`);
-    this.bytes(
-      units > SHORT_TEXT_BYTES && value.isWellFormed() ? utf8Encoder.encode(value) : encodeText(value),
-    );
+    if (!value.isWellFormed()) this.bytes(encodeText(value));
+    else if (units > SCRATCH_UNITS) this.bytes(utf8Encoder.encode(value));
+    else this.bytes(scratch.subarray(0, utf8Encoder.encodeInto(value, scratch).written));
   }
 
   optionalString(value: string | undefined): void {
@@ -175,21 +160,26 @@ export class BinaryWriter {
     if (value !== undefined) this.string(value);
   }
 
-  /** Discards everything after the first `length` bytes, such as the partial output of a failed write. */
+  /** Discards everything that was written since `length` had this value, such as the partial output of a failed write. */
   truncate(length: number): void {
-    this.#length = length;
+    for (let last = this.#references?.at(-1); last !== undefined; last = this.#references?.at(-1)) {
+      if (last.at + this.#referencedBytes <= length) break;
+      this.#references?.pop();
+      this.#referencedBytes -= last.value.length;
+    }
+    this.#length = length - this.#referencedBytes;
   }
 
-  /** Returns the written bytes as a view into the writer's buffer. The view is valid until the next write or `clear`. */
-  written(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length);
+  /** Returns the output without copying it. The result is valid until the next write or `clear`. */
+  written(): ByteParts {
+    return withReferences(this.#bytes.subarray(0, this.#length), this.#references);
   }
 
   /** Returns the written bytes, which the caller then owns, and empties the writer. */
   take(): Uint8Array {
-    // `clear` replaces a buffer of this size, so no copy is needed unless the buffer can become the spare.
-    const isReleased = this.#length > KEPT_BYTES_MAX && this.#spare === undefined;
-    const taken = isReleased ? this.written() : this.#bytes.slice(0, this.#length);
+    // `clear` replaces a buffer of this size, so no copy is needed.
+    const isReleased = this.#length > KEPT_BYTES_MAX;
+    const taken = isReleased ? this.#bytes.subarray(0, this.#length) : this.#bytes.slice(0, this.#length);
     this.clear();
     return taken;
   }
@@ -216,29 +206,32 @@ export class BinaryWriter {
 
   /** Like `takeShared`, but includes the referenced values. */
   takeParts(): ByteParts {
-    if (this.#references === undefined || this.#references.length === 0) return this.takeShared();
-    const references = this.#references.splice(0);
-    const copied = this.takeShared();
-    const parts: Uint8Array[] = [];
-    let from = 0;
-    for (const { at, value } of references) {
-      parts.push(copied.subarray(from, at), value);
-      from = at;
-    }
-    parts.push(copied.subarray(from));
-    return parts;
+    const references = this.#references;
+    return withReferences(this.takeShared(), references);
   }
 
   /** Empties the writer. */
   clear(): void {
     this.#length = 0;
-    if (this.#references !== undefined && this.#references.length > 0) this.#references = [];
+    if (this.#referencedBytes > 0) this.#references = [];
+    this.#referencedBytes = 0;
     if (this.#bytes.length > KEPT_BYTES_MAX) {
-      if (this.#spare !== undefined && this.#bytes.length === SPARE_BYTES) this.#spare.bytes = this.#bytes;
       this.#bytes = new Uint8Array(INITIAL_BYTES);
       this.#view = new DataView(this.#bytes.buffer);
     }
   }
+}
+
+function withReferences(copied: Uint8Array, references: readonly Reference[] | undefined): ByteParts {
+  if (references === undefined || references.length === 0) return copied;
+  const parts: Uint8Array[] = [];
+  let from = 0;
+  for (const { at, value } of references) {
+    parts.push(copied.subarray(from, at), value);
+    from = at;
+  }
+  parts.push(copied.subarray(from));
+  return parts;
 }
 
 /** A reference keeps the whole buffer of a value in memory, so a small part of a buffer is copied. */

@@ -1,4 +1,4 @@
-/** Values that are held as consecutive parts, so that encoding a row does not copy its large payloads. */
+/** Values that are held as consecutive parts, so that encoding a row or a record does not copy its large payloads. */
 
 export type ByteParts = Uint8Array | readonly Uint8Array[];
 
@@ -14,10 +14,14 @@ export function lengthOf(value: ByteParts): number {
 export function joinParts(value: ByteParts): Uint8Array {
   if (value instanceof Uint8Array) return value;
   const joined = new Uint8Array(lengthOf(value));
-  let at = 0;
-  for (const part of value) {
-    joined.set(part, at);
+  copyParts(value, joined, 0);
+  return joined;
+}
+
+export function copyParts(value: ByteParts, target: Uint8Array, offset: number): void {
+  let at = offset;
+  for (const part of partsOf(value)) {
+    target.set(part, at);
     at += part.length;
   }
-  return joined;
 }

@@ -12,6 +12,7 @@ import {
   type LogRecord,
   type Outcome,
 } from "@holdfast/engine";
+import type { ByteParts } from "@holdfast/engine/byte-parts";
 import type { AppendOutcome, PartitionLog } from "@holdfast/storage";
 
 import type { Clock } from "../base/clock.ts";
@@ -48,7 +49,7 @@ export type Batch = {
   /** The proposers' callbacks, which receive the outcomes of their records. */
   readonly proposers: Array<(outcome: Outcome) => void>;
   readonly outcomes: Outcome[];
-  /** Holds the encoded records until they are durable. */
+  /** Holds the encoded records until they are durable. It refers to their large values, which never change. */
   readonly writer: BinaryWriter;
   bytes: number;
 };
@@ -79,11 +80,10 @@ export type BatcherDeps = {
 export class Batcher {
   readonly #deps: BatcherDeps;
   readonly #spareWriters: BinaryWriter[] = [];
-  readonly #newWriter = BinaryWriter.sharingSpare();
   #open: Batch;
   #nextPosition: number;
   /** Closed batches that are waiting to be appended, oldest first. */
-  #waiting: Array<{ readonly batch: Batch; readonly payload: Uint8Array }> = [];
+  #waiting: Array<{ readonly batch: Batch; readonly payload: ByteParts }> = [];
   /** In-flight appends, oldest first. */
   readonly #appending: Array<{
     readonly batch: Batch;
@@ -111,7 +111,7 @@ export class Batcher {
     this.#deps = deps;
     this.#durable = deps.log.tail();
     this.#nextPosition = this.#durable + 1;
-    this.#open = newBatch(this.#nextPosition, this.#newWriter());
+    this.#open = newBatch(this.#nextPosition, BinaryWriter.referencing());
   }
 
   get #appendsMax(): number {
@@ -241,10 +241,10 @@ export class Batcher {
     this.#isAppendWanted = false;
     const batch = this.#open;
     const payload = batch.writer.written();
-    batch.bytes = payload.length;
-    this.#inFlightBytes += payload.length;
+    batch.bytes = batch.writer.length;
+    this.#inFlightBytes += batch.bytes;
     this.#nextPosition += 1;
-    this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? this.#newWriter());
+    this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? BinaryWriter.referencing());
     this.#isOpenUrgent = false;
     this.#waiting.push({ batch, payload });
     this.#deps.onClosed(batch);
@@ -271,7 +271,7 @@ export class Batcher {
     }
   }
 
-  #appended(batch: Batch, payload: Uint8Array, outcome: AppendOutcome): void {
+  #appended(batch: Batch, payload: ByteParts, outcome: AppendOutcome): void {
     if (this.#failed) return;
     const begun = this.#appending[0]?.since ?? 0;
     // After a failure, the batch stays in the list so that `takeProposers` can find it.
@@ -281,8 +281,8 @@ export class Batcher {
         this.#full = false;
         this.#durable = batch.position;
         this.#confirmedAt = begun;
-        this.#inFlightBytes -= payload.length;
-        this.#appendedBytes += payload.length;
+        this.#inFlightBytes -= batch.bytes;
+        this.#appendedBytes += batch.bytes;
         this.appends.add(this.#deps.clock.elapsed() - begun);
         this.#keepWriter(batch.writer);
         this.#deps.onDurable(batch);
@@ -309,7 +309,7 @@ export class Batcher {
   }
 
   /** Requeues a rejected append in position order for a retry. The log has also rejected every later append. */
-  #waitForSpace(batch: Batch, payload: Uint8Array): void {
+  #waitForSpace(batch: Batch, payload: ByteParts): void {
     const behind = this.#waiting.findIndex((waiting) => waiting.batch.position > batch.position);
     this.#waiting.splice(behind < 0 ? this.#waiting.length : behind, 0, { batch, payload });
     this.#full = true;

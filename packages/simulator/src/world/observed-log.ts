@@ -3,7 +3,8 @@
 import { hash } from "node:crypto";
 
 import { decodeRecords } from "@holdfast/engine";
-import type { AppendOutcome, LogBatch, PartitionLog } from "@holdfast/server/internals";
+import { joinParts } from "@holdfast/engine/byte-parts";
+import type { AppendOutcome, LogBatch, NewBatch, PartitionLog } from "@holdfast/server/internals";
 
 import type { LoggedBatch, WorldEvent } from "../invariants/world-event.ts";
 
@@ -30,7 +31,7 @@ export class ObservedLog implements PartitionLog {
     return this.#log.head();
   }
 
-  async append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome> {
+  async append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
     const { position } = batch;
     this.#emit({ kind: "appended", life: this.#life, epoch: this.epoch, ...logged(batch) });
     const outcome = await this.#log.append(batch, expectedTail);
@@ -67,8 +68,8 @@ export async function batchesOf(log: PartitionLog): Promise<LoggedBatch[]> {
   return batches;
 }
 
-function logged({ position, payload }: LogBatch): LoggedBatch {
+function logged({ position, payload }: NewBatch): LoggedBatch {
   // Copy the payload, because the writer reuses its buffer and decoded records refer to it.
-  const copy = payload.slice();
+  const copy = joinParts(payload).slice();
   return { position, records: decodeRecords(copy), hash: hash("sha1", copy) };
 }

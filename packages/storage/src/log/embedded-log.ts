@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 
+import { lengthOf } from "@holdfast/engine/byte-parts";
+
 import type { Disk } from "./disk.ts";
 import { NONCE_BYTES, PAYLOAD_BYTES_MAX, alignUp } from "./frame.ts";
 import { readBatches, type SegmentEntry } from "./log-reader.ts";
@@ -9,6 +11,7 @@ import {
   LogTrimmedError,
   type AppendOutcome,
   type LogBatch,
+  type NewBatch,
   type PartitionLog,
 } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
@@ -43,7 +46,7 @@ export type EmbeddedLogOptions = {
 };
 
 type Outstanding = {
-  readonly batch: LogBatch;
+  readonly batch: NewBatch;
   readonly resolve: (outcome: AppendOutcome) => void;
   readonly reject: (reason: Error) => void;
 };
@@ -137,7 +140,7 @@ export class EmbeddedLog implements PartitionLog {
     return this.#segments[0]?.firstPosition ?? this.#tail + 1;
   }
 
-  append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
     const refusal = this.#refusal(batch, expectedTail);
     if (refusal !== undefined) return Promise.reject(refusal);
     this.#next += 1;
@@ -210,7 +213,7 @@ export class EmbeddedLog implements PartitionLog {
     await this.close();
   }
 
-  #refusal(batch: LogBatch, expectedTail: number): Error | undefined {
+  #refusal(batch: NewBatch, expectedTail: number): Error | undefined {
     if (this.#closing !== undefined) return new LogFailedError("Cannot append to the log: it is closed");
     if (this.#failure !== undefined) return this.#failure;
     const { position, payload } = batch;
@@ -219,9 +222,9 @@ export class EmbeddedLog implements PartitionLog {
         `Cannot append position ${position} after ${expectedTail} to the log: the next position is ${this.#next}`,
       );
     }
-    if (payload.length > PAYLOAD_BYTES_MAX) {
+    if (lengthOf(payload) > PAYLOAD_BYTES_MAX) {
       return new Error(
-        `Cannot append ${payload.length} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
+        `Cannot append ${lengthOf(payload)} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
       );
     }
     return undefined;
@@ -266,7 +269,7 @@ export class EmbeddedLog implements PartitionLog {
     let bytes = 0;
     let count = 0;
     for (const { batch } of this.#gathered) {
-      bytes += batch.payload.length;
+      bytes += lengthOf(batch.payload);
       if (count > 0 && bytes > REQUEST_BYTES_MAX) break;
       count += 1;
     }

@@ -1,5 +1,7 @@
+import { copyParts, lengthOf } from "@holdfast/engine/byte-parts";
+
 import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
-import type { LogBatch } from "./log.ts";
+import type { NewBatch } from "./log.ts";
 
 /**
  * Consecutive batches in their on-disk layout, with space left for the headers. This is the unit that is sent to the
@@ -19,19 +21,20 @@ export function groupBytes(payloadBytes: readonly number[]): number {
 }
 
 /** Packs batches into a group. Uses the memory of `reuse` if it is large enough. */
-export function packGroup(batches: readonly LogBatch[], reuse?: Uint8Array): FrameGroup {
+export function packGroup(batches: readonly NewBatch[], reuse?: Uint8Array): FrameGroup {
   const [first] = batches;
   if (first === undefined) throw new Error("Cannot write a group without batches");
-  const payloadBytes = batches.map((batch) => batch.payload.length);
+  const payloadBytes = batches.map(({ payload }) => lengthOf(payload));
   const total = groupBytes(payloadBytes);
   const bytes = reuse !== undefined && reuse.length >= total ? reuse : new Uint8Array(total);
 
   let offset = 0;
-  for (const batch of batches) {
-    const next = offset + frameBytes(batch.payload.length);
+  for (const { payload } of batches) {
+    const length = lengthOf(payload);
+    const next = offset + frameBytes(length);
     const start = offset + FRAME_HEADER_BYTES;
-    bytes.set(batch.payload, start);
-    bytes.fill(0, start + batch.payload.length, next);
+    copyParts(payload, bytes, start);
+    bytes.fill(0, start + length, next);
     offset = next;
   }
   return { firstPosition: first.position, payloadBytes, bytes };

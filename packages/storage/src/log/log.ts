@@ -15,13 +15,22 @@
  * - `trim(upTo)` may delete batches <= upTo, at the implementation's granularity. Reading them then throws a
  *   `LogTrimmedError`. Positions never restart.
  */
+import type { ByteParts } from "@holdfast/engine/byte-parts";
+
 export type AppendOutcome = "ok" | "fenced" | "unknown" | "full";
 
 export type LogBatch = {
-  /** The 1-based position. It must equal `tail() + 1` plus the number of appends in flight. */
+  /** The 1-based position. */
   readonly position: number;
-  /** The encoded records, which are opaque to the log. The caller must not modify these bytes until the append has resolved. */
+  /** The encoded records, which are opaque to the log. */
   readonly payload: Uint8Array;
+};
+
+export type NewBatch = {
+  /** Must equal `tail() + 1` plus the number of appends in flight. */
+  readonly position: number;
+  /** The caller must not modify these bytes until the append has resolved. */
+  readonly payload: ByteParts;
 };
 
 export interface PartitionLog {
@@ -36,7 +45,7 @@ export interface PartitionLog {
    * the next is a caller error: the promise rejects and nothing changes. After one append resolves with "full", so do all
    * appends that were made before the caller could see that result. The next position is then `tail() + 1` again.
    */
-  append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome>;
+  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome>;
   /**
    * Yields the durable batches from `from` (inclusive) to the tail at the time of the call. The payloads are copies that the
    * reader owns. Fails with a `LogTrimmedError` if `from` is before the head.

@@ -12,8 +12,10 @@
  * messages. The consumer must read this counter (`listen`) before it checks for requests. It then cannot miss a wake-up.
  */
 
+import { lengthOf } from "@holdfast/engine/byte-parts";
+
 import { groupBytes, packGroup, type FrameGroup } from "./frame-group.ts";
-import type { LogBatch } from "./log.ts";
+import type { NewBatch } from "./log.ts";
 
 /** The maximum number of requests in flight. */
 export const MAILBOX_SLOTS = 4;
@@ -71,7 +73,7 @@ export class MailboxSender {
    * Puts the batches into the next slot, which must be free. If they do not fit, returns them as a group. The slot then only
    * reserves their place in the order, and the caller must send the group as a message before calling `ring`.
    */
-  send(batches: readonly LogBatch[]): FrameGroup | undefined {
+  send(batches: readonly NewBatch[]): FrameGroup | undefined {
     const slot = this.#sent % MAILBOX_SLOTS;
     const memory = batches.length <= BATCHES_MAX ? this.#memoryFor(batches, slot) : undefined;
     const group = packGroup(batches, memory);
@@ -87,8 +89,8 @@ export class MailboxSender {
     return fits ? undefined : group;
   }
 
-  #memoryFor(batches: readonly LogBatch[], slot: number): Uint8Array | undefined {
-    if (fitsSlot(batches.map(({ payload }) => payload.length))) return this.#slots[slot];
+  #memoryFor(batches: readonly NewBatch[], slot: number): Uint8Array | undefined {
+    if (fitsSlot(batches.map(({ payload }) => lengthOf(payload)))) return this.#slots[slot];
     return this.#freed >= this.#overflowFreeAt ? this.#overflow : undefined;
   }
 

@@ -1,8 +1,11 @@
+import { joinParts, lengthOf } from "@holdfast/engine/byte-parts";
+
 import {
   LogFailedError,
   LogTrimmedError,
   type AppendOutcome,
   type LogBatch,
+  type NewBatch,
   type PartitionLog,
 } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
@@ -24,7 +27,7 @@ export type MemoryLogOptions = {
 };
 
 type Waiting = {
-  readonly batch: LogBatch;
+  readonly batch: NewBatch;
   readonly resolve: (outcome: AppendOutcome) => void;
   readonly reject: (reason: Error) => void;
 };
@@ -59,7 +62,7 @@ export class MemoryLog implements PartitionLog {
     return this.#memory.head;
   }
 
-  append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
     const { position } = batch;
     if (this.#closed) return Promise.reject(new LogFailedError("Cannot append to the log: it is closed"));
     if (position !== this.#next || expectedTail !== position - 1) {
@@ -122,10 +125,10 @@ export class MemoryLog implements PartitionLog {
     }
     let full = false;
     for (const { batch, resolve } of waiting) {
-      full ||= memory.usedBytes + batch.payload.length > memory.capacityBytes;
+      full ||= memory.usedBytes + lengthOf(batch.payload) > memory.capacityBytes;
       if (!full) {
-        memory.payloads.push(batch.payload.slice());
-        memory.usedBytes += batch.payload.length;
+        memory.payloads.push(joinParts(batch.payload).slice());
+        memory.usedBytes += lengthOf(batch.payload);
       }
       resolve(full ? "full" : "ok");
     }

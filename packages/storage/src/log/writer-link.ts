@@ -4,7 +4,7 @@ import type { Worker } from "node:worker_threads";
 import { startWorker } from "../worker-source.ts";
 import { packGroup } from "./frame-group.ts";
 import { LogWriter } from "./log-writer.ts";
-import { LogFailedError, type LogBatch } from "./log.ts";
+import { LogFailedError, type NewBatch } from "./log.ts";
 import { MAILBOX_SLOTS, MailboxSender } from "./mailbox.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
@@ -16,7 +16,7 @@ export interface WriterLink {
   /** True if `append` may be called. Each reply can change this. */
   readonly canAppend: boolean;
   /** Sends one request to append consecutive batches. The batches are copied. */
-  append(batches: readonly LogBatch[]): void;
+  append(batches: readonly NewBatch[]): void;
   post(request: ControlRequest): void;
   /** Keeps the process alive until `release`. */
   hold(): void;
@@ -77,7 +77,7 @@ export class ThreadLink implements WriterLink {
     return this.#mailbox.hasFreeSlot;
   }
 
-  append(batches: readonly LogBatch[]): void {
+  append(batches: readonly NewBatch[]): void {
     const group = this.#mailbox.send(batches);
     if (group !== undefined) {
       const request: WriterRequest = { kind: "append", group };
@@ -146,7 +146,7 @@ export class LocalLink implements WriterLink {
     return this.#unanswered < LOCAL_REQUESTS_MAX;
   }
 
-  append(batches: readonly LogBatch[]): void {
+  append(batches: readonly NewBatch[]): void {
     this.#unanswered += 1;
     this.#push({ kind: "append", group: packGroup(batches) });
   }

@@ -18,6 +18,8 @@
 
 import { hash } from "node:crypto";
 
+import { copyParts, lengthOf, type ByteParts } from "@holdfast/engine/byte-parts";
+
 import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
 
 /**
@@ -30,7 +32,7 @@ import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
 export const ENTRY_KINDS = ["records", "begin", "end", "moved"] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
-export type Entry = {
+export type Entry<Payload = Uint8Array> = {
   readonly kind: EntryKind;
   /** The edition of the records. A program that supports only lower editions would compute different results from them. */
   readonly edition: number;
@@ -40,7 +42,7 @@ export type Entry = {
   readonly previous: string;
   /** The server that wrote the entry, with the address at which the other servers can reach it. */
   readonly writer: string;
-  readonly payload: Uint8Array;
+  readonly payload: Payload;
 };
 
 /** A 16-byte hash as a Latin-1 string, which is faster to compare than a buffer. */
@@ -54,11 +56,11 @@ const HEADER_BYTES = 40;
 const MAGIC = 0x48464501;
 const WRITER_BYTES_MAX = 255;
 
-export function encodeEntry(entry: Entry): { readonly bytes: Uint8Array; readonly mark: Mark } {
+export function encodeEntry(entry: Entry<ByteParts>): { readonly bytes: Uint8Array; readonly mark: Mark } {
   const writer = Buffer.from(entry.writer);
   if (writer.length > WRITER_BYTES_MAX) throw new Error(`The writer's name is too long: ${entry.writer}`);
   const payloadAt = HEADER_BYTES + writer.length;
-  const markAt = payloadAt + entry.payload.length;
+  const markAt = payloadAt + lengthOf(entry.payload);
   const bytes = Buffer.allocUnsafe(markAt + MARK_BYTES);
   bytes.writeUInt32BE(MAGIC, 0);
   bytes[4] = ENTRY_KINDS.indexOf(entry.kind);
@@ -68,7 +70,7 @@ export function encodeEntry(entry: Entry): { readonly bytes: Uint8Array; readonl
   bytes.writeDoubleBE(entry.position, 16);
   bytes.write(entry.previous, 24, "latin1");
   bytes.set(writer, HEADER_BYTES);
-  bytes.set(entry.payload, payloadAt);
+  copyParts(entry.payload, bytes, payloadAt);
   const mark = markOf(bytes.subarray(0, markAt));
   bytes.write(mark, markAt, "latin1");
   return { bytes, mark };

@@ -17,6 +17,8 @@
 
 import { randomBytes } from "node:crypto";
 
+import type { ByteParts } from "@holdfast/engine/byte-parts";
+
 import {
   LogCorruptError,
   LogFailedError,
@@ -24,6 +26,7 @@ import {
   LogVersionError,
   type AppendOutcome,
   type LogBatch,
+  type NewBatch,
   type PartitionLog,
 } from "../log/log.ts";
 import type { EntryStore, StoredEntry } from "./entry-store.ts";
@@ -299,7 +302,7 @@ export class SharedLog implements PartitionLog {
     return true;
   }
 
-  append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
     const next = this.#last.position + 1;
     const { position, payload } = batch;
     if (this.#isClosed || !this.#isLeading)
@@ -331,7 +334,7 @@ export class SharedLog implements PartitionLog {
     return outcome === "ok";
   }
 
-  #append(kind: EntryKind, payload: Uint8Array, writer = this.#options.writer): Promise<AppendOutcome> {
+  #append(kind: EntryKind, payload: ByteParts, writer = this.#options.writer): Promise<AppendOutcome> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const { bytes, end } = this.#entry(kind, payload, this.#epoch, this.#last, writer);
     this.#last = end;
@@ -343,7 +346,7 @@ export class SharedLog implements PartitionLog {
 
   #entry(
     kind: EntryKind,
-    payload: Uint8Array,
+    payload: ByteParts,
     epoch: number,
     after: LogEnd,
     writer = this.#options.writer,

@@ -8,10 +8,12 @@ import {
   type Outcome,
   type RecordBody,
 } from "@holdfast/engine";
+import { joinParts } from "@holdfast/engine/byte-parts";
 import { encodeMessage, MessageType, type EndpointManifest } from "@holdfast/protocol";
 import {
   type AppendOutcome,
   type LogBatch,
+  type NewBatch,
   type PartitionLog,
   LogMemory,
   MemoryLog,
@@ -88,12 +90,12 @@ export class StagedLog implements PartitionLog {
     return this.#log.head();
   }
 
-  append(batch: LogBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
     const decided = this.verdict?.(batch.position);
     if (decided instanceof Error) return Promise.reject(decided);
     if (decided !== undefined) return Promise.resolve(decided);
     // Copy the payload, because the caller reuses the bytes once the append has resolved.
-    this.appended.push({ ...batch, payload: batch.payload.slice() });
+    this.appended.push({ ...batch, payload: joinParts(batch.payload).slice() });
     return this.#log.append(batch, expectedTail);
   }
 
