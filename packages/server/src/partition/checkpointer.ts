@@ -20,9 +20,9 @@ import { type PartitionLog, StoreCorruptError, type CheckpointStore, type RowWri
 import type { Clock } from "../base/clock.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "../metrics/histogram.ts";
 
-/** Limits on the rows encoded in one tick. A slice of this size takes one or two milliseconds. */
+/** Limits on the rows encoded in one tick. A slice of this size takes a few milliseconds. */
 const ENCODE_ROWS = 200;
-const ENCODE_BYTES = 512 * 1024;
+const ENCODE_BYTES = 128 * 1024;
 /** The number of rows per table that are evicted from memory in one tick. */
 const THAW_ROWS = 2_000;
 /**
