@@ -8,6 +8,7 @@ import { startServer, type ClusterPart, type LoadedConfig, type RunningServer } 
 import { defineCommand, type Command } from "../command.ts";
 import { failureLines, failureOf } from "../failure.ts";
 import type { Output } from "../output/output.ts";
+import { tuneGarbageCollector } from "../server/garbage-collector.ts";
 import { logSink } from "../server/log-sink.ts";
 import { registerWhenReachable } from "../server/register-when-reachable.ts";
 import { configOf, serverOptions } from "../server/server-options.ts";
@@ -54,6 +55,7 @@ export const serve: Command = defineCommand({
     });
     const log = logSink(config.values["logging.format"], { out, environment });
     const isNew = startsEmpty(config);
+    tuneGarbageCollector();
     const server = await startServer({
       config,
       onFailed: (reason) => {
