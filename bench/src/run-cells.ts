@@ -74,7 +74,8 @@ export class CellRunner {
       this.#options.floor.sample();
       for (const contender of inTurn(contenders, round)) {
         const measurements = outcomes.get(contender.name);
-        if (!Array.isArray(measurements) || this.#hasSpentItsTime(spentMs.get(contender.name))) continue;
+        if (!Array.isArray(measurements) || this.#hasSpentItsTime(cell, spentMs.get(contender.name)))
+          continue;
         this.#options.onProgress(
           `${cell.scenario} at ${cell.connections}, round ${round + 1} of ${rounds}: ${contender.name}`,
         );
@@ -94,8 +95,9 @@ export class CellRunner {
   }
 
   /** Returns true if a contender has used up its time budget for one cell. */
-  #hasSpentItsTime(spentMs = 0): boolean {
+  #hasSpentItsTime(cell: Cell, spentMs = 0): boolean {
     const { quick, durationMs } = this.#options;
+    if (!quick && cell.ignoresDuration === true) return false;
     return spentMs > (quick ? QUICK_SPENT_MS_MAX : SPENT_MEASUREMENTS_MAX * durationMs);
   }
 

@@ -16,6 +16,8 @@ export interface Cell {
   readonly better: "higher" | "lower";
   /** Limits the number of rounds for expensive scenarios. */
   readonly roundsMax?: number;
+  /** True if the length of a round does not depend on `--duration`. Such a cell runs all rounds, however long they take. */
+  readonly ignoresDuration?: boolean;
   /** A lower limit on the number of rounds, for quick runs. */
   readonly quickRoundsMax?: number;
   /** True for a slow scenario that runs only when it is selected by name. */

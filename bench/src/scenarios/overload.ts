@@ -38,6 +38,7 @@ export const overloadCells: readonly Cell[] = [
   connections: CONNECTIONS,
   unit: "% of peak executions",
   better: "higher",
+  ignoresDuration: true,
   isApart: true,
   contenders: ["holdfast"],
   measure: (stage) => measureOverload(stage, { method: "POST", path }),
