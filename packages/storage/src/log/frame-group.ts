@@ -1,4 +1,4 @@
-import { copyParts, lengthOf } from "@holdfast/engine/byte-parts";
+import { lengthOf, partsOf, type ByteParts } from "@holdfast/engine/byte-parts";
 
 import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
 import type { NewBatch } from "./log.ts";
@@ -13,6 +13,9 @@ export type FrameGroup = {
   /** The buffer, which may be longer than the frames. The group owns it until the writer responds to its request. */
   readonly bytes: Uint8Array;
 };
+
+/** Below this size, creating a `Buffer` costs about as much as it saves. */
+const LARGE_PART_BYTES = 2_048;
 
 export function groupBytes(payloadBytes: readonly number[]): number {
   let total = 0;
@@ -33,11 +36,24 @@ export function packGroup(batches: readonly NewBatch[], reuse?: Uint8Array): Fra
     const length = lengthOf(payload);
     const next = offset + frameBytes(length);
     const start = offset + FRAME_HEADER_BYTES;
-    copyParts(payload, bytes, start);
+    copyPayload(payload, bytes, start);
     bytes.fill(0, start + length, next);
     offset = next;
   }
   return { firstPosition: first.position, payloadBytes, bytes };
+}
+
+/**
+ * `set` copies into shared memory one byte at a time unless the source and the target have the same alignment. `fill` always uses
+ * `memcpy`, which is several times faster for large parts.
+ */
+function copyPayload(payload: ByteParts, target: Uint8Array, offset: number): void {
+  let at = offset;
+  for (const part of partsOf(payload)) {
+    if (part.length < LARGE_PART_BYTES) target.set(part, at);
+    else Buffer.from(target.buffer, target.byteOffset + at, part.length).fill(part);
+    at += part.length;
+  }
 }
 
 /** Merges groups that wait for the same sync, so that they need only one write. */

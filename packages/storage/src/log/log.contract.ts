@@ -51,6 +51,18 @@ export function logContract(
 type Check = (title: string, body: (storage: LogUnderTest) => Promise<void>) => void;
 
 function checkAppend(check: Check): void {
+  check("a payload that consists of parts is stored as their concatenation", async (storage) => {
+    const log = await storage.open();
+    const tail = log.tail();
+    const payload = [3, 0, 40_001, 7, 2_048, 0].map((length) =>
+      Uint8Array.from({ length: length + 1 }, (_, at) => (at + length) % 251).subarray(1),
+    );
+    assert.equal(await log.append({ position: tail + 1, payload }, tail), "ok");
+    const [stored] = await readAll(log, tail + 1);
+    assert.ok(stored !== undefined && Buffer.concat(payload).equals(stored.payload));
+    await log.close();
+  });
+
   check("a new log is empty and starts in epoch 1", async (storage) => {
     const log = await storage.open();
     assert.equal(log.epoch, 1);
