@@ -18,7 +18,7 @@ const BYTES_MAX = 32 * 1024 * 1024;
 const RELEASED_PER_TURN = 200;
 /** The estimated memory overhead of a proposal, in bytes. It covers the proposal's objects and the caller's open request. */
 const BYTES_EACH = 500;
-/** The allowance, as a share of the changes that trigger a checkpoint. By default, it covers about 700 small calls. */
+/** The allowance, as a share of the checkpoint thresholds. By default, it covers about 700 small calls. */
 const ALLOWANCE_SHARE = 1 / 20;
 
 export type HeldProposalsDeps = {
