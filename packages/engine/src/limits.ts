@@ -115,6 +115,7 @@ const SIXTH_EDITION = 6;
 /**
  * Changes in the seventh edition:
  * - cancelling a restart before its first attempt also cancels the callees that it is waiting for;
+ * - a call that was issued before a cancellation, but is recorded after it, is cancelled too;
  * - a large cancellation, kill, completion or deadlock search continues in slices;
  * - an invocation stores the time of its cancellation, and the awaited delayed calls of each object are counted;
  * - a provisional suspension sets a timer that resumes the invocation;

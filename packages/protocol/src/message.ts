@@ -124,8 +124,8 @@ export type CommandMeta = {
    */
   readonly undoes?: number;
   /**
-   * The number of cancellations delivered before this command. Always set on the first command. Later commands omit a zero
-   * if `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
+   * The number of cancellations delivered before this command. Always set on the first command and on calls. Other commands
+   * omit a zero if `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
    */
   readonly cancelsBefore?: number;
   /**

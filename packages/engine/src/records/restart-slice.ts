@@ -102,7 +102,7 @@ function applyPlanned(fold: Fold, restart: PlannedRestart): void {
 
 function append(fold: Fold, { id, entries, calls, waits }: RestartPart): void {
   const row = fold.tables.invocations.edit(id);
-  appendKept(row, entries);
+  appendKept(fold, row, entries);
   row.modifiedAt = fold.at;
   for (const index of waits) {
     const { type, body } = must(entries[index], "kept command");

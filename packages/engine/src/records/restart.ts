@@ -13,6 +13,7 @@ import type { RestartRecord } from "../record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { begin } from "../rules/admission.ts";
 import { pin } from "../rules/attempt-start.ts";
+import { countCancel, isCancel } from "../rules/cancel-signal.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
 import { setExtras, type Fold } from "../rules/fold.ts";
@@ -67,7 +68,7 @@ export function createRestart(
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
   if (isPartial)
     setExtras(row, { partial: (record.input ?? record.result) === undefined ? "copy" : "edited" });
-  appendKept(row, entries);
+  appendKept(fold, row, entries);
   if (record.deployment !== undefined) pin(fold, row, record.deployment);
   row.modifiedAt = fold.at;
   for (const command of kept.unanswered.values()) waitAgain(fold, row, command);
@@ -80,11 +81,12 @@ export function createRestart(
   return row;
 }
 
-export function appendKept(row: Invocation, entries: readonly JournalEntry[]): void {
+export function appendKept(fold: Fold, row: Invocation, entries: readonly JournalEntry[]): void {
   for (const entry of entries) {
     appendEntry(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
     else countSignal(row, entry);
+    if (isCancel(entry)) countCancel(fold, row);
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   }
 }

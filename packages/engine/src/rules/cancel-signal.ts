@@ -6,7 +6,14 @@
  * also be waiting for a second signal, and the server cannot distinguish the two cases. The state machine therefore holds
  * back a repeated cancellation until delivering it can no longer interrupt a cleanup.
  */
-import { CANCEL_SIGNAL, completionIdOf, decodeMessage, isCommandType, MessageType } from "@holdfast/protocol";
+import {
+  CANCEL_SIGNAL,
+  completionIdOf,
+  decodeMessage,
+  isCommandType,
+  MessageType,
+  type Command,
+} from "@holdfast/protocol";
 
 import { CLEAN_UP_MS, isSeventhEdition } from "../limits.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
@@ -18,7 +25,20 @@ const CAUSE = "cancel";
 export function deliverCancel(fold: Fold, row: Invocation): void {
   row.cancelledInAttempt = row.attempt;
   if (isSeventhEdition(fold.tables.settings)) setExtras(row, { cancelledAt: fold.at });
+  countCancel(fold, row);
   notify(fold, row, { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } }, CAUSE);
+}
+
+/** Call this for each cancel signal that is added to the journal. */
+export function countCancel({ tables }: Fold, row: Invocation): void {
+  if (isSeventhEdition(tables.settings)) setExtras(row, { cancels: (row.extras?.cancels ?? 0) + 1 });
+}
+
+/** Returns true if the handler issued a command before it received a cancellation that has already been recorded. */
+export function precedesCancel(row: Readonly<Invocation>, { cancelsBefore }: Command): boolean {
+  return (
+    row.cancelledInAttempt > 0 && cancelsBefore !== undefined && cancelsBefore < (row.extras?.cancels ?? 0)
+  );
 }
 
 export function isCancel({ type, cause }: JournalEntry): boolean {

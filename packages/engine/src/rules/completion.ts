@@ -49,7 +49,8 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   }));
   if (row.waiters.length > 0) takeWaiters(row.waiters);
   stopWaiting(fold, row);
-  if (row.extras?.cancelledAt !== undefined) setExtras(row, { cancelledAt: undefined });
+  if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
+    setExtras(row, { cancelledAt: undefined, cancels: undefined });
   row.result = result;
   row.completedAt = fold.at;
   enterStatus(fold, row, "completed");

@@ -216,8 +216,8 @@ export class Cancellations {
   }
 
   /**
-   * If a callee's id arrives after its call was cancelled, returns the id so that the session can cancel the callee. The
-   * engine cancels only the calls that it has recorded, and this call was still in flight at the time.
+   * If a callee's id arrives after its call was cancelled, returns the id so that the session can cancel the callee. An
+   * older engine does not cancel a call that it records after the cancellation.
    */
   lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
     // Do not cancel the callee if an undo step is next in the journal. In that case, an earlier attempt failed before it

@@ -119,7 +119,7 @@ export class Commands {
     this.#index += 1;
     if (delivered === undefined) (command as { isAlongside?: true }).isAlongside = true;
     else if (delivered > 0) (command as { afterResult?: number }).afterResult = delivered;
-    if (delivered === 0 || this.cancels > 0)
+    if (delivered === 0 || this.cancels > 0 || command.type === MessageType.Call)
       (command as { cancelsBefore?: number }).cancelsBefore = this.cancels;
     if (this.waitsBeforeCancel > 0)
       (command as { waitsBeforeCancel?: number }).waitsBeforeCancel = this.waitsBeforeCancel;

@@ -11,6 +11,7 @@
 
 import { hashBytes, hashJson, isHashOf } from "@holdfast/engine";
 import {
+  CANCEL_SIGNAL,
   MessageType,
   type AttachInvocationCommand,
   type CallCommand,
@@ -22,7 +23,7 @@ import {
 import { becomeDue } from "./admission.ts";
 import { inheritedCall, useUp } from "./inheritance.ts";
 import { entryOf, openOf } from "./journal.ts";
-import { answer, complete } from "./lifecycle.ts";
+import { answer, cancel, complete } from "./lifecycle.ts";
 import { Refused, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { isStrict, schemaStamp, usesRestateSdk } from "./services.ts";
 import { existing, requirePlace, resolve, schedule, submit } from "./submit.ts";
@@ -52,6 +53,15 @@ export function call(
   }
 }
 
+/** Returns true if the handler issued a call before it received its cancellation. The callee is then cancelled without starting. */
+function precedesCancel(caller: ModelInvocation, { type, cancelsBefore = Infinity }: Calling): boolean {
+  if (type !== MessageType.Call || caller.cancel === "none") return false;
+  const cancels = caller.journal.filter(
+    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL,
+  );
+  return cancelsBefore < cancels.length;
+}
+
 function submitCall(
   state: ModelState,
   caller: ModelInvocation,
@@ -64,7 +74,9 @@ function submitCall(
   const flow = { ...(scope === undefined ? {} : { scope }), ...(limitKey === undefined ? {} : { limitKey }) };
   const target = { service, handler, key, kind, ...flow };
   if (idempotencyKey === "") throw new Refused("idempotency-key-invalid");
-  const startAt = command.type === MessageType.OneWayCall ? command.invokeAt : 0;
+  const isCancelled = precedesCancel(caller, command);
+  const startAt =
+    command.type === MessageType.OneWayCall ? command.invokeAt : isCancelled ? state.now + 1 : 0;
   const earlier = inheritedCall(caller, command);
   const joined =
     earlier?.input === hashBytes(parameter) ? state.invocations.get(earlier.callee ?? "") : undefined;
@@ -91,7 +103,7 @@ function submitCall(
       journal,
       sentBy,
       inherited,
-      queueing: command.queueing,
+      queueing: isCancelled ? undefined : command.queueing,
     });
   // Record the command after submitting the call. If the new call superseded or cancelled other calls, their notifications
   // precede the command in the journal, like any notification that arrives while a command is in transit.
@@ -114,6 +126,7 @@ function submitCall(
   } else {
     waitForKnown(state, caller, completionId, known);
   }
+  if (isCancelled && openOf(caller).has(completionId)) cancel(state, callee);
 }
 
 /** Returns the ids of an invocation and of all invocations that it was restarted from. */

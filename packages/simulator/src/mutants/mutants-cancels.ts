@@ -7,6 +7,14 @@ const RECEIPT = "packages/sdk/src/replay/cancel-receipt.ts";
 
 export const cancelMutants: readonly Mutant[] = [
   {
+    name: "late-call-escapes-cancellation",
+    theme: "cancels",
+    breaks: "A call that was issued before a cancellation, but is recorded after it, is not cancelled.",
+    file: "packages/engine/src/records/attempt-messages/call.ts",
+    find: "precedesCancel(row, command)",
+    replace: "false",
+  },
+  {
     name: "wrapped-cancellation-retried",
     theme: "cancels",
     breaks: "An error that a library throws in place of the cancellation is retried.",

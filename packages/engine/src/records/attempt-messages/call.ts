@@ -12,6 +12,8 @@ import { hashBytes } from "../../hash.ts";
 import { hashJson, isHashOf } from "../../json-hash.ts";
 import { isFifthEdition, isFourthEdition, KEY_LENGTH_MAX } from "../../limits.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
+import { precedesCancel } from "../../rules/cancel-signal.ts";
+import { cancelCallTree } from "../../rules/cancel-tree.ts";
 import { completeInvocation } from "../../rules/completion.ts";
 import { findDeadlock } from "../../rules/deadlock.ts";
 import type { Refusal } from "../../rules/fold.ts";
@@ -105,7 +107,11 @@ export function callHandler(
   const { fold, row } = context;
   const reused = refuseReusedIds(row, command);
   if (reused !== undefined) return reused;
-  const submitted = submitCallee(context, command, 0);
+  const isCancelled = precedesCancel(row, command);
+  // A callee that is cancelled below must not start, and must not supersede or replace the calls of other callers.
+  const submitted = isCancelled
+    ? submitCallee(context, withoutQueueing(command), fold.at + 1)
+    : submitCallee(context, command, 0);
   if ("code" in submitted)
     return isBadKey(fold, submitted) ? failCall(context, command, record, submitted) : submitted;
   record();
@@ -122,7 +128,12 @@ export function callHandler(
   }
   waitForCallee(context, command.completionId, child);
   if (submitted.kind === "created") breakDeadlock(context, submitted.row, command.completionId);
+  if (isCancelled) cancelCallTree(fold, child.id, "");
   return undefined;
+}
+
+function withoutQueueing({ queueing: _queueing, ...command }: CallCommand): CallCommand {
+  return command;
 }
 
 /**
