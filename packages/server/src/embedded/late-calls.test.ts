@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, it } from "node:test";
 
+import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -120,4 +121,28 @@ it("a restart that keeps a cancellation starts its calls, and its own cancellati
   await until(() =>
     [...world.engine.tables.invocations.all()].every(([, row]) => row.status === "completed"),
   );
+});
+
+it("a restart from the failed step repeats a step that was recorded after the cancellation", async () => {
+  const keys = [];
+  const first = service("first", {
+    go: async (ctx) => {
+      if (keys.length === 0) void world.engine.propose({ kind: "cancel", id: ctx.invocationId });
+      await ctx.run("pay", async ({ signal, idempotencyKey }) => {
+        if (keys.push(idempotencyKey) === 1 && !signal.aborted) await once(signal, "abort");
+        signal.throwIfAborted();
+      });
+    },
+  });
+  await using world = await SessionWorld.open(await inProcess([first]));
+  const { invocationId: id } = await world.client.send(first.go);
+  await until(() => world.status(id) === "completed");
+  const types = world.engine.tables.journal(world.row(id)).map(({ type }) => type);
+  assert.deepEqual(types.slice(1, 3), [MessageType.Signal, MessageType.Run]);
+  const restart = await performAction(world.engine, world.row(id), {
+    action: "restart",
+    fromCommand: "failed",
+  });
+  await until(() => world.status(restart.newInvocationId) === "completed");
+  assert.deepEqual([world.row(restart.newInvocationId).result.kind, keys], ["value", [keys[0], keys[0]]]);
 });

@@ -84,15 +84,16 @@ export function* readHistory(tables: Tables, current: Readonly<Invocation>): Wor
     const name = command.name ?? "";
     const occurrence = counts.get(name) ?? 0;
     if (command.type === MessageType.Run) counts.set(name, occurrence + 1);
+    const seenAt =
+      command.isAlongside === true ? 0 : (resultAt.get(command.afterResult ?? 0) ?? at - 1) + 0.5;
+    // A command that was in flight when a cancellation was recorded follows that cancellation in the journal.
+    const unseenAt = cancels[command.cancelsBefore ?? cancels.length] ?? Infinity;
     const step: Step = {
       index: steps.length,
       command,
       body,
       at,
-      issuedAt: Math.max(
-        steps.at(-1)?.issuedAt ?? 0,
-        command.isAlongside === true ? 0 : (resultAt.get(command.afterResult ?? 0) ?? at - 1) + 0.5,
-      ),
+      issuedAt: Math.max(steps.at(-1)?.issuedAt ?? 0, Math.min(seenAt, unseenAt - 0.5)),
       doneAt: "completionId" in command ? Infinity : at,
       failure: undefined,
       value: command.type === MessageType.GetEagerState ? command.value : undefined,
