@@ -327,6 +327,7 @@ export {
   type HistoryFilter,
   type HistoryInfo,
   type HistoryPoint,
+  type HistoryQuantiles,
   type HistorySeries,
   type Release,
   type SeriesKind,

@@ -3,12 +3,17 @@
 /** One interval, starting at `at`, with the count and the sum of its values. */
 export type HistoryPoint = readonly [at: number, count: number, sum: number];
 
+/** The median and the 99th percentile of the durations in the interval that starts at `at`, in milliseconds. */
+export type HistoryQuantiles = readonly [at: number, p50: number, p99: number];
+
 /**
  * The kinds of series:
  * - Counts only: "calls" (accepted calls), "failed" (calls that completed with a failure) and "retries" (non-terminal
  *   failures).
  * - In milliseconds: "duration" (of calls) and "step" (of each step).
  * - "queue": the length of a key's queue.
+ * - "backlog": the number of invocations that are queued, ready or backing off. A point has the number of samples and their
+ *   sum, and an interval without a point means zero. This kind is returned only if `kinds` includes it.
  * - In bytes: "disk-free" and "disk-used".
  */
 export const SERIES_KINDS = [
@@ -20,6 +25,7 @@ export const SERIES_KINDS = [
   "queue",
   "disk-free",
   "disk-used",
+  "backlog",
 ] as const;
 
 export type SeriesKind = (typeof SERIES_KINDS)[number];
@@ -33,6 +39,8 @@ export type HistorySeries = {
   readonly scope?: string;
   /** Oldest first. Intervals without activity have no point. */
   readonly points: readonly HistoryPoint[];
+  /** For "duration", oldest first and accurate to 5%. Intervals that earlier versions recorded have no entry. */
+  readonly quantiles?: readonly HistoryQuantiles[];
   /**
    * Set if durations have increased significantly since a release. Contains the time of the release, and the mean duration
    * before and after it.
@@ -44,7 +52,7 @@ export type HistorySeries = {
 
 /**
  * A point in time at which a service's new calls were routed to a release, by a registration or a rollback. `name` is absent
- * in entries recorded by version 0.1.0.
+ * if version 0.1.0 recorded the entry and the release is no longer known.
  */
 export type Release = {
   readonly at: number;
@@ -54,8 +62,12 @@ export type Release = {
 };
 
 export type HistoryInfo = {
+  /** The start of the first interval. Interval `i` starts at `from + i * stepMs`. */
   readonly from: number;
+  /** The end of the data. It equals `now` if the last interval is unfinished. */
   readonly to: number;
+  /** The server's time. */
+  readonly now: number;
   /** Length of an interval. */
   readonly stepMs: number;
   readonly series: readonly HistorySeries[];
@@ -65,7 +77,20 @@ export type HistoryInfo = {
 export type HistoryFilter = {
   /** The period to return, as a duration of up to "30d". Defaults to "24h". */
   readonly last?: string;
+  /** The start of the period, as an alternative to `last`. */
+  readonly from?: number;
+  /** The end of the period, exclusive. Requires `from`, and defaults to the current time. */
+  readonly to?: number;
+  /** The maximum number of intervals, at least 2. By default, the server uses the finest step that covers the period. */
+  readonly points?: number;
+  /** Defaults to all kinds except "backlog". */
   readonly kinds?: readonly SeriesKind[];
   readonly service?: string;
+  readonly handler?: string;
   readonly key?: string;
+  /**
+   * The level at which "calls", "failed", "retries", "duration" and "backlog" are merged. Merged series have only the
+   * remaining labels. Defaults to "handler".
+   */
+  readonly by?: "handler" | "service" | "server";
 };

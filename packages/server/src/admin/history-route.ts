@@ -1,20 +1,65 @@
 /** The `/history` route. */
 
-import { HoldfastError, parseDuration, SERIES_KINDS, type HistoryInfo } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  parseDuration,
+  parseInstant,
+  SERIES_KINDS,
+  type HistoryInfo,
+} from "@holdfast/protocol";
 
-import { HISTORY_KEPT_MS } from "../history/history.ts";
+import type { HistoryQuery } from "../history/history-query.ts";
+import { HISTORY_KEPT_MS } from "../history/tiers.ts";
 import { invalid, oneOf } from "../http/json-request.ts";
 import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
 
+const PARAMETERS = ["last", "from", "to", "points", "kinds", "service", "handler", "key", "by"] as const;
+
+type Parameters = Readonly<Partial<Record<(typeof PARAMETERS)[number], string>>>;
+
 export async function getHistory(exchange: AdminExchange): Promise<AdminAnswer> {
-  const { last = "24h", kinds, service, key } = readQuery(exchange, "last", "kinds", "service", "key");
-  const lastMs = parseDuration(last);
-  if (lastMs === undefined || lastMs <= 0 || lastMs > HISTORY_KEPT_MS)
-    throw invalid('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
+  const parameters = readQuery(exchange, ...PARAMETERS);
+  const { points, kinds, service, handler, key, by = "handler" } = parameters;
+  const query: HistoryQuery = {
+    ...periodOf(parameters, exchange.engine.now()),
+    points: points === undefined ? undefined : pointsOf(points),
+    kinds: kinds?.split(",").map((kind) => oneOf(...SERIES_KINDS)(kind, "kinds")),
+    by: oneOf("handler", "service", "server")(by, "by"),
+    service,
+    handler,
+    key,
+  };
   const { history } = exchange.settings;
   if (history === undefined)
     throw new HoldfastError("not-found", {}, { message: "This engine does not record history" });
-  const chosen = kinds?.split(",").map((kind) => oneOf(...SERIES_KINDS)(kind, "kinds"));
-  const body: HistoryInfo = await history.read({ lastMs, kinds: chosen, service, key });
+  const body: HistoryInfo = await history.read(query);
   return { body };
+}
+
+function periodOf({ last, from, to }: Parameters, now: number): HistoryQuery {
+  if (from === undefined && to === undefined) {
+    const lastMs = parseDuration(last ?? "24h");
+    if (lastMs === undefined || lastMs <= 0 || lastMs > HISTORY_KEPT_MS)
+      throw invalid('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
+    return { lastMs };
+  }
+  if (last !== undefined) throw invalid('specify either "last", or "from" and "to"', { field: "last" });
+  if (from === undefined) throw invalid('"to" requires "from"', { field: "from" });
+  const [start, end] = [timeOf(from, "from"), to === undefined ? Infinity : timeOf(to, "to")];
+  if (start >= end) throw invalid('"from" must be earlier than "to"', { field: "from" });
+  if (start > now) throw invalid('"from" must not be in the future', { field: "from" });
+  const oldest = now - HISTORY_KEPT_MS;
+  if (end <= oldest) throw invalid('"to" must be within the last 30 days', { field: "to" });
+  return { from: Math.max(start, oldest), to: end };
+}
+
+function timeOf(text: string, field: string): number {
+  const at = /^\d{1,16}(\.\d+)?$/.test(text) ? Math.floor(Number(text)) : parseInstant(text);
+  if (at !== undefined) return at;
+  throw invalid(`"${field}" must be epoch milliseconds or a time such as 2026-11-23T10:00:00Z`, { field });
+}
+
+function pointsOf(text: string): number {
+  if (/^\d{1,15}$/.test(text) && Number(text) >= 2) return Number(text);
+  throw invalid('"points" must be an integer of at least 2', { field: "points" });
 }

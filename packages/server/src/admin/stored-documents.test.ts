@@ -105,7 +105,7 @@ test("history from release 0.1.0 is read and extended", async () => {
   const { history } = await open();
   history.add(now, ["calls", "orders", "place"], 1, 30);
   history.flush();
-  assert.deepEqual((await history.read(HOUR, () => true)).series, [
+  assert.deepEqual((await history.read({ from: now - HOUR }, (name) => name)).series, [
     { name: ["calls", "orders", "place"], points: [[now, 4, 150]] },
     { name: ["queue", "cart", 'a "b"'], points: [[now, 1, 7]] },
   ]);
@@ -117,8 +117,8 @@ test("an unreadable history interval is reported once, and is not overwritten", 
     const { engine, errors, history } = await open({ [key]: text });
     history.add(now, ["calls"], 1);
     history.flush();
-    assert.deepEqual((await history.read(HOUR, () => true)).series, []);
-    assert.equal((await history.read(48 * HOUR, () => true)).series.length, 3);
+    assert.deepEqual((await history.read({ from: now - HOUR }, (name) => name)).series, []);
+    assert.equal((await history.read({ from: now - 48 * HOUR }, (name) => name)).series.length, 3);
     assert.deepEqual([errors, documentText(engine.tables, key)], [["document-unreadable"], text]);
   }
 });

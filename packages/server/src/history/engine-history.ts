@@ -1,6 +1,9 @@
 /**
  * Samples an engine's metrics into its history, and reads them back. Sampling adds no cost to calls, because it reads
  * counters that the meters already maintain.
+ *
+ * The first change of a meter starts a timer for the end of the current ten-second interval, and the sample at that time
+ * assigns the counts to that interval. An idle server therefore wakes only every five minutes.
  */
 
 import {
@@ -9,7 +12,6 @@ import {
   type HistoryInfo,
   type HistorySeries,
   type ObjectInfo,
-  type Release,
   type SeriesKind,
 } from "@holdfast/protocol";
 
@@ -18,28 +20,20 @@ import type { DiskUse } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
-import { FINE_MS, History, type Series } from "./history.ts";
+import { NAME_LENGTH_MAX, selectorOf, seriesInfo, type HistoryQuery } from "./history-query.ts";
+import { FINE_MS, History } from "./history.ts";
 import { releaseMarks } from "./release-marks.ts";
-import { emptyAt, slowerSince } from "./trends.ts";
+import { LIVE, startOf } from "./tiers.ts";
 
-/** The interval between samples, in ms. */
-const SAMPLE_MS = 60_000;
 const QUEUES_MAX = 50;
-/** The number of characters of a key or step name that are used to distinguish series. */
-const NAME_LENGTH_MAX = 200;
+/** The kinds that are sampled at most every five minutes, so that a finer step would only add gaps. */
+const SLOW_KINDS: ReadonlySet<SeriesKind> = new Set(["queue", "disk-free", "disk-used"]);
 
 export type HistorySources = {
   readonly clock: Pick<Clock, "after">;
   readonly disk: () => Pick<DiskUse, "freeBytes" | "usedBytes"> | undefined;
   readonly longestQueues: (most: number) => Promise<readonly ObjectInfo[]>;
   readonly onUnreadable?: (error: Error) => void;
-};
-
-export type HistoryQuery = {
-  readonly lastMs: number;
-  readonly kinds?: readonly SeriesKind[] | undefined;
-  readonly service?: string | undefined;
-  readonly key?: string | undefined;
 };
 
 type Totals = ReturnType<typeof totalsOf>;
@@ -50,8 +44,10 @@ export class EngineHistory {
   readonly #history: History;
   readonly #latest = new LatestDurations();
   readonly #totals = new Map<HandlerMeter, Totals>();
-  /** The time of the last sample. Everything counted since then belongs to that sample's interval. */
-  #sampledAt: number;
+  /** Set if a meter has changed since the last sample. Everything counted since then belongs to the interval of `at`. */
+  #changed: { readonly at: number; readonly stopTimer: () => void } | undefined;
+  /** The time of the last backlog sample, which is the start of a ten-second interval. */
+  #backlogAt: number;
   #diskAt = -Infinity;
   #stop: (() => void) | undefined;
 
@@ -59,25 +55,38 @@ export class EngineHistory {
     this.#engine = engine;
     this.#sources = sources;
     this.#history = new History(engine, sources.onUnreadable);
-    this.#sampledAt = engine.now();
+    this.#backlogAt = startOf(LIVE.stepMs, engine.now());
     // Start from the current totals, because earlier counts may already have been sampled.
-    for (const meter of engine.meters.all()) this.#totals.set(meter, totalsOf(meter));
+    for (const meter of engine.meters.parts()) {
+      this.#totals.set(meter, totalsOf(meter));
+      meter.recentDurations.take();
+    }
     engine.meters.takeSteps();
+    engine.meters.signal.listener = (at) => this.#beforeChange(at);
     this.#wait();
   }
 
-  async read({ lastMs, kinds, service, key }: HistoryQuery): Promise<HistoryInfo> {
+  async read(query: HistoryQuery): Promise<HistoryInfo> {
     this.#sample();
-    const shortKey = key?.slice(0, NAME_LENGTH_MAX);
-    const { series, ...range } = await this.#history.read(lastMs, ([kind, of, second]) => {
-      if (service !== undefined && of !== service) return false;
-      const isOfKey = shortKey === undefined || (kind === "queue" && second === shortKey);
-      return isOfKey && (kinds?.includes(kind as SeriesKind) ?? true);
-    });
-    const releases = releaseMarks(this.#engine.tables).filter(
-      (release) => release.at >= range.from && (service ?? release.service) === release.service,
+    const { kinds, service, key, points } = query;
+    const period =
+      "lastMs" in query ? { from: this.#engine.now() - query.lastMs } : { from: query.from, to: query.to };
+    const storedOnly = key !== undefined || (kinds?.every((kind) => SLOW_KINDS.has(kind)) ?? false);
+    const { series: found, ...range } = await this.#history.read(
+      { ...period, points, storedOnly },
+      selectorOf(query),
     );
-    return { ...range, releases, series: series.map((one) => seriesInfo(one, releases, range.stepMs)) };
+    const end = range.to < range.now ? range.to : Infinity;
+    const releases = releaseMarks(this.#engine.tables).filter(
+      (release) =>
+        release.at >= range.from && release.at < end && (service ?? release.service) === release.service,
+    );
+    const series: HistorySeries[] = [];
+    for (const one of found) {
+      series.push(seriesInfo(one, releases, range));
+      await this.#engine.pause();
+    }
+    return { ...range, releases, series };
   }
 
   /** Returns the most recent durations of handlers and steps in this process. */
@@ -91,36 +100,50 @@ export class EngineHistory {
     if (this.#stop === undefined) return;
     this.#stop();
     this.#stop = undefined;
+    this.#engine.meters.signal.listener = undefined;
     this.#sample();
     this.#history.flush();
   }
 
   #wait(): void {
-    const ms = SAMPLE_MS - (this.#engine.now() % SAMPLE_MS);
-    let intervalAt = this.#engine.now();
-    intervalAt -= intervalAt % FINE_MS;
-    this.#stop = this.#sources.clock.after(ms, () => {
+    const startedIn = startOf(FINE_MS, this.#engine.now());
+    this.#stop = this.#sources.clock.after(FINE_MS - (this.#engine.now() % FINE_MS), () => {
       this.#sample();
-      if (this.#sampledAt >= intervalAt + FINE_MS) {
-        this.#history.flush();
-        // Ignore the error, because an unreadable store is reported separately.
-        this.#sampleLevels().catch(() => undefined);
-      }
+      const intervalAt = startOf(FINE_MS, this.#engine.now());
+      this.#history.flush(intervalAt);
+      // The timer can fire just before the interval ends, because the wall clock and the monotonic clock drift apart.
+      // Ignore the error, because an unreadable store is reported separately.
+      if (intervalAt !== startedIn) this.#sampleLevels().catch(() => undefined);
       this.#wait();
     });
   }
 
+  /** Runs before the first change of a meter in a ten-second interval. `changeAt` is 0 if the time is unknown. */
+  #beforeChange(changeAt: number): void {
+    // If the timer of the previous interval is late, complete that interval first.
+    if (this.#changed === undefined) this.#sampleBacklog();
+    else this.#sample();
+    const at = this.#engine.now();
+    const stopTimer = this.#sources.clock.after(LIVE.stepMs - (at % LIVE.stepMs), () => this.#sample());
+    this.#changed = { at, stopTimer };
+    // Records can be ahead of a clock that was set back. They must not cause one sample each.
+    this.#engine.meters.signal.mutedUntil = startOf(LIVE.stepMs, Math.max(at, changeAt)) + LIVE.stepMs;
+  }
+
   #sample(): void {
-    const [history, at] = [this.#history, this.#sampledAt];
+    const [history, at] = [this.#history, this.#changed?.at ?? this.#engine.now()];
     const { meters } = this.#engine;
-    this.#sampledAt = this.#engine.now();
-    for (const meter of meters.all()) {
+    this.#changed?.stopTimer();
+    this.#changed = undefined;
+    meters.signal.mutedUntil = 0;
+    for (const meter of meters.parts()) {
       const [before = NOTHING, now] = [this.#totals.get(meter), totalsOf(meter)];
       this.#totals.set(meter, now);
       const of = [meter.service, meter.handler];
       for (const kind of ["calls", "failed", "retries"] as const)
         history.add(at, [kind, ...of], now[kind] - before[kind]);
-      history.add(at, ["duration", ...of], now.ended - before.ended, now.endedMs - before.endedMs);
+      const buckets = meter.recentDurations.take();
+      history.add(at, ["duration", ...of], now.ended - before.ended, now.endedMs - before.endedMs, buckets);
       this.#latest.add({ service: meter.service, handler: meter.handler }, meter.latest.splice(0));
     }
     for (const { service, handler, step, count, ms, latest } of meters.takeSteps()) {
@@ -128,11 +151,28 @@ export class EngineHistory {
       history.add(at, ["step", service, handler, name], count, ms);
       this.#latest.add({ service, handler, step: name }, latest);
     }
+    this.#sampleBacklog();
+  }
+
+  /**
+   * Adds a sample for each ten-second interval that has started since the last one. The current backlog applies to all of
+   * them, because a change would have caused a sample.
+   */
+  #sampleBacklog(): void {
+    const [previous, last] = [this.#backlogAt, startOf(LIVE.stepMs, this.#engine.now())];
+    this.#backlogAt = last;
+    if (last <= previous) return;
+    const waiting = [...this.#engine.meters.parts()].filter((meter) => meter.backlog() > 0);
+    // A longer gap means that the machine slept or that the clock was set forward.
+    for (let at = Math.max(previous + LIVE.stepMs, last - FINE_MS); at <= last; at += LIVE.stepMs)
+      for (const meter of waiting)
+        this.#history.add(at, ["backlog", meter.service, meter.handler], 1, meter.backlog());
   }
 
   async #sampleLevels(): Promise<void> {
+    const at = this.#engine.now();
     const queues = await this.#sources.longestQueues(QUEUES_MAX);
-    const [history, at, disk] = [this.#history, this.#sampledAt, this.#sources.disk()];
+    const [history, disk] = [this.#history, this.#sources.disk()];
     for (const { service, key, scope = "", queued } of queues)
       history.add(at, ["queue", service, key.slice(0, NAME_LENGTH_MAX), scope], 1, queued);
     // Sample the disk only once an hour, so that an idle server rarely writes.
@@ -159,20 +199,4 @@ function totalsOf({ accepted, ended, attempts, steps, durations }: HandlerMeter)
     ended: counts.reduce((total, count) => total + count, 0),
     endedMs: sum * 1_000,
   };
-}
-
-function seriesInfo({ name, points }: Series, releases: readonly Release[], stepMs: number): HistorySeries {
-  const [kind, service = "", second = "", third = ""] = name as readonly [SeriesKind, ...string[]];
-  if (kind === "disk-used") return { kind, points };
-  if (kind === "disk-free") {
-    const at = emptyAt(points);
-    return { kind, points, ...(at === undefined ? {} : { emptyAt: at }) };
-  }
-  if (kind === "queue")
-    return { kind, service, key: second, ...(third === "" ? {} : { scope: third }), points };
-  const series = { kind, service, handler: second, ...(kind === "step" ? { step: third } : {}), points };
-  if (kind !== "step" && kind !== "duration") return series;
-  const times = releases.flatMap((release) => (release.service === service ? [release.at] : []));
-  const slower = slowerSince(points, times, stepMs);
-  return slower === undefined ? series : { ...series, slower };
 }

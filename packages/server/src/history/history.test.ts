@@ -91,7 +91,9 @@ test("expired intervals are removed, and an interval has a bounded number of ser
   assert.equal(keys.length, 2 + 31);
   for (let n = 0; n < 1_200; n++) history.add(begun + 39 * DAY, [String(n)], 1);
   history.flush();
-  assert.equal((await history.read(HOUR, () => true)).series.length, 1_000);
+  await engine.advance("39d");
+  for (const ms of [HOUR, DAY - HOUR])
+    assert.equal((await history.read({ from: begun + 39 * DAY - ms }, (name) => name)).series.length, 1_000);
 });
 
 test("a rolled-back release is not reported as slower, and one large file does not cause a forecast", () => {

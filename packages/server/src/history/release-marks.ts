@@ -27,7 +27,12 @@ export function releaseMarks(tables: Tables): readonly Release[] {
   // If the document is unreadable, fall back to the reconstructed times.
   const sampled = read instanceof HoldfastError ? [] : read.marks;
   const hasSampled = new Set(sampled.map(({ service }) => service));
-  const marks: Release[] = sampled.map(({ at, service, deployment }) => ({ at, service, deployment }));
+  const marks: Release[] = sampled.map(({ at, service, deployment }) => {
+    const release = releaseHistory(tables, service)?.releases.findLast(
+      (each) => each.deployment === deployment && each.registeredAt <= at,
+    );
+    return { at, service, deployment, ...(release && { name: nameOfRelease(release) }) };
+  });
   for (const service of tables.services.keys()) {
     const { releases = [], changes = [] } = releaseHistory(tables, service) ?? {};
     for (const { at, release: number, cause } of changes) {

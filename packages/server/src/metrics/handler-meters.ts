@@ -7,7 +7,9 @@ import type { FoldWatcher, Invocation, InvocationStatus, Target } from "@holdfas
 import { KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
+import { ChangeSignal } from "./change-signal.ts";
 import { DroppedCalls } from "./dropped-calls.ts";
+import { DurationBuckets } from "./duration-buckets.ts";
 import { FailedUndos } from "./failed-undos.ts";
 import { Histogram, WAIT_BOUNDS_MS } from "./histogram.ts";
 import { addLatest } from "./latest-durations.ts";
@@ -16,6 +18,8 @@ import { sample, type Sample } from "./sample.ts";
 
 /** The maximum number of handlers with their own series. The rest are aggregated to keep `/metrics` short. */
 const HANDLERS_MAX = 100;
+/** The maximum number of services whose aggregated handlers are counted separately, for the history's totals by service. */
+const OVERFLOW_SERVICES_MAX = 200;
 /** The label for the aggregated series. No service, handler or deployment can have this name. */
 export const OTHER = "(other)";
 
@@ -60,6 +64,8 @@ export class HandlerMeter {
    */
   readonly latest: number[] = [];
   readonly durations: Histogram = new Histogram(WAIT_BOUNDS_MS);
+  /** The same durations in finer buckets. `EngineHistory` empties them when it takes a sample. */
+  readonly recentDurations: DurationBuckets = new DurationBuckets();
   readonly attempts: Record<AttemptOutcome, number> = {
     completed: 0,
     suspended: 0,
@@ -70,8 +76,10 @@ export class HandlerMeter {
   readonly attemptDurations: Histogram = new Histogram(WAIT_BOUNDS_MS);
   readonly steps = { succeeded: 0, failed: 0, retried: 0 };
   readonly stepTimes: Map<string, StepTime> = new Map();
+  readonly #signal: ChangeSignal;
 
-  constructor(service: string, handler: string) {
+  constructor(service: string, handler: string, signal: ChangeSignal) {
+    this.#signal = signal;
     this.service = service;
     this.handler = handler;
   }
@@ -81,13 +89,41 @@ export class HandlerMeter {
     if (message.type === MessageType.ProposeRunCompletion) {
       if (message.result.kind === "failure") this.steps.failed += 1;
       else this.steps.succeeded += 1;
-    } else if (message.type === MessageType.RunAttemptFailed) this.steps.retried += 1;
+    } else if (message.type === MessageType.RunAttemptFailed) {
+      this.#signal.changing();
+      this.steps.retried += 1;
+    }
   }
 
   attemptEnded(outcome: AttemptOutcome, ms: number): void {
+    this.#signal.changing();
     this.attempts[outcome] += 1;
     this.attemptDurations.add(ms);
   }
+
+  /** Returns the number of invocations that are due but not running. Paused ones wait for an operator and do not count. */
+  backlog(): number {
+    return this.byStatus.queued + this.byStatus.ready + this.byStatus["backing-off"];
+  }
+
+  /** Adds the cumulative counts of another meter. */
+  merge(other: HandlerMeter): void {
+    addCounts(this.byStatus, other.byStatus);
+    addCounts(this.ended, other.ended);
+    addCounts(this.attempts, other.attempts);
+    addCounts(this.steps, other.steps);
+    this.accepted += other.accepted;
+    this.expired += other.expired;
+    this.durations.merge(other.durations);
+    this.attemptDurations.merge(other.attemptDurations);
+  }
+}
+
+function addCounts<Name extends string>(
+  to: Record<Name, number>,
+  from: Readonly<Record<Name, number>>,
+): void {
+  for (const name of Object.keys(from) as Name[]) to[name] += from[name];
 }
 
 export class HandlerMeters implements FoldWatcher {
@@ -99,8 +135,12 @@ export class HandlerMeters implements FoldWatcher {
   });
   /** Called while the record that completes an invocation is applied. It must not modify or retain the row. */
   onCompleting: ((row: Readonly<Invocation>) => void) | undefined;
+  readonly signal: ChangeSignal = new ChangeSignal();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
-  readonly #other = new HandlerMeter(OTHER, OTHER);
+  /** One meter per service for its handlers beyond `HANDLERS_MAX`. */
+  readonly #overflow = new Map<string, HandlerMeter>();
+  /** Counts the services beyond `OVERFLOW_SERVICES_MAX`, and holds the step times and run times of all aggregated handlers. */
+  readonly #other = new HandlerMeter(OTHER, OTHER, this.signal);
   readonly #suspensions: Record<EventKind, number> = {
     sleep: 0,
     call: 0,
@@ -131,22 +171,35 @@ export class HandlerMeters implements FoldWatcher {
   }
 
   #add(service: string, handler: string): HandlerMeter {
-    if (this.#size >= HANDLERS_MAX) return this.#other;
+    if (this.#size >= HANDLERS_MAX) return this.#overflow.get(service) ?? this.#addOverflow(service);
     this.#size += 1;
-    const meter = new HandlerMeter(service, handler);
+    const meter = new HandlerMeter(service, handler, this.signal);
     const known = this.#meters.get(service);
     if (known === undefined) this.#meters.set(service, new Map([[handler, meter]]));
     else known.set(handler, meter);
     return meter;
   }
 
+  #addOverflow(service: string): HandlerMeter {
+    if (this.#overflow.size >= OVERFLOW_SERVICES_MAX) return this.#other;
+    const meter = new HandlerMeter(service, OTHER, this.signal);
+    this.#overflow.set(service, meter);
+    return meter;
+  }
+
+  #timesOf(meter: HandlerMeter): HandlerMeter {
+    return meter.handler === OTHER ? this.#other : meter;
+  }
+
   created(row: Readonly<Invocation>): void {
+    this.signal.changing(row.createdAt);
     const meter = this.of(row.target);
     meter.byStatus[row.status] += 1;
     if (this.#isLive) meter.accepted += 1;
   }
 
   entering(row: Readonly<Invocation>, status: InvocationStatus): void {
+    this.signal.changing(status === "completed" ? row.completedAt : 0);
     const meter = this.of(row.target);
     meter.byStatus[row.status] -= 1;
     meter.byStatus[status] += 1;
@@ -159,15 +212,18 @@ export class HandlerMeters implements FoldWatcher {
       this.onCompleting?.(row);
       if (hasExpired(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")
-        addLatest(meter.latest, row.completedAt - row.startedAt);
+        addLatest(this.#timesOf(meter).latest, row.completedAt - row.startedAt);
       // An invocation that is killed before it is due has a duration of 0, because histogram sums must not decrease.
-      meter.durations.add(Math.max(0, row.completedAt - acceptedAt(row)));
+      const ms = Math.max(0, row.completedAt - acceptedAt(row));
+      meter.durations.add(ms);
+      meter.recentDurations.add(ms);
     } else if (status === "suspended") this.#suspensions[eventOf(row)] += 1;
   }
 
   stepSucceeded(row: Readonly<Invocation>, step: string, ms: number): void {
     if (!this.#isLive) return;
-    const { service, handler, stepTimes } = this.of(row.target);
+    this.signal.changing();
+    const { service, handler, stepTimes } = this.#timesOf(this.of(row.target));
     const time = stepTimes.get(step);
     if (time !== undefined) {
       time.count += 1;
@@ -180,7 +236,7 @@ export class HandlerMeters implements FoldWatcher {
   /** Returns and resets the step durations collected since the last call. */
   takeSteps(): StepTime[] {
     const times: StepTime[] = [];
-    for (const { stepTimes } of this.all()) {
+    for (const { stepTimes } of this.parts()) {
       times.push(...stepTimes.values());
       stepTimes.clear();
     }
@@ -193,12 +249,23 @@ export class HandlerMeters implements FoldWatcher {
 
   count(status: InvocationStatus): number {
     let count = 0;
-    for (const meter of this.all()) count += meter.byStatus[status];
+    for (const meter of this.parts()) count += meter.byStatus[status];
     return count;
   }
 
+  /** Yields the meter of each handler, and then a snapshot of the sum of the aggregated handlers. */
   *all(): IterableIterator<HandlerMeter> {
     for (const handlers of this.#meters.values()) yield* handlers.values();
+    if (this.#size < HANDLERS_MAX) return;
+    const sum = new HandlerMeter(OTHER, OTHER, this.signal);
+    for (const meter of [...this.#overflow.values(), this.#other]) sum.merge(meter);
+    yield sum;
+  }
+
+  /** Like `all`, but yields the aggregated handlers by service. */
+  *parts(): IterableIterator<HandlerMeter> {
+    for (const handlers of this.#meters.values()) yield* handlers.values();
+    yield* this.#overflow.values();
     if (this.#size >= HANDLERS_MAX) yield this.#other;
   }
 

@@ -36,6 +36,12 @@ export class Histogram {
     this.#sumMs += ms;
   }
 
+  /** `other` must have the same bounds. */
+  merge(other: Histogram): void {
+    for (const [at, count] of other.#counts.entries()) (this.#counts[at] as number) += count;
+    this.#sumMs += other.#sumMs;
+  }
+
   read(): HistogramReading {
     return {
       bounds: this.#boundsMs.map((ms) => ms / 1_000),

@@ -1,0 +1,84 @@
+/** The values of all series in one interval, and their stored format. */
+
+import type { SeriesKind } from "@holdfast/protocol";
+
+import { shape, StoredDocument } from "../base/stored-document.ts";
+import { mergeBuckets, type Buckets } from "../metrics/duration-buckets.ts";
+import { OTHER } from "../metrics/handler-meters.ts";
+
+/** The segments of a series name, from general to specific. The first segment is the kind. */
+export type SeriesName = readonly string[];
+type Value = readonly [name: SeriesName, count: number, sum: number];
+
+export type StoredInterval = {
+  readonly series: readonly Value[];
+  /** The histogram of each series, by position. Earlier releases do not write this field, and they ignore it. */
+  readonly buckets?: readonly Buckets[] | undefined;
+};
+
+export const INTERVAL: StoredDocument<StoredInterval> = new StoredDocument({
+  name: "history interval",
+  shape: shape.object<StoredInterval>({
+    series: shape.array(shape.tuple<Value>(shape.array(shape.string), shape.number, shape.number)),
+    buckets: shape.optional(shape.array(shape.array(shape.number))),
+  }),
+  upgrades: [
+    (entries: Array<[name: string, numbers: unknown[]]>) => ({
+      series: entries.map(([name, [count, sum]]) => [JSON.parse(name) as unknown, count, sum]),
+    }),
+  ],
+});
+
+/** The kinds that are named `[kind, service, handler]` and can be summed across handlers. */
+export const SUMMED_KINDS: ReadonlySet<string> = new Set<SeriesKind>([
+  "calls",
+  "failed",
+  "retries",
+  "duration",
+  "backlog",
+]);
+/** The maximum number of series of the summed kinds. Further series are added to `OTHER`, so that totals stay exact. */
+const SUMMED_MAX = 2_000;
+/** The maximum number of series of all other kinds. The series that were added first are kept. */
+const DETAILS_MAX = 1_000;
+
+export const NO_BUCKETS: Buckets = [];
+
+export class Interval {
+  /** Keyed by the JSON of the series name. */
+  readonly #series = new Map<string, { name: SeriesName; count: number; sum: number; buckets: Buckets }>();
+  #summed = 0;
+
+  add(name: SeriesName, count: number, sum: number, buckets: Buckets): void {
+    const key = JSON.stringify(name);
+    const known = this.#series.get(key);
+    if (known !== undefined) {
+      known.count += count;
+      known.sum += sum;
+      known.buckets = mergeBuckets(known.buckets, buckets);
+      return;
+    }
+    const [kind = "", service] = name;
+    if (SUMMED_KINDS.has(kind)) {
+      if (this.#summed >= SUMMED_MAX && service !== OTHER)
+        return this.add([kind, OTHER, OTHER], count, sum, buckets);
+      this.#summed += 1;
+    } else if (this.#series.size - this.#summed >= DETAILS_MAX) return;
+    this.#series.set(key, { name, count, sum, buckets });
+  }
+
+  merge({ series, buckets }: StoredInterval): this {
+    for (const [index, [name, count, sum]] of series.entries())
+      this.add(name, count, sum, buckets?.[index] ?? NO_BUCKETS);
+    return this;
+  }
+
+  stored(): StoredInterval {
+    const all = [...this.#series.values()];
+    const length = all.findLastIndex(({ buckets }) => buckets.length > 0) + 1;
+    return {
+      series: all.map(({ name, count, sum }) => [name, count, sum]),
+      buckets: length === 0 ? undefined : all.slice(0, length).map(({ buckets }) => buckets),
+    };
+  }
+}

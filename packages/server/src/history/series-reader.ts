@@ -1,0 +1,77 @@
+/** Merges intervals into the series of one read. */
+
+import type { HistoryPoint, HistoryQuantiles } from "@holdfast/protocol";
+
+import { DurationBuckets, percentileOf } from "../metrics/duration-buckets.ts";
+import type { SeriesName, StoredInterval } from "./interval.ts";
+import { startOf } from "./tiers.ts";
+
+export type Series = {
+  readonly name: SeriesName;
+  readonly points: readonly HistoryPoint[];
+  readonly quantiles?: readonly HistoryQuantiles[];
+};
+
+/** Returns the name under which a stored series is read, or undefined to skip it. Series with the same name are merged. */
+export type Selector = (name: SeriesName) => SeriesName | undefined;
+
+type Growing = {
+  readonly name: SeriesName;
+  readonly points: Array<[at: number, count: number, sum: number]>;
+  readonly quantiles: HistoryQuantiles[];
+  /** The histogram of the last point. Earlier points keep only their quantiles. */
+  buckets?: DurationBuckets;
+};
+
+export class SeriesReader {
+  readonly #stepMs: number;
+  readonly #select: Selector;
+  readonly #series = new Map<string, Growing>();
+
+  constructor(stepMs: number, select: Selector) {
+    this.#stepMs = stepMs;
+    this.#select = select;
+  }
+
+  /** Call with the oldest interval first. */
+  add(intervalAt: number, interval: StoredInterval): void {
+    const at = startOf(this.#stepMs, intervalAt);
+    for (const [index, [stored, count, sum]] of interval.series.entries()) {
+      const name = this.#select(stored);
+      if (name === undefined) continue;
+      const series = this.#seriesOf(name);
+      const last = series.points.at(-1);
+      if (last !== undefined && last[0] >= at) {
+        last[1] += count;
+        last[2] += sum;
+      } else {
+        completePoint(series);
+        series.points.push([at, count, sum]);
+      }
+      const buckets = interval.buckets?.[index];
+      if (buckets !== undefined && buckets.length > 0)
+        (series.buckets ??= new DurationBuckets()).merge(buckets);
+    }
+  }
+
+  finish(): Series[] {
+    return Array.from(this.#series.values(), (series) => {
+      completePoint(series);
+      const { name, points, quantiles } = series;
+      return quantiles.length === 0 ? { name, points } : { name, points, quantiles };
+    });
+  }
+
+  #seriesOf(name: SeriesName): Growing {
+    const key = JSON.stringify(name);
+    let series = this.#series.get(key);
+    if (series === undefined) this.#series.set(key, (series = { name, points: [], quantiles: [] }));
+    return series;
+  }
+}
+
+function completePoint({ points, quantiles, buckets }: Growing): void {
+  const [last, counts] = [points.at(-1), buckets?.take()];
+  if (last === undefined || counts === undefined || counts.length === 0) return;
+  quantiles.push([last[0], percentileOf(counts, 50), percentileOf(counts, 99)]);
+}
