@@ -11,13 +11,14 @@ import {
 import type { HistoryQuery } from "../history/history-query.ts";
 import { HISTORY_KEPT_MS } from "../history/tiers.ts";
 import { invalid, oneOf } from "../http/json-request.ts";
-import { readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { sendBytes } from "../http/response.ts";
+import { readQuery, type AdminExchange } from "./exchange.ts";
 
 const PARAMETERS = ["last", "from", "to", "points", "kinds", "service", "handler", "key", "by"] as const;
 
 type Parameters = Readonly<Partial<Record<(typeof PARAMETERS)[number], string>>>;
 
-export async function getHistory(exchange: AdminExchange): Promise<AdminAnswer> {
+export async function getHistory(exchange: AdminExchange): Promise<undefined> {
   const parameters = readQuery(exchange, ...PARAMETERS);
   const { points, kinds, service, handler, key, by = "handler" } = parameters;
   const query: HistoryQuery = {
@@ -32,8 +33,20 @@ export async function getHistory(exchange: AdminExchange): Promise<AdminAnswer> 
   const { history } = exchange.settings;
   if (history === undefined)
     throw new HoldfastError("not-found", {}, { message: "This engine does not record history" });
-  const body: HistoryInfo = await history.read(query);
-  return { body };
+  sendBytes(exchange.res, 200, "application/json", await encode(await history.read(query), exchange.engine));
+}
+
+/** Encodes one series at a time, because a month of history can have a million points. */
+async function encode(
+  { series, ...rest }: HistoryInfo,
+  engine: AdminExchange["engine"],
+): Promise<Uint8Array[]> {
+  const pieces = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"series":[`)];
+  for (const [index, one] of series.entries()) {
+    pieces.push(Buffer.from(`${index === 0 ? "" : ","}${JSON.stringify(one)}`));
+    await engine.pause();
+  }
+  return [...pieces, Buffer.from("]}")];
 }
 
 function periodOf({ last, from, to }: Parameters, now: number): HistoryQuery {

@@ -2,7 +2,7 @@
 
 import type { SeriesKind } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../base/stored-document.ts";
+import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
 import { mergeBuckets, type Buckets } from "../metrics/duration-buckets.ts";
 import { OTHER } from "../metrics/handler-meters.ts";
 
@@ -16,11 +16,29 @@ export type StoredInterval = {
   readonly buckets?: readonly Buckets[] | undefined;
 };
 
+/** Avoids the allocations of nested shapes, because one read validates up to 720 intervals. */
+function arrayOf<T>(isItem: (item: unknown) => item is T): Shape<readonly T[]> {
+  return (value) => (Array.isArray(value) && value.every(isItem) ? undefined : "");
+}
+
+function isValue(item: unknown): item is Value {
+  if (!Array.isArray(item) || item.length !== 3 || !Array.isArray(item[0])) return false;
+  return (
+    typeof item[1] === "number" &&
+    typeof item[2] === "number" &&
+    item[0].every((part) => typeof part === "string")
+  );
+}
+
+function isBuckets(item: unknown): item is Buckets {
+  return Array.isArray(item) && item.every((count) => Number.isSafeInteger(count) && count >= 0);
+}
+
 export const INTERVAL: StoredDocument<StoredInterval> = new StoredDocument({
   name: "history interval",
   shape: shape.object<StoredInterval>({
-    series: shape.array(shape.tuple<Value>(shape.array(shape.string), shape.number, shape.number)),
-    buckets: shape.optional(shape.array(shape.array(shape.number))),
+    series: arrayOf(isValue),
+    buckets: shape.optional(arrayOf(isBuckets)),
   }),
   upgrades: [
     (entries: Array<[name: string, numbers: unknown[]]>) => ({
