@@ -8,6 +8,8 @@ type OfCustomer = { readonly customer: string };
 export type World = {
   /** Waits for `ms` milliseconds, or until the signal aborts. */
   readonly work: (ms: number, signal?: AbortSignal) => Promise<void>;
+  /** Returns the duration of one execution of a step that typically takes `ms`. */
+  readonly vary: (ms: number) => number;
   /** The bank's charges, as order ids by idempotency key. */
   readonly charged: Map<string, string>;
 };
@@ -26,9 +28,9 @@ function step(world: World, ctx: Context, name: string, ms: number): Promise<voi
 /** The broken release sends an API key that the gateway does not know. */
 export function billingOf(world: World, isBroken: boolean) {
   const charge = async (ctx: Context, order: Order): Promise<string> => {
-    await step(world, ctx, "find the card", 20);
+    await step(world, ctx, "find the card", world.vary(20));
     return ctx.run("charge", async ({ idempotencyKey }) => {
-      await world.work(300);
+      await world.work(world.vary(300));
       if (isBroken) throw new Error(`the gateway answers 401 for ${order.id}: unknown API key`);
       world.charged.set(idempotencyKey, order.id);
       return `receipt of ${order.id}`;
@@ -46,7 +48,7 @@ export function searchOf(world: World, ms: number) {
 /** A service whose process is shut down while reminders for it are still scheduled. */
 export function remindersOf(world: World) {
   return service("reminders", KEPT, {
-    remind: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 50)),
+    remind: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", world.vary(50))),
   });
 }
 
@@ -54,11 +56,11 @@ export function remindersOf(world: World) {
 export function shopOf(world: World) {
   const billing = billingOf(world, false);
   const stock = object("stock", KEPT, {
-    reserve: (ctx) => step(world, ctx, "reserve", 30),
+    reserve: (ctx) => step(world, ctx, "reserve", world.vary(30)),
     count: async (ctx, onShelf: number) => ctx.state.set("onShelf", onShelf),
   });
   const mail = service("mail", KEPT, {
-    send: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", 120)),
+    send: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", world.vary(120))),
   });
   const shipping = service(
     "shipping",
@@ -66,7 +68,7 @@ export function shopOf(world: World) {
     {
       ship: handler({ tags }, (ctx, order: Order) =>
         ctx.run("print the label", async () => {
-          await world.work(200);
+          await world.work(world.vary(200));
           if (order.customer === "zoë") throw new Error("the address has no postcode");
         }),
       ),
@@ -91,7 +93,9 @@ export function shopOf(world: World) {
   const imports = service("import", KEPT, {
     catalogue: (ctx, file: string) => step(world, ctx, "download", file === "stuck.csv" ? MONTH_MS : 4_000),
   });
-  const reports = service("reports", KEPT, { nightly: (ctx) => step(world, ctx, "add up", 40_000) });
+  const reports = service("reports", KEPT, {
+    nightly: (ctx) => step(world, ctx, "add up", world.vary(40_000)),
+  });
   const trials = workflow("trials", { ...KEPT, tags }, (ctx, _of: OfCustomer) => ctx.sleep("14d"));
   const cleanup = service("cleanup", KEPT, {
     remove: (ctx, _project: string) => step(world, ctx, "remove", 900),

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { serve } from "@holdfast/sdk";
+import { seededRandom } from "@holdfast/testkit";
 
 import { diskUse } from "../../../base/disk-use.ts";
 import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
@@ -15,7 +16,10 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Returns the deployment ids by name, and the bank's charges. The deployments are served until `opened` is disposed. */
 export async function writeWeek(opened: AsyncDisposableStack, data: string) {
+  const random = seededRandom(43);
   const present: World = {
+    // Most executions take 70% to 130% of the typical time, and one in twelve takes up to three times as long as that.
+    vary: (ms) => Math.round(ms * (0.7 + 0.6 * random()) * (random() < 1 / 12 ? 1 + 2 * random() : 1)),
     charged: new Map(),
     work: (ms, signal) => sleep(Math.min(ms, TIMER_MS_MAX), undefined, { signal, ref: false }),
   };
@@ -27,7 +31,7 @@ export async function writeWeek(opened: AsyncDisposableStack, data: string) {
   });
   const past = new Past(now - WEEK_MS, disk, data);
   const work = (ms) => new Promise<void>((done) => void past.clock.after(ms, done));
-  await liveThroughWeek(past, { charged: present.charged, work });
+  await liveThroughWeek(past, { ...present, work });
   const served = {
     shop: Object.values(shopOf(present)),
     "billing-1": [billingOf(present, false)],
