@@ -69,6 +69,7 @@ export type {
   ScheduleOptions,
   Schedules,
   ScheduleTime,
+  ServerCounts,
   ServiceInfo,
   ReleaseHistory,
   ReleaseInfo,

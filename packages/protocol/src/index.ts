@@ -332,6 +332,7 @@ export {
   type Release,
   type SeriesKind,
 } from "./admin/history.ts";
+export type { ServerCounts } from "./admin/counts.ts";
 export type { Page } from "./admin/page.ts";
 export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {

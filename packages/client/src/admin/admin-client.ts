@@ -32,6 +32,7 @@ import {
   type RegisterDeploymentResponse,
   type Schedules,
   type SendResponse,
+  type ServerCounts,
   type ServiceInfo,
   type ReleaseHistory,
   type RollBack,
@@ -126,6 +127,11 @@ export class AdminClient {
     throw await errorFromResponse(response);
   }
 
+  /** Returns the numbers of in-flight invocations, services, schedules and more. This request is cheap enough to poll. */
+  counts(): Promise<ServerCounts> {
+    return this.#transport.json(["counts"]);
+  }
+
   /**
    * Checks whether the server is "live" (its process does not need to be restarted) or "ready" (it is accepting work). If
    * the check fails, throws a HoldfastClientError with the code `not-ready` and the reason. No token is required.
@@ -211,8 +217,10 @@ export class AdminClient {
    *
    * @example const { series } = await admin.history({ service: "billing", last: "7d" });
    */
-  history({ kinds, ...filter }: HistoryFilter = {}): Promise<HistoryInfo> {
-    const query = { ...filter, ...(kinds === undefined ? {} : { kinds: kinds.join(",") }) };
+  history(filter: HistoryFilter = {}): Promise<HistoryInfo> {
+    const parameters = Object.entries(filter).filter(([, value]) => value !== undefined);
+    // `String` joins a list with commas.
+    const query = Object.fromEntries(parameters.map(([name, value]) => [name, String(value)]));
     return this.#transport.json(["history"], { query });
   }
 

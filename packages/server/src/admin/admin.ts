@@ -59,6 +59,7 @@ import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { requireRole, roleFor } from "./route-roles.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
+import { getCounts } from "./server-counts.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
 import { deleteTag, listTags, putTags } from "./tags.ts";
@@ -71,6 +72,7 @@ export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journ
 
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
+  .on("GET", "/counts", getCounts)
   .on("GET", "/metrics", getMetrics)
   .on("GET", "/incidents", getIncidents)
   .on("POST", "/incidents/:id/acknowledge", acknowledgeIncident)

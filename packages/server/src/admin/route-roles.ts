@@ -8,6 +8,7 @@ import { HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/p
 /** These routes hide payloads from viewers. See `payloads.ts`, and `hidesPayloads` for queries. */
 const VIEWER = [
   "GET /health",
+  "GET /counts",
   "GET /metrics",
   "GET /version",
   "GET /whoami",

@@ -30,7 +30,7 @@ export interface EngineAccess {
    */
   readonly tables: Tables;
   readonly bodies: BodyProcessor;
-  readonly meters: Pick<HandlerMeters, "rejected">;
+  readonly meters: Pick<HandlerMeters, "rejected" | "count">;
   /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;
   /** Returns the partition's time, in epoch milliseconds. See `EngineClock`. */
