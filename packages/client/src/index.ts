@@ -69,6 +69,8 @@ export type {
   ScheduleOptions,
   Schedules,
   ScheduleTime,
+  SearchResult,
+  SearchResults,
   ServerCounts,
   ServiceInfo,
   ReleaseHistory,

@@ -193,6 +193,14 @@ describe("operating", () => {
     assert.equal(purged.outcome, "done");
   });
 
+  test("counts and search results are returned, even for a very long string", async () => {
+    assert.equal((await client.admin.counts()).services, 3);
+    assert.deepEqual(await client.admin.search(" COUNTER "), {
+      items: [{ kind: "service", service: "counter" }],
+    });
+    assert.deepEqual(await client.admin.search("語".repeat(100_000)), { items: [] });
+  });
+
   test("limit rules are set, listed and deleted, with a version that prevents lost updates", async () => {
     const { limitRules } = client.admin;
     const { version } = await limitRules.set({ pattern: "*", concurrency: 3 });

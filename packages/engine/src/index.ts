@@ -144,5 +144,5 @@ export type {
   ScheduleTick,
   ScheduleTiming,
 } from "./schedule-rows.ts";
-export { hasTags, tagOf, type Tags, type TagValues } from "@holdfast/protocol";
+export { hasTags, splitTag, tagOf, type Tags, type TagValues } from "@holdfast/protocol";
 export { budgetOf } from "./rules/slices.ts";

@@ -333,6 +333,7 @@ export {
   type SeriesKind,
 } from "./admin/history.ts";
 export type { ServerCounts } from "./admin/counts.ts";
+export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
 export type { Page } from "./admin/page.ts";
 export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
 export type {

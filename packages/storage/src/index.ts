@@ -12,6 +12,7 @@ export {
 } from "./log/log.ts";
 export { LogMemory, MemoryLog } from "./log/memory-log.ts";
 export { failingSince } from "./store/failure-groups.ts";
+export { LabelMatches } from "./store/label-matches.ts";
 export { MemoryStore, StoreMemory } from "./store/memory-store.ts";
 export { compare, comparePlaces, meets, placeOf, present } from "./store/invocation-order.ts";
 export { rowSource } from "./store/row-source.ts";
@@ -22,12 +23,14 @@ export {
   type FailureGroup,
   type FailureQuery,
   type FoundFailures,
+  type FoundLabels,
   type InvocationCount,
   type InvocationConditions,
   type InvocationHit,
   type InvocationOrder,
   type InvocationPlace,
   type InvocationQuery,
+  type KeyQuery,
   type MatchingCount,
   type RowWrite,
   type ScannedTable,

@@ -2,6 +2,7 @@
 import {
   REASON_HEADER,
   reasonText,
+  SEARCH_LENGTH_MAX,
   type AlertTestReport,
   type AlertTestRequest,
   type AuditEntry,
@@ -30,6 +31,7 @@ import {
   type QueryResponse,
   type RegisterDeploymentRequest,
   type RegisterDeploymentResponse,
+  type SearchResults,
   type Schedules,
   type SendResponse,
   type ServerCounts,
@@ -130,6 +132,17 @@ export class AdminClient {
   /** Returns the numbers of in-flight invocations, services, schedules and more. This request is cheap enough to poll. */
   counts(): Promise<ServerCounts> {
     return this.#transport.json(["counts"]);
+  }
+
+  /**
+   * Finds invocations, keys, tags, services, schedules and deployments by a string. Returns a few results of each kind, best
+   * matches first. This request is cheap enough to send on every keystroke.
+   *
+   * @example const { items } = await admin.search("customer=ada");
+   */
+  search(text: string): Promise<SearchResults> {
+    // A long paste would exceed the server's limit for URLs.
+    return this.#transport.json(["search"], { query: { q: text.trim().slice(0, SEARCH_LENGTH_MAX) } });
   }
 
   /**

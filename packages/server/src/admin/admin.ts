@@ -59,6 +59,7 @@ import { RestateRefusal, sendRefusal } from "./restate/refusal.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { requireRole, roleFor } from "./route-roles.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
+import { search } from "./search/search-route.ts";
 import { getCounts } from "./server-counts.ts";
 import { getConfig, getHealth, getIdentity, getLimits, getVersion } from "./server-info.ts";
 import { clearState, getState, listState, patchState, putState } from "./state.ts";
@@ -73,6 +74,7 @@ export const STREAMED_PATHS: readonly string[] = ["/backup", "/changes", "/journ
 export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/health", getHealth)
   .on("GET", "/counts", getCounts)
+  .on("GET", "/search", search)
   .on("GET", "/metrics", getMetrics)
   .on("GET", "/incidents", getIncidents)
   .on("POST", "/incidents/:id/acknowledge", acknowledgeIncident)

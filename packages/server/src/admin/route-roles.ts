@@ -9,6 +9,7 @@ import { HoldfastError, roleCovers, type Identity, type Role } from "@holdfast/p
 const VIEWER = [
   "GET /health",
   "GET /counts",
+  "GET /search",
   "GET /metrics",
   "GET /version",
   "GET /whoami",

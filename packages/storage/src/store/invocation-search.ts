@@ -325,6 +325,6 @@ function condition(sql: string, ...parameters: Parameter[]): Condition {
 }
 
 /** Returns an upper bound for the strings that start with the prefix. */
-function behindPrefix(prefix: string): string {
+export function behindPrefix(prefix: string): string {
   return `${prefix}\u{10FFFF}`;
 }

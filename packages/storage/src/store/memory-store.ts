@@ -1,17 +1,20 @@
-import { chunkKey, mayHaveFailed } from "@holdfast/engine";
+import { chunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
 
 import { queueMicrotask } from "../log/microtask.ts";
 import { FailureTally, readFailure, type ReadFailure } from "./failure-groups.ts";
-import { compare, matches, meets, present } from "./invocation-order.ts";
+import { compare, compareValues, matches, meets, present } from "./invocation-order.ts";
+import { LabelMatches } from "./label-matches.ts";
 import type {
   CheckpointStore,
   CountedConditions,
   FailureQuery,
   FoundFailures,
+  FoundLabels,
   InvocationColumns,
   InvocationCount,
   InvocationHit,
   InvocationQuery,
+  KeyQuery,
   MatchingCount,
   RowWrite,
   ScannedTable,
@@ -114,6 +117,22 @@ export class MemoryStore implements CheckpointStore {
     for (const [id, { columns, value }] of this.#memory.tables.get("invocations") ?? [])
       if (columns !== undefined && meets(query, id, columns)) tally.addRow(query, value);
     return Promise.resolve(tally.counts());
+  }
+
+  findKeys({ prefix, service, limit }: KeyQuery): Promise<readonly string[]> {
+    const hits = this.#invocations()
+      .filter(({ columns }) => columns.key !== "" && columns.key.startsWith(prefix))
+      .filter(({ columns }) => columns.service === (service ?? columns.service))
+      .sort((a, b) => compareValues(a.columns.key, b.columns.key));
+    const ids = new Map(hits.map(({ id, columns }) => [`${columns.service}/${columns.key}`, id]));
+    return Promise.resolve([...ids.values()].slice(0, limit));
+  }
+
+  findLabels(text: string): Promise<FoundLabels> {
+    const labels = new LabelMatches(text);
+    for (const { value } of this.#memory.tables.get("invocations")?.values() ?? [])
+      labels.add(decodeInvocation(value));
+    return Promise.resolve(labels.found());
   }
 
   findFailures(query: FailureQuery): Promise<FoundFailures> {

@@ -8,7 +8,9 @@ import {
   type CountedConditions,
   type FailureQuery,
   type FoundFailures,
+  type FoundLabels,
   type InvocationHit,
+  type KeyQuery,
   type MatchingCount,
   type SearchQuery,
   type TagCounts,
@@ -52,6 +54,18 @@ export class SearchThread {
     const reply = await this.#ask({ kind: "tag", query });
     if (reply.kind !== "tag") throw this.#failure(`unexpected reply "${reply.kind}"`);
     return reply.counts;
+  }
+
+  async keys(query: KeyQuery): Promise<readonly string[]> {
+    const reply = await this.#ask({ kind: "keys", query });
+    if (reply.kind !== "keys") throw this.#failure(`unexpected reply "${reply.kind}"`);
+    return reply.ids;
+  }
+
+  async labels(text: string): Promise<FoundLabels> {
+    const reply = await this.#ask({ kind: "labels", text });
+    if (reply.kind !== "labels") throw this.#failure(`unexpected reply "${reply.kind}"`);
+    return reply.found;
   }
 
   async close(): Promise<void> {

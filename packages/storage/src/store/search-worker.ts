@@ -6,6 +6,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { FailureSearch } from "./failure-search.ts";
 import { countByTag, countMatching } from "./invocation-count.ts";
 import { InvocationSearch } from "./invocation-search.ts";
+import { findKeys, findLabels } from "./prefix-search.ts";
 import { asDamage, messageOf, UnreadableValueError } from "./store-damage.ts";
 import { statementsOf } from "./store-file.ts";
 import { StoreRows } from "./store-rows.ts";
@@ -16,7 +17,9 @@ import {
   type CountedConditions,
   type FailureQuery,
   type FoundFailures,
+  type FoundLabels,
   type InvocationHit,
+  type KeyQuery,
   type MatchingCount,
   type SearchQuery,
   type StoreDamageReport,
@@ -29,6 +32,8 @@ export type SearchRequest =
   | { readonly kind: "count"; readonly conditions: CountedConditions }
   | { readonly kind: "failures"; readonly query: FailureQuery }
   | { readonly kind: "tag"; readonly query: TagQuery }
+  | { readonly kind: "keys"; readonly query: KeyQuery }
+  | { readonly kind: "labels"; readonly text: string }
   | { readonly kind: "close" };
 
 /** The thread sends one reply for each request except "close", in order. */
@@ -37,6 +42,8 @@ export type SearchReply =
   | { readonly kind: "counted"; readonly counts: readonly MatchingCount[] }
   | { readonly kind: "failures"; readonly found: FoundFailures }
   | { readonly kind: "tag"; readonly counts: TagCounts }
+  | { readonly kind: "keys"; readonly ids: readonly string[] }
+  | { readonly kind: "labels"; readonly found: FoundLabels }
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport };
 
@@ -75,6 +82,10 @@ class Searcher {
         return { kind: "failures", found: this.#failures.find(request.query, groups) };
       if (request.kind === "tag")
         return { kind: "tag", counts: countByTag(this.#statement, this.#rows, groups, request.query) };
+      if (request.kind === "keys")
+        return { kind: "keys", ids: findKeys(this.#statement, groups, request.query) };
+      if (request.kind === "labels")
+        return { kind: "labels", found: findLabels(this.#statement, this.#rows, groups, request.text) };
       return { kind: "counted", counts: countMatching(this.#statement, groups, request.conditions) };
     } catch (error) {
       throw asDamage(error, this.#path, { table: "invocations" });

@@ -22,9 +22,11 @@ import {
   type CountedConditions,
   type FailureQuery,
   type FoundFailures,
+  type FoundLabels,
   type InvocationCount,
   type InvocationHit,
   type InvocationQuery,
+  type KeyQuery,
   type MatchingCount,
   type RowWrite,
   type ScannedTable,
@@ -180,6 +182,14 @@ export class SqliteStore implements CheckpointStore {
 
   async countByTag(query: TagQuery): Promise<TagCounts> {
     return this.#searched(this.#longSearches.countByTag(query));
+  }
+
+  async findKeys(query: KeyQuery): Promise<readonly string[]> {
+    return this.#searched(this.#searches.keys(query));
+  }
+
+  async findLabels(text: string): Promise<FoundLabels> {
+    return this.#searched(this.#searches.labels(text));
   }
 
   async findFailures(query: FailureQuery): Promise<FoundFailures> {

@@ -127,6 +127,15 @@ export type SearchQuery = InvocationQuery & {
 /** Counts the invocations that meet the conditions and have `tags`, grouped by the value of the tag `name`. */
 export type TagQuery = CountedConditions & { readonly name: string; readonly tags?: Tags };
 
+/** Selects the keys of objects and workflows that start with `prefix`. */
+export type KeyQuery = { readonly prefix: string; readonly service?: string; readonly limit: number };
+
+/** The tags and idempotency keys that start with a string. See `LabelMatches`. */
+export type FoundLabels = {
+  readonly tags: ReadonlyArray<{ readonly name: string; readonly value: string }>;
+  readonly invocations: ReadonlyArray<{ readonly id: string; readonly idempotencyKey: string }>;
+};
+
 /** A count of invocations. `oldest` is the `createdAt` of the oldest one. */
 type Counted = { readonly count: number; readonly oldest: number };
 
@@ -257,6 +266,13 @@ export interface CheckpointStore {
    * without blocking the caller's thread.
    */
   countByTag(query: TagQuery): Promise<TagCounts>;
+  /**
+   * Returns one invocation id for each of the first matching keys of each service, in key order. The work is bounded, so
+   * the result can omit keys of `query.service` that sort after many matching keys of other services.
+   */
+  findKeys(query: KeyQuery): Promise<readonly string[]>;
+  /** Finds tags and idempotency keys that start with `text`. They have no index, so older invocations may be omitted. */
+  findLabels(text: string): Promise<FoundLabels>;
   /** Returns failures grouped by cause, as of the last resolved commit or a later one. */
   findFailures(query: FailureQuery): Promise<FoundFailures>;
   /** The path of the SQLite file, for queries that open it directly. Absent if there is no file. */
