@@ -189,6 +189,8 @@ describe("operating", () => {
     );
     const { items } = await client.admin.invocations.journal(sent.invocationId, { from: 1 });
     assert.match(items[0]?.callSite ?? "", /^whole\.test\.ts:\d+:\d+$/);
+    const tree = await client.admin.invocations.tree(sent.invocationId, { root: true, limit: 10 });
+    assert.deepEqual([tree.root, tree.nodes.length], [sent.invocationId, 1]);
     const purged = await client.admin.invocations.purge(sent.invocationId);
     assert.equal(purged.outcome, "done");
   });

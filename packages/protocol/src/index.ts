@@ -332,6 +332,7 @@ export {
   type Release,
   type SeriesKind,
 } from "./admin/history.ts";
+export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
 export type { ServerCounts } from "./admin/counts.ts";
 export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
 export type { Page } from "./admin/page.ts";

@@ -1,6 +1,8 @@
 import type {
   BulkProgress,
   BulkRequest,
+  CallTree,
+  CallTreeOptions,
   CountedBy,
   Duration,
   FailureReport,
@@ -114,6 +116,15 @@ export class InvocationAdmin implements ActionMethods {
   /** Returns the details of an invocation, including its journal. */
   get(id: string): Promise<InvocationDetail> {
     return this.#transport.json(["invocations", id]);
+  }
+
+  /**
+   * Returns the call tree that contains an invocation, starting at its topmost retained caller.
+   *
+   * @example const { nodes, isTruncated } = await admin.invocations.tree(id, { limit: 100 });
+   */
+  tree(id: string, options: CallTreeOptions = {}): Promise<CallTree> {
+    return this.#transport.json(["invocations", id, "tree"], { query: { ...options } });
   }
 
   /**

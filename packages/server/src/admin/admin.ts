@@ -21,6 +21,7 @@ import { AuditLog, type AuditLimits } from "./audit/audit-log.ts";
 import { listAudit } from "./audit/audit-route.ts";
 import { auditedEngine } from "./audit/audited-engine.ts";
 import { getBackup } from "./backup-route.ts";
+import { getCallTree } from "./call-tree/tree-route.ts";
 import { getChanges } from "./changes.ts";
 import { checkCode } from "./check/check-route.ts";
 import { sendJournals } from "./check/journals-route.ts";
@@ -138,6 +139,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/invocations/bulk/:id", getBulk)
   .on("DELETE", "/invocations/bulk/:id", stopBulk)
   .on("GET", "/invocations/:id", getInvocation)
+  .on("GET", "/invocations/:id/tree", getCallTree)
   .on("GET", "/invocations/:id/journal", getJournal)
   .on("GET", "/invocations/:id/journal/:index", getPayload)
   .on("PATCH", "/invocations/:id/purge-journal", asAdminRoute(patchesInvocation("purge-journal")))

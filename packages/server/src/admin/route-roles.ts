@@ -48,6 +48,7 @@ const VIEWER = [
   "GET /invocations/bulk",
   "GET /invocations/bulk/{id}",
   "GET /invocations/{id}",
+  "GET /invocations/{id}/tree",
   "GET /invocations/{id}/journal",
   "GET /cluster-health",
   "GET /openapi",

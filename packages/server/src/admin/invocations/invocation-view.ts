@@ -127,7 +127,7 @@ function outcomeOf(
   return { result: "failure", failure: failureInfo(result.failure, lengthMax) };
 }
 
-function restartedAs({ events }: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
+export function restartedAs({ events }: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
   const restart = events.findLast(({ kind }) => kind === "restarted");
   return restart === undefined ? {} : { restartedAs: restart.code };
 }
@@ -159,6 +159,6 @@ function eventInfo(event: EngineEvent): InvocationEvent {
 }
 
 /** Builds an optional time field. A time of 0 omits the field. */
-function at<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
+export function at<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
   return time === 0 ? {} : ({ [name]: iso(time) } as Record<Name, string>);
 }

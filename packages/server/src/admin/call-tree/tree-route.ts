@@ -1,0 +1,157 @@
+/** `GET /invocations/{id}/tree`. The console polls this route, so its work is bounded regardless of the size of the tree. */
+
+import { reasonOf, type Invocation } from "@holdfast/engine";
+import {
+  counted,
+  HoldfastError,
+  shortText,
+  type CallTree,
+  type CallTreeNode,
+  type InvocationReason,
+} from "@holdfast/protocol";
+
+import { listed } from "../../base/shown-length.ts";
+import { iso } from "../../base/shown-time.ts";
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { reasonFor, type WaitContext } from "../../engine/waiting-for.ts";
+import {
+  param,
+  queryBoolean,
+  queryCount,
+  readQuery,
+  type AdminAnswer,
+  type AdminExchange,
+} from "../exchange.ts";
+import { requireInvocation } from "../invocations/invocation-lookup.ts";
+import { at, restartedAs, targetText, waitContextOf } from "../invocations/invocation-view.ts";
+import { callerOf, failureOf } from "./callee-ranker.ts";
+import { TreeSelection, type Branch } from "./tree-selection.ts";
+
+const NODES_DEFAULT = 300;
+const NODES_MAX = 1_000;
+/** The maximum number of callers above the requested invocation. They also take at most half of the nodes. */
+const CALLERS_MAX = 100;
+const FAILURE_LENGTH_MAX = 200;
+/** An invocation with more open operations gets a short reason, because the usual text describes all of them first. */
+const DESCRIBED_WAITS_MAX = 100;
+
+type Placed = Pick<CallTreeNode, "parent" | "depth" | "via"> & { readonly branch: Branch };
+
+export async function getCallTree(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { engine } = exchange;
+  const query = readQuery(exchange, "root", "limit");
+  const isRoot = queryBoolean(query.root, "root");
+  const limit = Math.max(1, queryCount(query.limit, "limit", NODES_DEFAULT, NODES_MAX));
+  const requested = requireInvocation(engine, param(exchange, "id"));
+  const { root, path, caller } = await climb(
+    engine,
+    requested,
+    isRoot ? 0 : Math.min(CALLERS_MAX, limit >> 1),
+  );
+  const nodes = await nodesOf(
+    engine,
+    depthFirst({ branch: await new TreeSelection(engine, limit).select(root, path), depth: 0 }),
+  );
+  if (nodes.length === 0) throw new HoldfastError("invocation-not-found", { invocationId: root });
+  const isTruncated =
+    (!isRoot && caller?.isRetained === true) ||
+    nodes.some((node) => node.moreChildren !== undefined || node.hasUncountedChildren === true);
+  const body: CallTree = { root, ...(caller === undefined ? {} : { caller }), nodes, isTruncated };
+  return { body };
+}
+
+/** Follows up to `callersMax` callers. `path` leads from a callee of the root to the requested invocation. */
+async function climb(
+  engine: EngineAccess,
+  requested: Readonly<Invocation>,
+  callersMax: number,
+): Promise<Pick<CallTree, "root" | "caller"> & { readonly path: readonly string[] }> {
+  const path: string[] = [];
+  for (let row = requested; ;) {
+    const id = callerOf(row);
+    // Ids that are derived from idempotency keys are reused after a purge, so callers can form a cycle.
+    if (id === undefined || id === row.id || path.includes(id)) return { root: row.id, path };
+    await engine.pause();
+    const caller = engine.tables.invocations.get(id);
+    if (caller === undefined || path.length === callersMax)
+      return { root: row.id, path, caller: { id, isRetained: caller !== undefined } };
+    path.unshift(row.id);
+    row = caller;
+  }
+}
+
+function depthFirst(root: Placed): readonly Placed[] {
+  const all: Placed[] = [];
+  const ahead = [root];
+  for (let placed = ahead.pop(); placed !== undefined; placed = ahead.pop()) {
+    all.push(placed);
+    const { id: parent, children, callees } = placed.branch;
+    const orderOf = ({ id }: Branch): number =>
+      Math.min(callees?.byId.get(id)?.order ?? Infinity, Number.MAX_VALUE);
+    for (const branch of children.toSorted((a, b) => orderOf(a) - orderOf(b)).reverse()) {
+      const via = callees?.byId.get(branch.id)?.via;
+      ahead.push({ branch, parent, depth: placed.depth + 1, ...(via === undefined ? {} : { via }) });
+    }
+  }
+  return all;
+}
+
+/** Omits an invocation that has been removed since it was selected, together with its callees. */
+async function nodesOf(engine: EngineAccess, all: readonly Placed[]): Promise<readonly CallTreeNode[]> {
+  const { invocations } = engine.tables;
+  const statuses: Array<{ readonly id: string; readonly status: string }> = [];
+  for (const { branch } of all) {
+    await engine.pause();
+    // Running invocations are always in memory.
+    statuses.push({ id: branch.id, status: invocations.peek(branch.id)?.status ?? "" });
+  }
+  const context = await waitContextOf(engine, statuses);
+  const nodes = new Map<string, CallTreeNode>();
+  for (const { branch, ...place } of all) {
+    await engine.pause();
+    const row = invocations.get(branch.id);
+    if (row === undefined || (place.parent !== undefined && !nodes.has(place.parent))) continue;
+    nodes.set(row.id, { ...invocationFields(context, row), ...place, ...omittedChildren(branch) });
+  }
+  return [...nodes.values()];
+}
+
+function invocationFields(context: WaitContext, row: Readonly<Invocation>): Omit<CallTreeNode, "depth"> {
+  const { target, result } = row;
+  const reason = shortReason(context, row);
+  const failure = failureOf(row);
+  return {
+    id: row.id,
+    target: targetText(target),
+    service: target.service,
+    handler: target.handler,
+    ...(target.kind === "plain" ? {} : { key: listed(target.key) }),
+    status: row.status,
+    ...(result === undefined ? {} : { result: result.kind === "failure" ? "failure" : "success" }),
+    ...(reason === undefined ? {} : { reason }),
+    retryCount: row.retryCount,
+    createdAt: iso(row.createdAt),
+    ...at("scheduledAt", row.scheduledAt),
+    ...at("startedAt", row.startedAt),
+    ...at("completedAt", row.completedAt),
+    ...(failure === undefined ? {} : { failure: shortText(failure, FAILURE_LENGTH_MAX) }),
+    ...restartedAs(row),
+    ...(row.journalLength === 0 ? { journalKept: false } : {}),
+  };
+}
+
+function shortReason(context: WaitContext, row: Readonly<Invocation>): InvocationReason | undefined {
+  if (row.open.size <= DESCRIBED_WAITS_MAX || row.status === "paused") return reasonFor(context, row);
+  const kind = reasonOf(row, context.awaited.get(row.id));
+  return kind === "" ? undefined : { kind, text: `has ${counted(row.open.size, "open operation")}` };
+}
+
+function omittedChildren({ callees, children, waiting, notRetained, shared }: Branch): Partial<CallTreeNode> {
+  const more = Math.max(waiting.length, (callees?.count ?? 0) - children.length - notRetained - shared);
+  return {
+    ...(more === 0 ? {} : { moreChildren: more }),
+    ...(callees?.isComplete === true ? {} : { hasUncountedChildren: true }),
+    ...(notRetained === 0 ? {} : { notRetained }),
+    ...(shared === 0 ? {} : { sharedChildren: shared }),
+  };
+}

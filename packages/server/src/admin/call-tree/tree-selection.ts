@@ -1,0 +1,108 @@
+/**
+ * Selects the invocations of a call tree that fit in a response.
+ *
+ * The path from the root to the requested invocation is always selected. The other invocations are added breadth-first, in
+ * rounds. In each round, a caller adds a share of its callees and then returns to the end of the queue, so a large fan-out
+ * leaves room for its siblings and their callees.
+ */
+
+import type { Invocation } from "@holdfast/engine";
+
+import type { EngineAccess } from "../../engine/engine-access.ts";
+import { CalleeRanker, callerOf } from "./callee-ranker.ts";
+import { CalleeReader, type Callee, type Callees } from "./callees.ts";
+
+/** The largest share of the limit that one caller can take in one round. */
+const ROUND_SHARE = 1 / 3;
+/** The maximum number of callees that are looked up and turn out not to be retained. */
+const MISSING_MAX = 2_000;
+
+export type Branch = {
+  readonly id: string;
+  /** The selected callees, in no particular order. */
+  readonly children: Branch[];
+  /** Undefined until the journal has been read. */
+  callees?: Callees;
+  /** The callees that have not been looked up yet, with the next one last. */
+  waiting: Callee[];
+  notRetained: number;
+  shared: number;
+};
+
+export class TreeSelection {
+  readonly #engine: EngineAccess;
+  readonly #limit: number;
+  readonly #reader: CalleeReader;
+  readonly #ranker: CalleeRanker;
+  readonly #selected = new Set<string>();
+  readonly #queue: Branch[] = [];
+  #missingLeft = MISSING_MAX;
+
+  constructor(engine: EngineAccess, limit: number) {
+    this.#engine = engine;
+    this.#limit = limit;
+    this.#reader = new CalleeReader(engine);
+    this.#ranker = new CalleeRanker(engine);
+  }
+
+  /** `path` leads from a callee of `rootId` to the requested invocation. It must be shorter than the limit. */
+  async select(rootId: string, path: readonly string[]): Promise<Branch> {
+    const root = this.#add(rootId);
+    let caller = root;
+    for (const id of path) caller = this.#add(id, caller);
+    for (let branch = this.#queue.shift(); branch !== undefined; branch = this.#queue.shift()) {
+      const room = this.#limit - this.#selected.size;
+      const share = Math.ceil(Math.min(this.#limit * ROUND_SHARE, room / (this.#queue.length + 1)));
+      // Read the journal even if there is no room, to count the callees that are left out.
+      if (branch.callees === undefined) await this.#open(branch, share);
+      await this.#addCallees(branch, share);
+      if (branch.waiting.length > 0 && share > 0 && this.#missingLeft > 0) this.#queue.push(branch);
+    }
+    return root;
+  }
+
+  #add(id: string, caller?: Branch): Branch {
+    const branch: Branch = { id, children: [], waiting: [], notRetained: 0, shared: 0 };
+    this.#selected.add(id);
+    this.#queue.push(branch);
+    caller?.children.push(branch);
+    return branch;
+  }
+
+  async #open(branch: Branch, share: number): Promise<void> {
+    await this.#engine.pause();
+    const callees = await this.#reader.read(branch.id, this.#limit);
+    const { byId, isComplete } = callees;
+    if (share > 0 && (byId.size > share || !isComplete)) await this.#ranker.rank(branch.id, byId, isComplete);
+    const onPath = branch.children[0]?.id;
+    branch.callees = callees;
+    branch.waiting = [...byId.values()]
+      .filter(({ id }) => id !== onPath)
+      .sort((a, b) => a.priority - b.priority)
+      .reverse();
+  }
+
+  async #addCallees(branch: Branch, share: number): Promise<void> {
+    const end = branch.children.length + share;
+    while (branch.children.length < end && this.#missingLeft > 0) {
+      const callee = branch.waiting.pop();
+      if (callee === undefined) return;
+      await this.#engine.pause();
+      const row = this.#engine.tables.invocations.get(callee.id);
+      if (row === undefined) {
+        branch.notRetained += 1;
+        this.#missingLeft -= 1;
+      } else if (this.#belongsElsewhere(row, branch)) branch.shared += 1;
+      else this.#add(callee.id, branch);
+    }
+  }
+
+  /** A shared callee belongs to the caller that created it, so that it keeps its place when the tree grows. */
+  #belongsElsewhere(callee: Readonly<Invocation>, branch: Branch): boolean {
+    if (this.#selected.has(callee.id)) return true;
+    const creator = callerOf(callee) ?? branch.id;
+    if (creator === branch.id || !this.#selected.has(creator)) return false;
+    // Without its journal, the creator cannot list the callee.
+    return (this.#engine.tables.invocations.get(creator)?.journalLength ?? 0) > 0;
+  }
+}
