@@ -39,6 +39,8 @@ export type {
   ResumeResponse,
   HealthInfo,
   Identity,
+  IncidentDetail,
+  IncidentEvent,
   IngressHealth,
   InvocationAction,
   InvocationActionRequest,

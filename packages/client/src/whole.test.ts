@@ -203,6 +203,10 @@ describe("operating", () => {
     assert.deepEqual(await client.admin.search("語".repeat(100_000)), { items: [] });
   });
 
+  test("an incident that is not retained has an error code", async () => {
+    await assert.rejects(client.admin.incident("inc_gone"), { code: "incident-not-found", status: 404 });
+  });
+
   test("limit rules are set, listed and deleted, with a version that prevents lost updates", async () => {
     const { limitRules } = client.admin;
     const { version } = await limitRules.set({ pattern: "*", concurrency: 3 });

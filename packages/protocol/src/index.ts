@@ -567,4 +567,5 @@ export {
   type IncidentReport,
   type IncidentSeverity,
 } from "./admin/incidents.ts";
+export { INCIDENT_EVENT_KINDS, type IncidentDetail, type IncidentEvent } from "./admin/incident-timeline.ts";
 export { shellWord } from "./shell-word.ts";

@@ -21,6 +21,7 @@ import {
   type HistoryInfo,
   type AcknowledgeRequest,
   type Incident,
+  type IncidentDetail,
   type IncidentReport,
   type Identity,
   type LimitInfo,
@@ -201,6 +202,14 @@ export class AdminClient {
    */
   incidents(): Promise<IncidentReport> {
     return this.#transport.json(["incidents"]);
+  }
+
+  /**
+   * Returns an open or resolved incident with its timeline. Throws a HoldfastClientError with the code `incident-not-found`
+   * if the incident is no longer retained.
+   */
+  incident(id: string): Promise<IncidentDetail> {
+    return this.#transport.json(["incidents", id]);
   }
 
   /**

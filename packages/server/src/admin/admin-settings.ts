@@ -7,6 +7,7 @@ import type {
   AcknowledgeRequest,
   Incident,
   IncidentCounts,
+  IncidentEvent,
   IncidentReport,
   LimitInfo,
   VersionInfo,
@@ -32,6 +33,9 @@ export interface ClusterAccess {
   measure(): readonly Sample[];
 }
 
+/** An event of an incident, with its time in epoch milliseconds. */
+export type RecordedEvent = Omit<IncidentEvent, "at"> & { readonly at: number };
+
 /** The settings of the admin API. */
 export type AdminSettings = {
   /** The token for the "admin" role. If it is undefined and there are no `tokens`, requests need no token. */
@@ -52,15 +56,17 @@ export type AdminSettings = {
   /** Absent if the server does not check for incidents. */
   readonly incidents?: {
     report(): Promise<IncidentReport>;
+    detail(id: string): Promise<{ readonly incident: Incident; readonly events: readonly RecordedEvent[] }>;
     counts(): IncidentCounts;
     /**
      * Acknowledges an incident, or removes the acknowledgement if `request` is undefined. `documents` are stored in the same
-     * record as the change. They are not stored if nothing changes.
+     * record as the change. They are not stored if nothing changes. `removedBy` names the operator who removes it.
      */
     setAcknowledgement(
       id: string,
       request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
       documents: (incident: Incident) => readonly DocumentChange[],
+      removedBy?: string,
     ): Promise<Incident>;
   };
   /** Absent if this engine sends no alerts. */

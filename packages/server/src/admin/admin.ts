@@ -38,7 +38,7 @@ import { listReleases } from "./deployments/releases.ts";
 import { getService, listServices } from "./deployments/services.ts";
 import { withInspection, type AdminExchange, type AdminRoute, type AdminScope } from "./exchange.ts";
 import { getHistory } from "./history-route.ts";
-import { acknowledgeIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
+import { acknowledgeIncident, getIncident, getIncidents, unacknowledgeIncident } from "./incidents-route.ts";
 import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
 import { getFailures } from "./invocations/failures.ts";
 import { getInvocationCounts } from "./invocations/invocation-counts.ts";
@@ -78,6 +78,7 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("GET", "/search", search)
   .on("GET", "/metrics", getMetrics)
   .on("GET", "/incidents", getIncidents)
+  .on("GET", "/incidents/:id", getIncident)
   .on("POST", "/incidents/:id/acknowledge", acknowledgeIncident)
   .on("POST", "/incidents/:id/unacknowledge", unacknowledgeIncident)
   .on("POST", "/alerts/test", testAlerts)

@@ -1,20 +1,28 @@
-/** `GET /incidents`, and `POST /incidents/{id}/acknowledge` and `unacknowledge`. */
+/** `GET /incidents` and `GET /incidents/{id}`, and `POST /incidents/{id}/acknowledge` and `unacknowledge`. */
 
 import {
   HoldfastError,
   REASON_LENGTH_MAX,
   type AcknowledgeRequest,
   type AuditEntry,
+  type IncidentDetail,
 } from "@holdfast/protocol";
 
 import { auditDocument } from "../engine/audit-entry.ts";
 import { count, invalid, readFields, text } from "../http/json-request.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 import { jsonOf, param, readQuery, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { timelineOf } from "./incident-timeline.ts";
 import { changeAction } from "./operator-actions.ts";
 
 export async function getIncidents(exchange: AdminExchange): Promise<AdminAnswer> {
   return { body: await incidentsOf(exchange).report() };
+}
+
+export async function getIncident(exchange: AdminExchange): Promise<AdminAnswer> {
+  const { incident, events } = await incidentsOf(exchange).detail(param(exchange, "id"));
+  const body: IncidentDetail = { ...incident, timeline: await timelineOf(exchange, incident, events) };
+  return { body };
 }
 
 export function acknowledgeIncident(exchange: AdminExchange): Promise<AdminAnswer> {
@@ -46,6 +54,7 @@ async function change(
       entry = audit.entryOf({ ...operator, ...reason }, { action, target: id, detail: title });
       return [auditDocument(entry)];
     },
+    operator.name,
   );
   if (entry !== undefined) settings.onAction?.(changeAction(entry));
   return { body: incident };

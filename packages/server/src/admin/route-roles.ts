@@ -38,6 +38,7 @@ const VIEWER = [
   "GET /schedules",
   "GET /schedules/{name}",
   "GET /incidents",
+  "GET /incidents/{id}",
   "GET /history",
   "GET /tags",
   "GET /objects",

@@ -71,6 +71,11 @@ export class Alerts {
     this.#flushAndSend(changes);
   }
 
+  /** Sets the function that is called when a receiver has accepted an alert about an incident. */
+  onDelivered(listener: (alert: Alert, receiver: string) => void): void {
+    for (const sender of this.#senders) sender.onDelivered = (alert) => listener(alert, sender.receiver.name);
+  }
+
   /** Returns the names of the receivers that `test` would use. Throws `not-found` if there are none. */
   select(name: string | undefined): string[] {
     const names = this.#senders.map(({ receiver }) => receiver.name);

@@ -50,6 +50,8 @@ export class Sender {
   readonly queue: AlertQueue;
   /** The incident IDs of the test alerts in flight. */
   readonly testing: Set<string> = new Set();
+  /** Called when the receiver has accepted a queued alert. */
+  onDelivered: ((alert: Alert) => void) | undefined;
   readonly #store: AlertStore;
   readonly #options: SenderOptions;
   readonly #closing = new AbortController();
@@ -171,6 +173,7 @@ export class Sender {
     if (cause !== undefined)
       this.#rejection = { attempt: cause, incident: alert.incident, at: this.#options.clock.now() };
     this.#store.flush();
+    if (attempt.outcome === "accepted") this.onDelivered?.(alert);
     return attempt;
   }
 

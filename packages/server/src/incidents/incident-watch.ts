@@ -11,6 +11,7 @@ import {
   type IncidentReport,
 } from "@holdfast/protocol";
 
+import type { RecordedEvent } from "../admin/admin-settings.ts";
 import { bringUpToDate } from "../admin/invocations/invocation-counts.ts";
 import type { Problem } from "../admin/problems.ts";
 import type { Alerts } from "../alerts/alerts.ts";
@@ -34,6 +35,7 @@ import { findStoppedCalls } from "./stopped-calls.ts";
 import { StoppedSchedules } from "./stopped-schedules.ts";
 import { findFillingDisk, findProblems } from "./surroundings.ts";
 import { Survey } from "./survey.ts";
+import { alertEvent } from "./timeline.ts";
 import { UnservedCalls, type Unserved } from "./unserved-calls.ts";
 import { Usual } from "./usual.ts";
 import { readWaitingCalls } from "./waiting-calls.ts";
@@ -56,7 +58,7 @@ export type IncidentSources = {
   readonly unserved: () => Unserved;
   /** The public address of the console. */
   readonly consoleUrl: string;
-  readonly alerts: Pick<Alerts, "update">;
+  readonly alerts: Pick<Alerts, "update" | "onDelivered">;
   readonly onDefect: (error: unknown) => void;
 };
 
@@ -89,14 +91,25 @@ export class IncidentWatch {
     this.#slowdowns = new Slowdowns(engine.now());
     this.#rejections = new RejectionWatch(engine.now());
     this.#undos = new FailedUndoWatch(engine);
+    sources.alerts.onDelivered((alert, receiver) =>
+      this.#record(alert.incident, alertEvent(alert, receiver, engine.now())),
+    );
     this.#stop = sources.clock.after(REST_MS_MIN, () => this.#lookInPassing());
   }
 
   /** Returns the current report. Rejects if the check fails, because a stale report could wrongly suggest that all is well. */
   async report(): Promise<IncidentReport> {
-    if (this.#engine.clock.elapsed() >= this.#freshUntil) await this.#look();
+    await this.#refresh();
     const open = this.#ledger.open();
     return { at: iso(this.#lookedAt), headline: headlineOf(open), open, healed: this.#ledger.healed() };
+  }
+
+  /** Returns a current incident and its events, in no particular order. Rejects with `incident-not-found`. */
+  async detail(
+    id: string,
+  ): Promise<{ readonly incident: Incident; readonly events: readonly RecordedEvent[] }> {
+    await this.#refresh();
+    return { incident: this.#ledger.get(id), events: this.#ledger.events(id) };
   }
 
   /** Returns the incident counts as of the last check. */
@@ -112,11 +125,12 @@ export class IncidentWatch {
     id: string,
     request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
     documents: (incident: Incident) => readonly DocumentChange[],
+    removedBy?: string,
   ): Promise<Incident> {
     return this.#enqueue(async () => {
       const [engine, ledger] = [this.#engine, this.#ledger];
       if (this.#isClosed) throw new HoldfastError("shutting-down");
-      const pending = ledger.prepareAcknowledgement(id, request, engine.now());
+      const pending = ledger.prepareAcknowledgement(id, request, engine.now(), removedBy);
       if (pending === undefined) return ledger.get(id);
       // First flush the changes that the engine rejected earlier. If they were retried later, they would overwrite the
       // acknowledgement.
@@ -147,6 +161,19 @@ export class IncidentWatch {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => undefined);
     return result;
+  }
+
+  #refresh(): Promise<void> | undefined {
+    return this.#engine.clock.elapsed() >= this.#freshUntil ? this.#look() : undefined;
+  }
+
+  /** The event is queued, so that it does not overwrite an acknowledgement that is being stored. A crash can lose it. */
+  #record(id: string, event: RecordedEvent): void {
+    this.#enqueue(async () => {
+      if (this.#isClosed) return;
+      const update = this.#ledger.record(id, event, this.#engine.now());
+      if (update.changes.length > 0) this.#store(update);
+    }).catch(this.#sources.onDefect);
   }
 
   #lookInPassing(): void {

@@ -1,8 +1,14 @@
 /** The storage format of incidents. Each incident is one document. */
 
 import type { DocumentChange } from "@holdfast/engine";
-import { INCIDENT_KINDS, INCIDENT_SEVERITIES, type IncidentSeverity } from "@holdfast/protocol";
+import {
+  INCIDENT_EVENT_KINDS,
+  INCIDENT_KINDS,
+  INCIDENT_SEVERITIES,
+  type IncidentSeverity,
+} from "@holdfast/protocol";
 
+import type { RecordedEvent } from "../admin/admin-settings.ts";
 import { shape, StoredDocument } from "../base/stored-document.ts";
 import type { DetectorState, Finding, MissedRange } from "./finding.ts";
 
@@ -49,6 +55,8 @@ export type Entry = {
   causeAlerts?: { readonly count: number; readonly nextAt: number };
   /** Number of events so far. */
   events?: number;
+  /** The events that the other fields do not preserve, oldest first. Absent in entries of earlier versions. */
+  timeline?: readonly RecordedEvent[];
 };
 
 const { array, boolean, number, object, oneOf, opaque, optional, string } = shape;
@@ -115,6 +123,11 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
     pendingCause: optional(object<{ id: string; since: number }>({ id: string, since: number })),
     causeAlerts: optional(object<{ count: number; nextAt: number }>({ count: number, nextAt: number })),
     events: optional(number),
+    timeline: optional(
+      array(
+        object<RecordedEvent>({ at: number, kind: oneOf(...INCIDENT_EVENT_KINDS), text: string, by: text }),
+      ),
+    ),
   }),
 });
 

@@ -23,11 +23,13 @@ import {
   type IncidentKind,
 } from "@holdfast/protocol";
 
+import type { RecordedEvent } from "../admin/admin-settings.ts";
 import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
 import { mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";
 import { ENTRY_DOCUMENT, ENTRY_PREFIX, entryChange, entryRemoval, type Entry } from "./ledger-entry.ts";
 import { markAnnounced, takeNewCauses } from "./new-causes.ts";
+import { acknowledgedEvent, eventsOf, recordEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
@@ -171,12 +173,13 @@ export class Ledger {
 
   /**
    * Prepares the change that sets an acknowledgement, or removes it if `request` is undefined. Returns undefined if there is
-   * nothing to change.
+   * nothing to change. `removedBy` names the operator who removes it.
    */
   prepareAcknowledgement(
     id: string,
     request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
     now: number,
+    removedBy?: string,
   ): PendingChange | undefined {
     const entry = this.#entry(id);
     const { severity, calls, healedAt, requiresAcknowledgement: isClosedByIt } = this.#incidentOf(entry);
@@ -194,6 +197,9 @@ export class Ledger {
       storedAt: now,
       ...(entry.isOver === true ? { isOver: undefined, healedAt: undefined, counted: undefined } : {}),
     };
+    const by = removedBy === undefined ? {} : { by: removedBy };
+    const removal = { at: now, kind: "unacknowledged", text: "Acknowledgement removed", ...by } as const;
+    recordEvent(next, next.acknowledgement === undefined ? removal : acknowledgedEvent(next.acknowledgement));
     const apply = (): void => {
       if (entry.isOver === true) this.#found.delete(entry.worst.identity);
       this.#over = this.#over.filter((one) => one !== entry);
@@ -205,6 +211,22 @@ export class Ledger {
   /** Returns the incident with this ID. Throws `incident-not-found`. */
   get(id: string): Incident {
     return this.#incidentOf(this.#entry(id));
+  }
+
+  /** Returns the events of an incident, in no particular order. Throws `incident-not-found`. */
+  events(id: string): readonly RecordedEvent[] {
+    const entry = this.#entry(id);
+    return eventsOf(entry, this.#incidentOf(entry));
+  }
+
+  /** Adds an event to the timeline of an incident, unless the incident is no longer retained. */
+  record(id: string, event: RecordedEvent, now: number): Update {
+    const update: Update = { news: [], changes: [] };
+    const entry = this.#find(id);
+    if (entry === undefined) return update;
+    recordEvent(entry, event);
+    this.#store(update, entry, now);
+    return update;
   }
 
   open(): Incident[] {
@@ -233,8 +255,12 @@ export class Ledger {
     return this.counting().filter(({ id, severity }) => severity !== "note" && !unsent.has(id));
   }
 
+  #find(id: string): Entry | undefined {
+    return [...this.#lasting.values(), ...this.#over].find((one) => one.id === id);
+  }
+
   #entry(id: string): Entry {
-    const entry = [...this.#lasting.values(), ...this.#over].find((one) => one.id === id);
+    const entry = this.#find(id);
     if (entry === undefined) throw new HoldfastError("incident-not-found", { id });
     return entry;
   }
@@ -256,12 +282,17 @@ export class Ledger {
     if (now - entry.seenAt >= graceMs && rank(finding.severity) < rank(entry.severity)) {
       if (entry.severity === (entry.counted ?? "note")) entry.risenAt = now;
       entry.severity = finding.severity;
+      recordEvent(entry, severityEvent(finding.severity, now));
     }
   }
 
   #continue(entry: Entry, now: number): Event | undefined {
     // A severity is announced only once it has lasted without interruption.
-    if (entry.healedAt !== undefined) entry.risenAt = now;
+    if (entry.healedAt !== undefined) {
+      entry.risenAt = now;
+      recordEvent(entry, { at: entry.healedAt, kind: "resolved", text: "The problem stopped temporarily" });
+      recordEvent(entry, { at: now, kind: "detected", text: "The problem returned" });
+    }
     entry.healedAt = undefined;
     entry.continuedIn = undefined;
     entry.wasCancelled = undefined;
@@ -273,6 +304,12 @@ export class Ledger {
       ...new Set(isAnnounced ? takeNewCauses(entry, causes, now).map(({ text }) => text) : []),
     ];
     const hasWorsened = newCauses.length > 0 || isWorseThanAcknowledged(entry, finding);
+    if (hasWorsened && entry.acknowledgement !== undefined)
+      recordEvent(entry, {
+        at: now,
+        kind: "unacknowledged",
+        text: "Acknowledgement removed, because the incident got worse",
+      });
     if (hasWorsened) Object.assign(entry, { acknowledgement: undefined, isAcknowledgementSent: false });
     if (counted === severity) return hasWorsened ? { event: "worsened", newCauses } : undefined;
     if (now - risenAt < announcedAfterMs(entry)) return undefined;
