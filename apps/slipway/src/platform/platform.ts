@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { Holdfast } from "@holdfast/server";
 
 import { findSource, requirePlan } from "../builders/source.ts";
+import { TrafficHistory } from "../database/traffic-history.ts";
 import type { LocalImages } from "../images/local-images.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { Scope } from "../model/scope.ts";
@@ -11,6 +12,7 @@ import type { BegunDeployment } from "../operations/deployments.ts";
 import { InstanceNews } from "../operations/instance-news.ts";
 import { viewMachine, type MachineView } from "../operations/machine.ts";
 import { Operations } from "../operations/operations.ts";
+import { Traffic } from "../operations/traffic.ts";
 import { Watch } from "../operations/watch.ts";
 import { whenServed } from "../operations/when-served.ts";
 import { killLeftovers } from "../processes/leftovers.ts";
@@ -45,6 +47,7 @@ export class Platform extends Operations {
   readonly repositories: Repositories;
   readonly images: LocalImages;
   readonly backups: RunningBackups;
+  readonly traffic: Traffic;
   /** The number of processes from an earlier run that had to be killed. */
   readonly leftovers: number;
   readonly edgePort: number;
@@ -79,6 +82,9 @@ export class Platform extends Operations {
     this.repositories = parts.machine.repositories;
     this.images = parts.machine.images;
     this.backups = new RunningBackups(parts.machine, parts.engine, onWarning);
+    const history = new TrafficHistory(join(parts.machine.dataDirectory, "traffic.db"), onWarning);
+    this.traffic = new Traffic(core, history);
+    this.traffic.start(onWarning);
     core.certificates?.onChange((hosts) => {
       this.domains
         .certificatesChanged(hosts)
@@ -189,6 +195,7 @@ export class Platform extends Operations {
     this.#machine.closeStore();
     await this.presence.ifThere(Promise.all([this.#watch.close(), this.#news.close()]));
     await this.#machine.edge.close(options);
+    await this.traffic.close();
     // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.
     await this.#engine.close();
     await Promise.all(this.#machine.regions.map((region) => region.close(options)));

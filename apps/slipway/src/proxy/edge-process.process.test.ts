@@ -44,8 +44,25 @@ async function open(
   });
   const edge = new EdgeServer([region], front);
   edges.push(edge);
-  edge.route(HOST, { deployment: "shop-1", version: 1 });
+  edge.route(HOST, { deployment: "shop-1", version: 1, environment: "env_shop" });
   return { edge, front, port: await edge.listen(wanted) };
+}
+
+for (const [what, version] of [
+  ["restart", "1"],
+  ["upgrade", "2"],
+]) {
+  it(`requests while Slipway is down are reported once after the ${what}`, async () => {
+    const first = await open();
+    await first.edge.close({ keep: true });
+    for (let count = 0; count < 3; count++) await fetchPage(first.port, HOST);
+    const { edge } = await open(version);
+    let requests = 0;
+    const collect = () => edge.takeSamples().reduce((sum, sample) => sum + sample.requests, requests);
+    await until(() => (requests = collect()) >= 3);
+    await edge.close();
+    assert.equal(collect(), 3);
+  });
 }
 
 it("the edge proxy outlives Slipway, and the next Slipway adopts it", async () => {

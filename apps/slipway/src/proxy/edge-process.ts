@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
 import { killLeftovers, OWNER_VARIABLE } from "../processes/leftovers.ts";
 import { holdAgain, LINGER_MS, startHeld } from "../processes/lifeline.ts";
 import type { Certificate } from "./certificate.ts";
@@ -37,6 +38,7 @@ export class EdgeProcess implements Front {
   /** The pending drains, keyed by the ID of their `Order`. */
   readonly #draining = new Map<number, { readonly order: Order; readonly tell: () => void }>();
   readonly #lastVisits = new Map<string, number>();
+  readonly #samples: TrafficSample[] = [];
   #onWanted: (host: string, deployment: string) => void = () => undefined;
   #snapshot: Snapshot | undefined;
   #certificates: readonly Certificate[] | undefined;
@@ -96,6 +98,10 @@ export class EdgeProcess implements Front {
 
   traffic(): readonly HostTraffic[] {
     return this.#traffic;
+  }
+
+  takeSamples(): readonly TrafficSample[] {
+    return this.#samples.splice(0);
   }
 
   async close({ keep = false }: { readonly keep?: boolean } = {}): Promise<void> {
@@ -224,6 +230,8 @@ export class EdgeProcess implements Front {
         this.#traffic = report.hosts;
         for (const { host, lastVisit } of report.hosts) this.#lastVisits.set(host, lastVisit);
         return;
+      case "samples":
+        return void this.#samples.push(...report.samples);
       default:
     }
   }

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { request as httpRequest } from "node:http";
 
 import type { DrainOptions, Edge, EdgeAnswer, EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { checkGrpcHealth } from "../network/http2-question.ts";
 import type { Certificate } from "./certificate.ts";
@@ -167,6 +168,10 @@ export class EdgeServer implements Edge {
 
   traffic(): readonly HostTraffic[] {
     return this.#front.traffic();
+  }
+
+  takeSamples(): readonly TrafficSample[] {
+    return this.#front.takeSamples();
   }
 
   /**

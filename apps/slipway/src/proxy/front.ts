@@ -1,4 +1,5 @@
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Certificate } from "./certificate.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -39,6 +40,7 @@ export interface Front {
   onWanted(listener: (host: string, deployment: string) => void): void;
   lastVisit(host: string): number | undefined;
   traffic(): readonly HostTraffic[];
+  takeSamples(): readonly TrafficSample[];
   /**
    * Stops listening, and waits up to 30 s for in-flight requests. With `keep`, continues to serve traffic if that is
    * possible without this process.

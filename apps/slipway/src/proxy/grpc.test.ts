@@ -241,10 +241,37 @@ describe("an HTTP/2 application", () => {
     const half = (await next()).stream;
     half.respond();
     half.write("half");
-    await until(() => got.body.length > 0 && harness.edge.traffic()[0].latency.reduce((a, b) => a + b) === 2);
+    await until(() => got.body.length > 0 && harness.counted()[0] === 1); // The page has started.
     served.session.destroy(new Error("crash"));
     await assert.rejects(page);
     assert.deepEqual([(await ended).fields["grpc-status"], stream.rstCode], ["14", 0]);
+    assert.deepEqual(harness.counted(), [1, 0, 1]);
+  });
+
+  it("a call is counted by its gRPC status, in the trailers or in the headers", async () => {
+    await serve("shop-1", (stream, { "x-status": status, "x-place": place }) => {
+      if (place === "trailers") begin(stream.resume(), { "grpc-status": status }).end(message("one"));
+      else stream.resume().respond({ ...GRPC, "grpc-status": status }, { endStream: true });
+    });
+    for (const place of ["trailers", "headers"]) {
+      for (let status = 0; status <= 16; status++) {
+        await unary({ "x-status": String(status), "x-place": place });
+        const isServerError = [2, 4, 12, 13, 14, 15].includes(status);
+        const expected = [1, Number(status > 0 && !isServerError), Number(isServerError)];
+        assert.deepEqual(harness.counted(), expected, `${status} in the ${place}`);
+      }
+    }
+  });
+
+  it("a stream that a traffic switch closes is not counted as an error", async () => {
+    await serve("shop-1", echo);
+    await serve("shop-2", echo);
+    const { stream, got, ended } = call();
+    stream.write(message("one"));
+    await until(() => got.body.length > 0);
+    harness.route("shop-2", 2);
+    assert.equal((await ended).fields["grpc-status"], "14");
+    assert.deepEqual(harness.counted(), [1, 0, 0]);
   });
 
   it("REFUSED_STREAM is passed on to the client, which may retry", async () => {

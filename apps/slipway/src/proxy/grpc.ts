@@ -9,6 +9,10 @@ export const DEADLINE_EXCEEDED = 4;
 const FAILED_PRECONDITION = 9;
 const UNIMPLEMENTED = 12;
 export const UNAVAILABLE = 14;
+const UNKNOWN = 2;
+const INTERNAL = 13;
+const DATA_LOSS = 15;
+const SERVER_ERRORS = new Set([UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE, DATA_LOSS]);
 
 /** The gRPC status for each edge page. All other pages map to UNAVAILABLE, which clients retry. */
 const STATUSES: Partial<Record<EdgePage["code"], number>> = {
@@ -33,6 +37,13 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 const TIMEOUT_MAX = 99_999_999;
 /** The size of the prefix before each message: one flag byte and four length bytes. */
 const PREFIX_BYTES = 5;
+
+/** Returns the HTTP status with which a gRPC status is counted. A missing status counts as UNKNOWN. */
+export function countedStatus(status: unknown = UNKNOWN): number {
+  const code = Number(status);
+  if (code === 0) return 200;
+  return SERVER_ERRORS.has(code) ? 500 : 400;
+}
 
 export function isGrpcType(type: string | undefined): boolean {
   return TYPE.test(type ?? "");

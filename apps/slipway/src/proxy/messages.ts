@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Certificate } from "./certificate.ts";
 import type { FrontSettings, Ports } from "./front.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -34,7 +35,9 @@ export type Report =
   | { readonly kind: "wanted"; readonly host: string; readonly deployment: string }
   /** A warning for Slipway's operators. */
   | { readonly kind: "problem"; readonly message: string }
-  | { readonly kind: "traffic"; readonly hosts: readonly HostTraffic[] };
+  | { readonly kind: "traffic"; readonly hosts: readonly HostTraffic[] }
+  /** Each sample is sent only once. */
+  | { readonly kind: "samples"; readonly samples: readonly TrafficSample[] };
 
 /** Sends a message as one line of JSON. The peer is also Slipway code, but may be a different version. */
 export function sendMessage(connection: Duplex, message: Order | Report): void {

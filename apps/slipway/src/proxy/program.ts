@@ -43,8 +43,11 @@ process.on("uncaughtException", (error) =>
 
 const front = new VisitorServer(complain);
 
+/** The connection of the running Slipway. Other holders connect only briefly and would discard the samples. */
+let collector: Socket | undefined = undefined;
 let reported = "";
 const reporting = setInterval(() => {
+  sendSamples();
   const report: Report = { kind: "traffic", hosts: front.traffic() };
   if (JSON.stringify(report) === reported) return;
   reported = JSON.stringify(report);
@@ -71,6 +74,13 @@ function inherit(): Promise<void> {
   });
 }
 
+/** Sends one batch of samples. Samples wait in this process while Slipway is down or stalled. */
+function sendSamples(): void {
+  if (collector?.writable !== true || collector.writableNeedDrain) return;
+  const samples = front.takeSamples();
+  if (samples.length > 0) sendMessage(collector, { kind: "samples", samples });
+}
+
 function hold(holder: Socket): void {
   const drains = new Map<number, AbortController>();
   holders.add(holder);
@@ -86,6 +96,7 @@ function hold(holder: Socket): void {
 async function obey(order: Order, holder: Socket, drains: Map<number, AbortController>): Promise<void> {
   switch (order.kind) {
     case "listen":
+      collector = holder;
       try {
         const ports = await front.listen(order.settings, order.last);
         sendMessage(holder, { kind: "listening", ports });
@@ -114,13 +125,15 @@ async function obey(order: Order, holder: Socket, drains: Map<number, AbortContr
     case "forget":
       return drains.get(order.id)?.abort();
     case "replace":
-      return replace(order.args);
+      return replace(order.args, holder);
     case "close":
       return end();
   }
 }
 
-function replace(args: readonly string[]): void {
+function replace(args: readonly string[], holder: Socket): void {
+  for (let samples; (samples = front.takeSamples()).length > 0;)
+    sendMessage(holder, { kind: "samples", samples });
   const next = spawn(process.execPath, args, {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     detached: true,
@@ -145,6 +158,7 @@ function end(): void {
 }
 
 function exit(): void {
+  sendSamples();
   line.close();
   process.exit();
 }

@@ -64,7 +64,7 @@ async function attempt(
     const timeout = grpc.isGrpcCall(request) ? grpc.timeoutOf(request) : undefined;
     const deadline = arrived + (timeout ?? Infinity);
     if (performance.now() < deadline) return await new Http2Exchange(exchange, place, deadline).outcome;
-    answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+    answerTooLate(exchange);
     return OVER;
   } catch (error) {
     // Some HTTP/1.1 requests are invalid in HTTP/2, such as those with two content types.
@@ -78,6 +78,11 @@ async function attempt(
 export function answerWithHeaders(response: ServerResponse, headers: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
   end(response);
+}
+
+function answerTooLate({ response, onStatus }: Exchange): void {
+  onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
+  answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
 }
 
 /** One request to an instance, from its headers to its trailers. */
@@ -124,7 +129,10 @@ class Http2Exchange {
       passHints({ statusCode: Number(hints[":status"]), headers: hints }, exchange),
     );
     outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
-    outgoing.once("trailers", (_, __, raw: readonly string[]) => this.#onEnd(raw));
+    outgoing.once("trailers", (trailers: IncomingHttpHeaders, _, raw: readonly string[]) => {
+      if (this.#isGrpcAnswer) exchange.onStatus(grpc.countedStatus(trailers["grpc-status"]));
+      this.#onEnd(raw);
+    });
     outgoing.once("end", () => this.#onEnd()).once("close", () => this.#onEnd());
     // Defer reading the body until Node has written the headers. If a GOAWAY arrives first, the body is still unread and can
     // be sent on another connection.
@@ -158,7 +166,7 @@ class Http2Exchange {
 
   #onHead(headers: IncomingHttpHeaders, flags: number, rawHeaders: readonly string[]): void {
     if (this.#state !== "asking") return;
-    const { request, response, additions, onHead } = this.#exchange;
+    const { request, response, additions, onHead, onStatus } = this.#exchange;
     const status = Number(headers[":status"]);
     const isAll = (flags & NGHTTP2_FLAG_END_STREAM) !== 0;
     this.#outgoing.setTimeout(0);
@@ -166,7 +174,7 @@ class Http2Exchange {
       const fields = fieldsOf(responseHeaders({ headers, rawHeaders }, additions));
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       response.statusCode = status;
-      onHead(status);
+      onHead();
       if (isAll) end(response);
       else response.flushHeaders();
     } catch (error) {
@@ -175,9 +183,11 @@ class Http2Exchange {
       response.statusCode = 200;
       return this.#fail(String(error), false);
     }
+    this.#isGrpcAnswer = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
+    if (!this.#isGrpcAnswer) onStatus(status);
+    else if (isAll) onStatus(grpc.countedStatus(headers["grpc-status"]));
     if (isAll) return this.#leaveInstance();
     this.#state = "answering";
-    this.#isGrpcAnswer = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
     if (this.#isGrpcAnswer && this.#deadline === Infinity) {
       const onMessage = (): void => void (this.#streamTimer ??= setTimeout(keep, STREAM_MS));
       const keep = this.#relay(new grpc.Messages(onMessage), false);
@@ -200,11 +210,12 @@ class Http2Exchange {
    * for.
    */
   #relay(units: Units, hasLength: boolean): () => void {
-    const { response, onStream } = this.#exchange;
+    const { response, onStatus, onStream } = this.#exchange;
     const stop = relay(this.#outgoing, response, units);
     const close: CloseStream = async (withinMs) => {
       if (this.#state !== "answering") return;
       this.#state = "closing";
+      onStatus(response.statusCode); // Closing a stream for a traffic switch is not an error.
       await stop(withinMs);
       if (response.destroyed) return;
       if (this.#isGrpcAnswer)
@@ -246,15 +257,16 @@ class Http2Exchange {
   }
 
   #onNoAnswer(): void {
-    const { request, response } = this.#exchange;
+    const { request, response, onStatus } = this.#exchange;
     const isRefused = this.#outgoing.rstCode === NGHTTP2_REFUSED_STREAM;
-    if (this.#isLate()) answerWithHeaders(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+    if (this.#isLate()) answerTooLate(this.#exchange);
     else if (isRefused && !this.#isSent) return this.#giveUp(UNSENT);
     // The instance did not process the request. Pass REFUSED_STREAM on to the client, which still has the body and can
     // safely resend it.
-    else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse)
+    else if (isRefused && hasBody(request) && response instanceof Http2ServerResponse) {
+      onStatus(grpc.countedStatus(grpc.UNAVAILABLE));
       response.stream.close(NGHTTP2_REFUSED_STREAM);
-    else return this.#fail(this.#why(), this.#reason !== "silence");
+    } else return this.#fail(this.#why(), this.#reason !== "silence");
     this.#leaveInstance();
   }
 
@@ -267,6 +279,7 @@ class Http2Exchange {
   }
 
   #endWith(status: number, message: string): void {
+    this.#exchange.onStatus(grpc.countedStatus(status));
     this.#exchange.response.addTrailers(grpc.statusFields(status, message));
     end(this.#exchange.response);
   }

@@ -41,7 +41,9 @@ export interface Exchange {
   /** Called after the headers of a streaming response have been forwarded. */
   readonly onStream: (close: CloseStream) => void;
   /** Called when the response starts. */
-  readonly onHead: (status: number) => void;
+  readonly onHead: () => void;
+  /** Called when the result is known, with its HTTP status. The result of a gRPC call is known only at its end. */
+  readonly onStatus: (status: number) => void;
 }
 
 export type Outcome =
@@ -71,7 +73,7 @@ export function causeOf({
 
 /** Streams a request to an instance, and the response back to the client. */
 export function proxyRequest(exchange: Exchange, { address }: Target, agent: Agent): Promise<Outcome> {
-  const { request, response, origin, additions, passage, onHead } = exchange;
+  const { request, response, origin, additions, passage, onHead, onStatus } = exchange;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -111,7 +113,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
       const { statusCode = 0 } = incoming;
       // Node's parser accepts some status codes that cannot be written as a final response.
       if (statusCode < FINAL_STATUS_MIN) return fail(`it returned status ${statusCode}`);
-      onHead(statusCode);
+      onHead();
       try {
         // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
         response.writeHead(statusCode, responseHeaders(incoming, additions));
@@ -119,6 +121,7 @@ export function proxyRequest(exchange: Exchange, { address }: Target, agent: Age
         return fail(String(error)); // Node can parse some headers that it refuses to write.
       }
       isAnswered = true;
+      onStatus(statusCode);
       passBody(incoming, exchange);
     });
     whenConnected(outgoing, () => {

@@ -24,6 +24,8 @@ export interface Upgrade {
   readonly origin: Origin;
   readonly additions: Readonly<Record<string, string>>;
   readonly passage: Passage;
+  /** Called with the status of the instance's response. */
+  readonly onStatus: (status: number) => void;
   /** Called when both sides have switched to the new protocol. */
   readonly onStream: (close: CloseStream) => void;
 }
@@ -33,7 +35,7 @@ export interface Upgrade {
  * instance has responded or the attempt has failed.
  */
 export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Outcome> {
-  const { request, visitor, head, origin, additions, passage, onStream } = upgrade;
+  const { request, visitor, head, origin, additions, passage, onStatus, onStream } = upgrade;
   const outgoing = httpRequest({
     host: address.host,
     port: address.port,
@@ -54,6 +56,7 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     visitor.once("close", onVisitorGone);
     outgoing.once("timeout", () => outgoing.destroy(new Error("silence")));
     outgoing.once("upgrade", (answer, instance, instanceHead) => {
+      onStatus(answer.statusCode ?? 0);
       instance.setTimeout(0);
       visitor.off("close", onVisitorGone);
       const protocol = ["Connection", "Upgrade", "Upgrade", answer.headers.upgrade ?? ""];
@@ -67,6 +70,7 @@ export function proxyUpgrade(upgrade: Upgrade, { address }: Target): Promise<Out
     outgoing.once("response", (answer) => {
       // The instance rejected the upgrade. Closing the connection marks the end of its response.
       outgoing.setTimeout(0);
+      onStatus(answer.statusCode ?? 0);
       visitor.write(responseHead(answer, [...responseHeaders(answer, additions), "Connection", "close"]));
       answer.pipe(visitor);
       answer.on("error", () => visitor.destroy());

@@ -8,7 +8,7 @@ import * as pages from "./pages.ts";
 import { hasBody, type Outcome } from "./proxy-request.ts";
 import type { DeploymentTargets, Snapshot, Target } from "./snapshot.ts";
 import { cookieFor, TargetChoice, type Visitor } from "./target-choice.ts";
-import type { Traffic } from "./traffic.ts";
+import type { Measured, Traffic } from "./traffic.ts";
 import { Turnstile } from "./turnstile.ts";
 import type { Passage, UnderWay } from "./under-way.ts";
 
@@ -32,7 +32,7 @@ const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
 const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
 /** A request that is being routed to an application. */
-export interface Call {
+export interface Call extends Measured {
   readonly request: IncomingMessage;
   readonly origin: Origin;
   readonly host: string;
@@ -117,7 +117,7 @@ export class Routing {
     const visitor: Visitor = { cookie: request.headers.cookie, address: origin.address };
     const silent = new Set<string>(); // Instances that received the request but did not respond.
     let arrived = performance.now();
-    if (this.#hosts?.has(host) === true && !this.#isOurs(call)) this.#traffic.visited(host);
+    this.#track(call);
     let hasWaited = false;
     let droppedBy: string | undefined = undefined;
     let leave: (() => void) | undefined = undefined; // Releases the request's turnstile slot.
@@ -179,6 +179,14 @@ export class Routing {
       if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
       return pages.instanceFailed(deployment, target.region, outcome.reason);
     }
+  }
+
+  /** Includes a client's request in the traffic statistics, if its host name has a route. */
+  #track(call: Call): void {
+    const route = this.#hosts?.get(call.host);
+    if (route === undefined || this.#isOurs(call)) return;
+    this.#traffic.visited(call.host);
+    call.environment = route.environment;
   }
 
   /** Returns true if the request comes from Slipway itself. */

@@ -1,28 +1,59 @@
-import { LATENCY_MS, type HostTraffic } from "../model/interfaces/edge.ts";
+import type { HostTraffic } from "../model/interfaces/edge.ts";
+import { countRequest, emptyCounts, SAMPLE_MS, type TrafficSample } from "../model/traffic-counts.ts";
 
-const STATUS_ERROR = 500;
+/** The most samples that wait for Slipway, about 30 MB. Above this limit, the oldest samples are dropped. */
+const WAITING_MAX = 50_000;
+const TAKEN_MAX = 1_000;
 
-/** Counts requests by host name. */
+/** The state of a request that has not been counted yet. */
+export interface Measured {
+  /** The ID of the environment that the request counts for. Undefined if it does not count, or has been counted. */
+  environment: string | undefined;
+  /** The arrival time, from `performance.now()`. */
+  readonly arrivedAt: number;
+  /** The time at which the response headers were sent, from `performance.now()`. 0 until then. */
+  headersAt: number;
+}
+
+/** Tracks the last request of each host name, and counts responses by environment until Slipway takes the counts. */
 export class Traffic {
   readonly #hosts = new Map<string, { -readonly [Key in keyof HostTraffic]: HostTraffic[Key] }>();
+  /** The sample that each environment currently counts into. It is also in `#waiting`. */
+  readonly #current = new Map<string, TrafficSample>();
+  /** Oldest first. */
+  readonly #waiting: TrafficSample[] = [];
 
   visited(host: string): void {
     const known = this.#hosts.get(host);
-    if (known === undefined) {
-      const latency = Array.from({ length: LATENCY_MS.length + 1 }, () => 0);
-      this.#hosts.set(host, { host, requests: 1, errors: 0, latency, lastVisit: Date.now() });
-    } else {
+    if (known === undefined) this.#hosts.set(host, { host, requests: 1, lastVisit: Date.now() });
+    else {
       known.requests += 1;
       known.lastVisit = Date.now();
     }
   }
 
-  answered(host: string, status: number, ms: number): void {
-    const known = this.#hosts.get(host);
-    if (known === undefined) return;
-    if (status >= STATUS_ERROR) known.errors += 1;
-    const index = LATENCY_MS.findIndex((limit) => ms <= limit);
-    known.latency = known.latency.with(index, (known.latency.at(index) ?? 0) + 1);
+  /** Counts a request with an HTTP status. Only the first call for a request has an effect. Allocates once per sample. */
+  count(request: Measured, status: number): void {
+    const { environment, arrivedAt, headersAt } = request;
+    if (environment === undefined) return;
+    request.environment = undefined;
+    const at = Math.floor(Date.now() / SAMPLE_MS) * SAMPLE_MS;
+    let sample = this.#current.get(environment);
+    if (sample?.at !== at) {
+      if (this.#waiting.length >= WAITING_MAX) this.takeSamples();
+      sample = { environment, at, ...emptyCounts() };
+      this.#current.set(environment, sample);
+      this.#waiting.push(sample);
+    }
+    countRequest(sample, status, (headersAt || performance.now()) - arrivedAt);
+  }
+
+  /** Removes and returns the oldest samples. */
+  takeSamples(): readonly TrafficSample[] {
+    const taken = this.#waiting.splice(0, TAKEN_MAX);
+    for (const sample of taken)
+      if (this.#current.get(sample.environment) === sample) this.#current.delete(sample.environment);
+    return taken;
   }
 
   /** Forgets host names that no longer have a route. */

@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { BACKLOG, listen, listenNear } from "../network/listen.ts";
 import type { Certificate } from "./certificate.ts";
@@ -49,6 +50,8 @@ const SWEEP_MS = 1_000;
 const CLOSING_MS = 50;
 /** The default port of https URLs. */
 const TLS_PORT = 443;
+/** The status with which a request is counted if the client disconnects before the response starts. */
+const CLIENT_CLOSED = 499;
 const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
 /** The IPv6 equivalent of each address, for clients that resolve "localhost" to IPv6. */
@@ -152,6 +155,10 @@ export class VisitorServer implements Front {
     return this.#traffic.hosts();
   }
 
+  takeSamples(): readonly TrafficSample[] {
+    return this.#traffic.takeSamples();
+  }
+
   close(): Promise<void> {
     this.#routing.close();
     return this.leave(0);
@@ -236,49 +243,58 @@ export class VisitorServer implements Front {
   }
 
   async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const begin = performance.now();
     request.on("error", () => undefined); // The response is closed as well.
     this.#open.add(response);
-    response.once("close", () => this.#open.delete(response));
     const call = this.#callOf(request, () => response.destroyed);
-    const onAnswer = (status: number): void => {
-      if (this.#isLeaving) response.shouldKeepAlive = false;
-      this.#traffic.answered(call.host, status, performance.now() - begin);
-    };
+    const onStatus = (status: number): void => this.#traffic.count(call, status);
+    response.once("close", () => {
+      this.#open.delete(response);
+      // Count a request that ended without a status. Cancellation is a normal end for a gRPC stream that has started.
+      onStatus(call.headersAt === 0 ? CLIENT_CLOSED : response.statusCode);
+    });
     const challenge = this.#challengeAnswer(request);
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
     if (elsewhere !== undefined) return answer(request, response, httpsRequired(elsewhere));
     const page = await this.#routing.send(call, ({ target, additions, passage, leave }) => {
-      const onHead = (status: number): void => {
+      const onHead = (): void => {
         leave?.();
-        onAnswer(status);
+        call.headersAt = performance.now();
+        if (this.#isLeaving) response.shouldKeepAlive = false;
       };
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, response, close);
-      const exchange = { request, response, origin: call.origin, additions, passage, onHead, onStream };
+      const { origin } = call;
+      const exchange = { request, response, origin, additions, passage, onHead, onStatus, onStream };
       return target.address.protocol === "h2c"
-        ? proxyHttp2(exchange, target, this.#pool, begin)
+        ? proxyHttp2(exchange, target, this.#pool, call.arrivedAt)
         : proxyRequest(exchange, target, this.#agent);
     });
     if (page === undefined || response.destroyed) return;
-    onAnswer(page.status);
+    if (this.#isLeaving) response.shouldKeepAlive = false;
+    onStatus(page.status);
     answer(request, response, page);
   }
 
   async #onUpgrade(request: IncomingMessage, visitor: Duplex, head: Uint8Array): Promise<void> {
     this.#upgraded.add(visitor);
-    visitor.once("close", () => this.#upgraded.delete(visitor));
-    visitor.on("error", () => visitor.destroy());
     const call = this.#callOf(request, () => visitor.destroyed);
+    const onStatus = (status: number): void => this.#traffic.count(call, status);
+    visitor.once("close", () => {
+      this.#upgraded.delete(visitor);
+      onStatus(CLIENT_CLOSED);
+    });
+    visitor.on("error", () => visitor.destroy());
     const page = await this.#routing.send(call, ({ target, additions, passage }) => {
       passage.cut = () => visitor.destroy();
       const onStream = (close: CloseStream): void => this.#underWay.keepAsStream(passage, visitor, close);
       return proxyUpgrade(
-        { request, visitor, head, origin: call.origin, additions, passage, onStream },
+        { request, visitor, head, origin: call.origin, additions, passage, onStatus, onStream },
         target,
       );
     });
-    if (page !== undefined && visitor.writable) refuseUpgrade(request, visitor, page);
+    if (page === undefined || !visitor.writable) return;
+    onStatus(page.status);
+    refuseUpgrade(request, visitor, page);
   }
 
   #callOf(request: IncomingMessage, isGone: () => boolean): Call {
@@ -286,7 +302,9 @@ export class VisitorServer implements Front {
     // The Host header without its port or the trailing dot of a fully qualified name.
     const asked = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
     const host = this.#links.hostAt(request.socket.localPort) ?? asked;
-    return { request, origin, host, isGone, visit: String(request.headers[VISIT_HEADER] ?? "") };
+    const visit = String(request.headers[VISIT_HEADER] ?? "");
+    const arrivedAt = performance.now();
+    return { request, origin, host, isGone, visit, environment: undefined, arrivedAt, headersAt: 0 };
   }
 
   #challengeAnswer({ url = "" }: IncomingMessage): string | undefined {

@@ -126,24 +126,6 @@ describe("the edge proxy with unusual clients", () => {
     await left.promise;
   });
 
-  it("requests, errors and latencies are counted by host name", async () => {
-    harness.fra.serve(
-      "shop-1",
-      await harness.serve(({ url }, response) => response.writeHead(url === "/" ? 200 : 500).end()),
-    );
-    for (const path of ["/", "/", "/broken"]) await fetchPage(harness.port, HOST, path);
-    await fetchPage(harness.port, "unknown.localhost");
-    const [traffic, ...others] = harness.edge.traffic();
-    assert.deepEqual(others, []);
-    assert.equal(traffic?.host, HOST);
-    assert.equal(traffic.requests, 3);
-    assert.equal(traffic.errors, 1);
-    assert.equal(
-      traffic.latency.reduce((sum, count) => sum + count),
-      3,
-    );
-  });
-
   describe("a client of a deployment with several instances", () => {
     beforeEach(async () => {
       for (const region of [harness.fra, harness.iad]) {

@@ -21,6 +21,7 @@ import type {
 } from "../model/interfaces/region.ts";
 import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
 import type { Tree, TreeStore } from "../model/interfaces/tree-store.ts";
+import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { Worker } from "../model/workers.ts";
 import { DesiredState } from "../workflows/desired-state.ts";
 import type { Machine } from "../workflows/machine.ts";
@@ -268,6 +269,8 @@ export class FakeEdge implements Edge {
   workingPath: string | undefined = undefined;
   /** For each deployment, a promise that resolves when its in-flight requests have completed. */
   readonly requests = new Map<string, Promise<void>>();
+  /** The request counts that Slipway has not taken yet. */
+  readonly samples: TrafficSample[] = [];
 
   route(host: string, route: EdgeRoute): void {
     const before = this.routes.get(host);
@@ -299,6 +302,10 @@ export class FakeEdge implements Edge {
 
   traffic(): readonly [] {
     return [];
+  }
+
+  takeSamples(): readonly TrafficSample[] {
+    return this.samples.splice(0);
   }
 
   onWanted(): void {

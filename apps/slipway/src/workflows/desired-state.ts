@@ -166,6 +166,7 @@ export class DesiredState {
     for (const row of environments) {
       const route: Route = {
         deployment: row.liveId ?? undefined,
+        environment: row.id,
         ...stateOf(row),
         ...(row.port === null ? {} : { port: row.port }),
       };

@@ -1,7 +1,11 @@
+import type { TrafficSample } from "../traffic-counts.ts";
+
 /** The route of a host name. */
 export interface EdgeRoute {
   /** The target deployment. Undefined if the host name has no target. */
   readonly deployment: string | undefined;
+  /** The ID of the environment that requests count for. Undefined for the host name of a single deployment. */
+  readonly environment?: string;
   /** Increases with each change to the route. A route with a lower version than the current one is ignored. */
   readonly version: number;
   /** `held`: requests wait up to 30 s for the route to open. `offline`: requests get an offline page. Default: `open`. */
@@ -18,17 +22,10 @@ export interface EdgeAnswer {
   readonly deployment: string;
 }
 
-/** The upper bounds of the latency histogram buckets, in milliseconds. Slower responses go into one final bucket. */
-export const LATENCY_MS: readonly number[] = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000];
-
 /** Traffic statistics for a host name since the edge process started. */
 export interface HostTraffic {
   readonly host: string;
   readonly requests: number;
-  /** The number of responses with status 500 or above, including the edge proxy's own error pages. */
-  readonly errors: number;
-  /** Response counts by time to first byte: one per `LATENCY_MS` bucket, plus one for slower responses. */
-  readonly latency: readonly number[];
   /** The time of the last request, in epoch milliseconds. */
   readonly lastVisit: number;
 }
@@ -75,4 +72,7 @@ export interface Edge {
 
   /** Returns the traffic statistics of each host name. They are at most half a second old. */
   traffic(): readonly HostTraffic[];
+
+  /** Removes and returns the request counts that were reported since the last call. */
+  takeSamples(): readonly TrafficSample[];
 }

@@ -6,6 +6,7 @@ import { connect, type AddressInfo } from "node:net";
 import { freePort } from "@holdfast/testkit";
 
 import type { Instance } from "../../model/interfaces/region.ts";
+import { addCounts, emptyCounts } from "../../model/traffic-counts.ts";
 import { EdgeServer } from "../edge-server.ts";
 import type { FrontSettings } from "../front.ts";
 import type { RegionView } from "../snapshot.ts";
@@ -97,7 +98,14 @@ export class EdgeHarness implements AsyncDisposable {
   }
 
   route(deployment: string | undefined, version: number): void {
-    this.edge.route(HOST, { deployment, version });
+    this.edge.route(HOST, { deployment, version, environment: "env_shop" });
+  }
+
+  /** Returns the requests, client errors and server errors that were counted since the last call. */
+  counted(): readonly number[] {
+    const sum = emptyCounts();
+    for (const sample of this.edge.takeSamples()) addCounts(sum, sample);
+    return [sum.requests, sum.clientErrors, sum.serverErrors];
   }
 
   /** Sends `request`, half-closes the connection, and returns everything received. */

@@ -24,6 +24,7 @@ import type { Route } from "./route.ts";
 import { describingRoute, serverRoutes } from "./server-routes.ts";
 import { settingsRoutes } from "./settings-routes.ts";
 import { tokenRoutes } from "./token-routes.ts";
+import { trafficRoutes } from "./traffic-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
 
 const STATUS_NO_CONTENT = 204;
@@ -228,6 +229,7 @@ export function allRoutes(product: Product, access: Access): readonly Route[] {
     ...deploymentRoutes(product),
     ...uploadRoutes(product),
     ...logRoutes(product),
+    ...trafficRoutes(product),
     ...eventRoutes(product),
     ...serverRoutes(product),
     ...tokenRoutes(product, access),

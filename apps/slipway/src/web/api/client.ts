@@ -12,6 +12,7 @@ import type { EventView } from "../../operations/events.ts";
 import type { LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
+import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
 import type { NewUpload } from "../../operations/upload-requests.ts";
 import type { VariableChange, VariableView } from "../../operations/variables.ts";
 import type {
@@ -69,6 +70,15 @@ export interface DeploymentQuery {
   /** The `createdAt` of the last deployment on the previous page. */
   readonly before?: number;
   readonly limit?: number;
+}
+
+/** A time range: either `last`, such as "15m" or "7d", or `from` and `to` in epoch milliseconds. Default: the last hour. */
+export interface TrafficQuery {
+  readonly last?: string;
+  readonly from?: number;
+  readonly to?: number;
+  /** The maximum number of intervals. */
+  readonly points?: number;
 }
 
 /** A source archive that is uploaded from another machine. */
@@ -253,6 +263,16 @@ export class SlipwayClient {
   /** Lists the environment's traffic switches, newest first. */
   async history(place: PlaceName): Promise<readonly ActivationView[]> {
     return (await this.#ask<{ history: ActivationView[] }>("GET", `${pathOf(place)}/history`)).history;
+  }
+
+  /** Returns the environment's requests, errors and latency over time. */
+  traffic(place: PlaceName, query: TrafficQuery = {}): Promise<TrafficView> {
+    return this.#ask("GET", `${pathOf(place)}/traffic`, { query: { ...query } });
+  }
+
+  /** Returns a short traffic series for every environment that the caller can see. */
+  trafficOverview(query: TrafficQuery = {}): Promise<TrafficOverview> {
+    return this.#ask("GET", "/v1/traffic", { query: { ...query } });
   }
 
   async variables(place: PlaceName): Promise<readonly VariableView[]> {

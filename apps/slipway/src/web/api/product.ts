@@ -3,4 +3,4 @@ import type { Platform } from "../../platform/platform.ts";
 
 /** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
 export type Product = Operations &
-  Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy">;
+  Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy" | "traffic">;

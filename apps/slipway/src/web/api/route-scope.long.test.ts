@@ -100,6 +100,7 @@ describe("a token that is limited to projects", () => {
       "PUT /v1/uploads/{upload}": [400], // Authorized by the pass in its URL, not by a token.
       "POST /v1/store/events": [403],
       "GET /v1/events": [200, undefined, "?after=0"],
+      "GET /v1/traffic": [200],
       "GET /v1/machine": [200],
       "POST /v1/backups": [403],
       "GET /v1/audit": [200],

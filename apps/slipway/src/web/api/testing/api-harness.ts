@@ -1,10 +1,13 @@
+import assert from "node:assert/strict";
 import { join } from "node:path";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
+import { TrafficHistory } from "../../../database/traffic-history.ts";
 import { Logs } from "../../../operations/logs.ts";
 import { viewMachine } from "../../../operations/machine.ts";
 import { Operations } from "../../../operations/operations.ts";
+import { Traffic } from "../../../operations/traffic.ts";
 import { systemClock } from "../../../platform/system-clock.ts";
 import { World } from "../../../testing/world.ts";
 import { ApiServer, type ApiOptions } from "../api-server.ts";
@@ -54,6 +57,7 @@ export function productOf(world: World, logs: string): Product {
   const urlOf = (host: string): string => `http://${host}`;
   const own: Omit<Product, keyof Operations> = {
     urlOf,
+    traffic: new Traffic(world.core, new TrafficHistory(undefined, assert.fail)),
     acceptUpload: async (_upload, _pass, content) => {
       for await (const _ of content); // The test decides when a source has arrived.
     },

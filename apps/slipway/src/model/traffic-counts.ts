@@ -1,0 +1,60 @@
+/** Request counts and latency histograms. The history stores bucket numbers, so the bucket layout must never change. */
+
+/** The length of the shortest interval, in milliseconds. */
+export const SAMPLE_MS = 10_000;
+
+/** Bucket `i` holds the latencies in (FIRST_MS * GROWTH^(i-1), FIRST_MS * GROWTH^i]. The last bucket ends at 3 minutes. */
+const FIRST_MS = 0.1;
+const GROWTH = 1.2;
+const BUCKETS = 80;
+const STATUS_CLIENT_ERROR = 400;
+const STATUS_SERVER_ERROR = 500;
+
+export interface TrafficCounts {
+  requests: number;
+  clientErrors: number;
+  serverErrors: number;
+  /** The number of requests in each latency bucket. Empty buckets at the end may be omitted. */
+  readonly latency: number[];
+}
+
+/** Requests to one environment in the interval that starts at `at`. Several samples of the same interval add up. */
+export interface TrafficSample extends TrafficCounts {
+  /** The environment ID. */
+  readonly environment: string;
+  /** A multiple of the interval's length, in epoch milliseconds. */
+  readonly at: number;
+}
+
+export function emptyCounts(): TrafficCounts {
+  return { requests: 0, clientErrors: 0, serverErrors: 0, latency: [] };
+}
+
+/** Counts one request with its HTTP status and its latency in milliseconds. */
+export function countRequest(counts: TrafficCounts, status: number, ms: number): void {
+  counts.requests += 1;
+  if (status >= STATUS_SERVER_ERROR) counts.serverErrors += 1;
+  else if (status >= STATUS_CLIENT_ERROR) counts.clientErrors += 1;
+  const { latency } = counts;
+  const bucket = Math.min(Math.max(0, Math.ceil(Math.log(ms / FIRST_MS) / Math.log(GROWTH))), BUCKETS - 1);
+  while (latency.length <= bucket) latency.push(0);
+  latency[bucket] = (latency[bucket] ?? 0) + 1;
+}
+
+export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
+  sum.requests += more.requests;
+  sum.clientErrors += more.clientErrors;
+  sum.serverErrors += more.serverErrors;
+  for (let bucket = 0; bucket < more.latency.length; bucket++)
+    sum.latency[bucket] = (sum.latency[bucket] ?? 0) + (more.latency[bucket] ?? 0);
+}
+
+/**
+ * Returns the latency, in milliseconds, that `percent` percent of the requests did not exceed. The result is the harmonic
+ * mean of the bucket's bounds, which is within 9.1% of every value in the bucket. Rounding adds at most 0.5%.
+ */
+export function percentile({ requests, latency }: TrafficCounts, percent: number): number {
+  let left = Math.ceil((requests * percent) / 100);
+  const bucket = latency.findIndex((count) => (left -= count) <= 0);
+  return Number(((2 * FIRST_MS * GROWTH ** bucket) / (1 + GROWTH)).toPrecision(3));
+}

@@ -1,0 +1,171 @@
+import { setImmediate as nextTick } from "node:timers/promises";
+
+import { sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
+import type { ActivationKind } from "../model/activation.ts";
+import { isInScope, type Scope } from "../model/scope.ts";
+import { percentile, SAMPLE_MS } from "../model/traffic-counts.ts";
+import type { Core } from "./core.ts";
+import { rangeOf, resolutionOf, type TrafficRange, type WantedRange } from "./traffic-range.ts";
+
+const COLLECT_MS = 5_000;
+const PRUNE_MS = 60_000;
+/** The number of samples that are merged, and that are stored, in one event-loop tick. */
+const MERGED_MAX = 5_000;
+const STORED_MAX = 50;
+const SWITCHES_MAX = 200;
+
+/** An interval with at least one request. */
+export interface TrafficPoint {
+  /** The start of the interval. */
+  readonly at: number;
+  readonly requests: number;
+  readonly clientErrors: number;
+  readonly serverErrors: number;
+  /** Percentiles of the time to the response headers, in milliseconds, within 10%. */
+  readonly p50: number;
+  readonly p99: number;
+}
+
+/** A moment at which a deployment started to receive the environment's traffic. */
+export interface TrafficSwitch {
+  readonly at: number;
+  readonly deployment: string;
+  /** Absent if the deployment has been deleted. */
+  readonly number?: number;
+  readonly kind: ActivationKind;
+}
+
+export interface TrafficView extends TrafficRange {
+  /** Oldest first. An interval without a point had no requests. */
+  readonly points: readonly TrafficPoint[];
+  /** The newest 200 switches in the range, oldest first. */
+  readonly switches: readonly TrafficSwitch[];
+}
+
+export interface TrafficOverview extends TrafficRange {
+  readonly environments: readonly {
+    readonly project: string;
+    readonly environment: string;
+    readonly points: readonly TrafficPoint[];
+  }[];
+}
+
+/** Moves the edge proxy's request counts into the history, and reads the history. */
+export class Traffic {
+  readonly #core: Pick<Core, "clock" | "database" | "edge">;
+  readonly #history: TrafficHistory;
+  #timers: readonly NodeJS.Timeout[] = [];
+  #collecting: Promise<void> = Promise.resolve();
+  #isPruning = false;
+  #isClosed = false;
+
+  constructor(core: Pick<Core, "clock" | "database" | "edge">, history: TrafficHistory) {
+    this.#core = core;
+    this.#history = history;
+  }
+
+  /** Starts collecting and pruning in the background. */
+  start(onWarning: (message: string) => void): void {
+    const prune = (): void =>
+      void this.prune().catch((error: unknown) => {
+        if (!this.#isClosed) onWarning(`Could not delete old traffic history: ${String(error)}`);
+      });
+    this.#timers = [
+      setInterval(() => void this.#collect(), COLLECT_MS).unref(),
+      setInterval(prune, PRUNE_MS).unref(),
+    ];
+  }
+
+  /** Stores the remaining counts. Call this after the edge proxy has been closed. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const timer of this.#timers) clearInterval(timer);
+    await this.#collect();
+    this.#history.close();
+  }
+
+  async of(environmentId: string, wanted: WantedRange): Promise<TrafficView> {
+    const range = rangeOf(wanted, this.#core.clock.now());
+    await this.#collect();
+    const rows = await this.#core.database.read
+      .selectFrom("activation")
+      .leftJoin("deployment", "deployment.id", "activation.toId")
+      .select(["activation.at", "activation.toId as deployment", "deployment.number", "activation.kind"])
+      .where("activation.environmentId", "=", environmentId)
+      .where("activation.outcome", "=", "switch")
+      .where("activation.at", ">=", range.from)
+      .where("activation.at", "<=", range.to)
+      .orderBy("activation.routeVersion", "desc")
+      .limit(SWITCHES_MAX)
+      .execute();
+    const switches = rows
+      .toReversed()
+      .map(({ number, ...rest }) => (number === null ? rest : { ...rest, number }));
+    return { ...range, points: this.#points(environmentId, range), switches };
+  }
+
+  /** Returns the traffic of every environment in the scope, ordered by project name. */
+  async overview(scope: Scope, wanted: WantedRange): Promise<TrafficOverview> {
+    const range = rangeOf(wanted, this.#core.clock.now());
+    await this.#collect();
+    const rows = await this.#core.database.read
+      .selectFrom("environment")
+      .innerJoin("project", "project.id", "environment.projectId")
+      .select(["environment.id", "project.name as project", "environment.name as environment"])
+      .orderBy("project.name")
+      .orderBy("environment.createdAt")
+      .execute();
+    const environments: TrafficOverview["environments"][number][] = [];
+    for (const { id, ...place } of rows.filter(({ project }) => isInScope(scope, project))) {
+      environments.push({ ...place, points: this.#points(id, range) });
+      await nextTick();
+    }
+    return { ...range, environments };
+  }
+
+  /** Deletes expired intervals, and the whole history of environments that no longer exist. */
+  async prune(): Promise<void> {
+    if (this.#isPruning) return; // The database may be unavailable for longer than the interval.
+    this.#isPruning = true;
+    try {
+      const { database, clock } = this.#core;
+      for (let id = this.#history.environmentAfter(""); id !== undefined;) {
+        const row = await database.read
+          .selectFrom("environment")
+          .select("id")
+          .where("id", "=", id)
+          .executeTakeFirst();
+        await nextTick();
+        if (this.#isClosed) return;
+        this.#history.expire(id, row === undefined ? Number.POSITIVE_INFINITY : clock.now());
+        id = this.#history.environmentAfter(id);
+      }
+    } finally {
+      this.#isPruning = false;
+    }
+  }
+
+  /** Resolves when all counts that the edge proxy has reported are stored. Never rejects. */
+  #collect(): Promise<void> {
+    const { edge, clock } = this.#core;
+    this.#collecting = this.#collecting.then(async () => {
+      const samples = edge.takeSamples();
+      for (let first = 0; first < samples.length; first += MERGED_MAX) {
+        const sums = sumByInterval(samples.slice(first, first + MERGED_MAX), SAMPLE_MS);
+        for (let index = 0; index < sums.length; index += STORED_MAX) {
+          this.#history.add(sums.slice(index, index + STORED_MAX), clock.now());
+          await nextTick();
+        }
+      }
+    });
+    return this.#collecting;
+  }
+
+  #points(environmentId: string, { from, to, stepMs }: TrafficRange): readonly TrafficPoint[] {
+    const rows = this.#history.read(environmentId, resolutionOf(stepMs).stepMs, from, to);
+    return sumByInterval(rows, stepMs).map((sum) => {
+      const { at, requests, clientErrors, serverErrors } = sum;
+      return { at, requests, clientErrors, serverErrors, p50: percentile(sum, 50), p99: percentile(sum, 99) };
+    });
+  }
+}

@@ -1,0 +1,47 @@
+import { z } from "zod";
+
+import { count, duration } from "./fields.ts";
+import type { Product } from "./product.ts";
+import { route, type Route } from "./route.ts";
+
+function rangeQuery(points: number, pointsMax: number) {
+  return z.strictObject({
+    last: duration
+      .exactOptional()
+      .describe('The length of a range that ends now, such as "15m" or "7d". Default: "1h".'),
+    from: count.exactOptional().describe("The start of the range, instead of `last`."),
+    to: count.exactOptional().describe("The end of the range. Default: now."),
+    points: count
+      .min(2)
+      .max(pointsMax)
+      .default(points)
+      .describe(`The maximum number of intervals. Default: ${points}.`),
+  });
+}
+
+/** Routes for the history of requests, errors and latency. */
+export function trafficRoutes({ views, traffic }: Product): readonly Route[] {
+  return [
+    route({
+      method: "GET",
+      path: "/v1/projects/{project}/environments/{environment}/traffic",
+      summary: "Returns the environment's requests, errors and latency over time, and its traffic switches.",
+      role: "read",
+      scope: "project",
+      query: rangeQuery(120, 1_000),
+      handle: async ({ params, query, scope }) => {
+        const { environmentId } = await views.within(scope).place(params.project, params.environment);
+        return traffic.of(environmentId, query);
+      },
+    }),
+    route({
+      method: "GET",
+      path: "/v1/traffic",
+      summary: "Returns a short series of requests, errors and latency for every environment.",
+      role: "read",
+      scope: "list",
+      query: rangeQuery(25, 100),
+      handle: ({ query, scope }) => traffic.overview(scope, query),
+    }),
+  ];
+}
