@@ -2,6 +2,8 @@ import { appendFileSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 
+import { LogTimesWriter } from "../processes/log-times.ts";
+
 const LINE_CHARACTERS_MAX = 4_000;
 /** How many trailing lines are kept when the log is truncated, and how many of those appear in the failure message. */
 const LAST_LINES = 200;
@@ -97,10 +99,10 @@ export class BuildLog {
     const fitting = lines.findIndex((line) => (bytes += Buffer.byteLength(line) + 1) > room);
     const written = (fitting === -1 ? lines : lines.slice(0, fitting)).map(shownLine);
     this.#remember(written);
-    this.#append(written);
+    this.#append(written, Date.now());
     if (fitting === -1) return;
     const megabytes = (this.#options.bytesMax / BYTES_PER_MB).toLocaleString("en-US");
-    this.#append([`… The log was truncated at ${megabytes} MB. The build continues.`]);
+    this.#append([`… The log was truncated at ${megabytes} MB. The build continues.`], Date.now());
     this.#leaveOut(lines.slice(fitting));
   }
 
@@ -113,7 +115,7 @@ export class BuildLog {
     this.#remember(lines.slice(-LAST_LINES).map(shownLine));
   }
 
-  /** Appends the final lines to a truncated log. */
+  /** Appends the final lines to a truncated log. They were printed earlier, so they get no time. */
   end(): void {
     if (this.#leftOut === 0) return;
     const last = this.#last.slice(-Math.min(this.#leftOut, LAST_LINES));
@@ -141,11 +143,22 @@ export class BuildLog {
     }
   }
 
+  #recordTime(bytes: number, at: number): void {
+    const { path } = this.#options;
+    // The file is shorter than `#bytes` if the disk was full.
+    const start = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+    const times = new LogTimesWriter(path);
+    times.record(start, start + bytes, at);
+    times.close();
+  }
+
   /** Appends lines to the file. Ignores a full disk, because another check fails the build with a better message. */
-  #append(lines: readonly string[]): void {
+  #append(lines: readonly string[], at?: number): void {
     if (lines.length === 0) return;
     const text = `${lines.join("\n")}\n`;
-    this.#bytes += Buffer.byteLength(text);
+    const bytes = Buffer.byteLength(text);
+    this.#bytes += bytes;
+    if (at !== undefined) this.#recordTime(bytes, at);
     try {
       appendFileSync(this.#options.path, text);
     } catch (error) {

@@ -1,16 +1,42 @@
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Clock } from "../model/interfaces/clock.ts";
-import { followLog, readLog, type LogPage, type LogPosition } from "../runtimes/local/log-reader.ts";
+import { ALL_INSTANCES, BUILD_LOG, logSourceOf, type LogSource } from "../model/log-sources.ts";
+import { readLog, type LogPosition } from "../runtimes/local/log-reader.ts";
 import { RefusedError } from "./core.ts";
+import { mergeAfter, mergeBefore, type MergedLogs, type Positions, type SourcedLine } from "./log-merge.ts";
 
-/** Lines of a log, oldest first. */
-export interface LogView {
-  readonly lines: readonly string[];
+const POLL_MS = 250;
+const KINDS: readonly LogSource["kind"][] = ["build", "web", "worker"];
+
+export interface LogEntry {
+  /** The time at which the line was written, in epoch milliseconds. Absent if it is unknown. */
+  readonly at?: number;
+  /** The name of the line's `LogSource`. */
+  readonly source: string;
+  readonly text: string;
+}
+
+/** Lines of one or more logs, oldest first. */
+export interface LogEntries {
+  readonly entries: readonly LogEntry[];
   /** The cursor for the previous page. Absent if there are no older lines. */
   readonly older?: string;
   /** The cursor at the end of this page. */
   readonly end?: string;
+}
+
+/** Like `LogEntries`, but with only the text of each line. */
+export type LogView = Omit<LogEntries, "entries"> & { readonly lines: readonly string[] };
+
+export interface LogSelection {
+  readonly deployment: string;
+  /** The name of a `LogSource`, or `ALL_INSTANCES`. */
+  readonly source: string;
+  /** Selects the lines that contain this text, ignoring case. */
+  readonly search?: string | undefined;
+  readonly signal: AbortSignal;
 }
 
 /** Reads the logs of builds and instances. */
@@ -26,52 +52,121 @@ export class Logs {
     this.#clock = clock;
   }
 
-  /**
-   * Returns the newest lines, or the lines before a cursor from an earlier page. `source` is "build", a region, or a
-   * worker's log.
-   */
-  read(deployment: string, source: string, lines: number, before?: string): LogView {
-    const place = before === undefined ? undefined : parsePlace(before);
-    return viewOf(readLog(this.#pathOf(deployment, source), lines, place));
+  /** Returns the logs that exist: the build log, then the web instances, then the workers. */
+  sources(deployment: string): readonly LogSource[] {
+    const names = filesIn(join(this.#directory, deployment)).flatMap(
+      (file) => /^(.+)\.log(?:\.1)?$/.exec(file)?.[1] ?? [],
+    );
+    return [...new Set(names)]
+      .flatMap((name) => logSourceOf(name, this.#regions) ?? [])
+      .toSorted(
+        (one, other) =>
+          KINDS.indexOf(one.kind) - KINDS.indexOf(other.kind) ||
+          one.name.localeCompare(other.name, "en", { numeric: true }),
+      );
   }
 
-  /** Yields new lines from a cursor onward, until the signal aborts. */
-  async *follow(
-    deployment: string,
-    source: string,
-    { signal, after }: { readonly signal: AbortSignal; readonly after?: string },
-  ): AsyncGenerator<LogView> {
-    const place = after === undefined ? undefined : parsePlace(after);
-    const options = { clock: this.#clock, signal, ...(place === undefined ? {} : { after: place }) };
-    const followed = followLog(this.#pathOf(deployment, source), options);
-    for await (const page of followed) yield viewOf({ ...page, older: undefined });
+  /** Returns the newest lines, or the lines before a cursor from an earlier page. */
+  async read(selection: LogSelection, linesMax: number, before?: string): Promise<LogEntries> {
+    const { deployment, source, search = "" } = selection;
+    const positions = before === undefined ? undefined : parseCursor(source, before);
+    const { lines, older, end } =
+      source === ALL_INSTANCES || search !== ""
+        ? await mergeBefore(this.#logsOf(selection), linesMax, positions)
+        : readOne(source, this.#pathOf(deployment, source), linesMax, positions);
+    return { ...pageOf(source, lines, end), ...(older.size === 0 ? {} : { older: cursorOf(source, older) }) };
+  }
+
+  /** Returns the cursor at the current end of one log, or undefined if the log does not exist. */
+  endOf(deployment: string, source: string): string | undefined {
+    const { end } = readLog(this.#pathOf(deployment, source), 0);
+    return end && positionText(end);
+  }
+
+  /** Yields the lines after a cursor, or all lines without one, until the signal aborts. Throws immediately for bad input. */
+  follow(selection: LogSelection, after: string | undefined): AsyncGenerator<LogEntries> {
+    this.#logsOf(selection);
+    return this.#follow(selection, after === undefined ? new Map() : parseCursor(selection.source, after));
+  }
+
+  async *#follow(selection: LogSelection, after: Positions): AsyncGenerator<LogEntries> {
+    const { source, signal } = selection;
+    for (let positions = after; !signal.aborted;) {
+      // List the logs on every pass, because instances may start later.
+      const { lines, end, hasMore } = await mergeAfter(this.#logsOf(selection), positions);
+      positions = end;
+      if (lines.length > 0) yield pageOf(source, lines, end);
+      if (!hasMore) await this.#clock.sleep(POLL_MS, signal).catch(() => undefined);
+    }
+  }
+
+  #logsOf({ deployment, source, search = "", signal }: LogSelection): MergedLogs {
+    const names =
+      source === ALL_INSTANCES
+        ? this.sources(deployment).flatMap(({ name, kind }) => (kind === "build" ? [] : [name]))
+        : [source];
+    return { paths: new Map(names.map((name) => [name, this.#pathOf(deployment, name)])), search, signal };
   }
 
   #pathOf(deployment: string, source: string): string {
-    const sources = ["build", ...this.#regions];
-    if (sources.includes(source) || /^worker\.[\w-]+(\.\d+)?$/.test(source))
+    if (logSourceOf(source, this.#regions) !== undefined)
       return join(this.#directory, deployment, `${source}.log`);
-    throw new RefusedError(
-      "not_found",
-      `There is no log "${source}". Available logs: ${sources.join(", ")}.`,
-    );
+    const available = [BUILD_LOG, ...this.#regions].join(", ");
+    throw new RefusedError("not_found", `There is no log "${source}". Available logs: ${available}.`);
   }
 }
 
-function viewOf({ lines, older, end }: LogPage): LogView {
+function filesIn(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw error;
+  }
+}
+
+/** Reads one page of a single log. Unlike a merged page, it ends at the reader's size limit. */
+function readOne(source: string, path: string, linesMax: number, before: Positions | undefined) {
+  const { lines, older, end } = readLog(path, linesMax, before?.get(source));
+  const positionsOf = (position: LogPosition | undefined): Positions =>
+    new Map(position && [[source, position]]);
   return {
-    lines,
-    ...(older === undefined ? {} : { older: placeText(older) }),
-    ...(end === undefined ? {} : { end: placeText(end) }),
+    lines: lines.map((line) => ({ ...line, source })),
+    older: positionsOf(older),
+    end: positionsOf(end),
   };
 }
 
-function placeText({ file, offset }: LogPosition): string {
-  return `${file}:${offset}`;
+function pageOf(selected: string, lines: readonly SourcedLine[], end: Positions): LogEntries {
+  const entries = lines.map(({ at, source, text }) => ({
+    ...(at === undefined ? {} : { at }),
+    source,
+    text,
+  }));
+  const cursor = cursorOf(selected, end);
+  return cursor === "" ? { entries } : { entries, end: cursor };
 }
 
-function parsePlace(text: string): LogPosition {
-  const [, file = "", offset = ""] = /^(\d+:\d+):(\d+)$/.exec(text) ?? [];
-  if (file === "") throw new RefusedError("invalid", `${JSON.stringify(text)} is not a valid log position.`);
-  return { file, offset: Number(offset) };
+/** The cursor of one log is a position. The cursor of `ALL_INSTANCES` has the form "*,fra=POSITION,iad=POSITION". */
+function cursorOf(source: string, positions: Positions): string {
+  if (source !== ALL_INSTANCES) return [...positions.values()].map(positionText).join();
+  return [source, ...[...positions].map(([name, position]) => `${name}=${positionText(position)}`)].join();
+}
+
+function parseCursor(source: string, cursor: string): Positions {
+  const invalid = (): RefusedError =>
+    new RefusedError("invalid", `${JSON.stringify(cursor)} is not a valid log position.`);
+  const [first, ...parts] = source === ALL_INSTANCES ? cursor.split(",") : [source, `${source}=${cursor}`];
+  if (first !== source) throw invalid();
+  return new Map(
+    parts.map((part) => {
+      const [, name, file = "", offset] = /^([^=]*)=(\d+:\d+):(\d+)$/.exec(part) ?? [];
+      if (name === undefined) throw invalid();
+      return [name, { file, offset: Number(offset) }];
+    }),
+  );
+}
+
+function positionText({ file, offset }: LogPosition): string {
+  return `${file}:${offset}`;
 }

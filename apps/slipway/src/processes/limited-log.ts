@@ -1,7 +1,21 @@
-import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  writeSync,
+} from "node:fs";
 import { dirname } from "node:path";
 
-/** The size at which a log file is rotated. Including the previous file, a log takes at most twice this size. */
+import { LogTimesWriter, timesPathOf } from "./log-times.ts";
+
+/**
+ * The size at which a log file is rotated. Including the previous file, a log takes at most twice this size. The
+ * file with its times has the same limit.
+ */
 const LOG_BYTES_MAX = 10 * 1024 * 1024;
 
 /** The prefix of the log lines that Slipway writes, as opposed to the program. */
@@ -20,6 +34,7 @@ const PRIVATE_MODE = 0o600;
 export class LimitedLog {
   readonly #path: string;
   readonly #bytesMax: number;
+  readonly #times: LogTimesWriter;
   #file: number | undefined = undefined;
   #size = 0;
   #lost = 0;
@@ -27,39 +42,47 @@ export class LimitedLog {
   constructor(path: string, bytesMax: number = LOG_BYTES_MAX) {
     this.#path = path;
     this.#bytesMax = bytesMax;
-    this.#append(new Uint8Array()); // Create the file, so that it can be followed before anything is written.
+    this.#times = new LogTimesWriter(path);
+    this.#append(new Uint8Array(), undefined); // Create the file, so that it can be followed before anything is written.
   }
 
-  write(data: Uint8Array): void {
-    const room = this.#bytesMax - this.#size;
+  /** `at` is the time at which the program wrote the data, in epoch milliseconds, if it is known. */
+  write(data: Uint8Array, at?: number): void {
+    const room = this.#times.size < LOG_BYTES_MAX ? this.#bytesMax - this.#size : 0;
     if (data.length <= room) {
-      this.#append(data);
+      this.#append(data, at);
       return;
     }
     const cut = data.subarray(0, Math.max(room, 0)).lastIndexOf(LINE_END) + 1;
-    if (cut > 0) this.#append(data.subarray(0, cut));
+    if (cut > 0) this.#append(data.subarray(0, cut), at);
     this.#putAside();
     // A pipe chunk is much smaller than the file limit, so the remainder fits.
-    this.#append(data.subarray(cut));
+    this.#append(data.subarray(cut), at);
   }
 
   /** Writes a line from Slipway itself. */
   note(text: string): void {
-    this.write(new TextEncoder().encode(`${OWN_LINE}${text}\n`));
+    this.write(new TextEncoder().encode(`${OWN_LINE}${text}\n`), Date.now());
   }
 
   close(): void {
     if (this.#file !== undefined) closeSync(this.#file);
     this.#file = undefined;
+    this.#times.close();
   }
 
-  #append(data: Uint8Array): void {
+  #append(data: Uint8Array, at: number | undefined): void {
     try {
       this.#file ??= this.#open();
       if (this.#lost > 0) {
         const note = `${OWN_LINE}${this.#lost} bytes of output could not be written to this log\n`;
         this.#size += writeSync(this.#file, note);
         this.#lost = 0;
+      }
+      if (at !== undefined && data.length > 0) {
+        // Read the size again, because a release command shares its log with the first instance.
+        this.#size = fstatSync(this.#file).size;
+        this.#times.record(this.#size, this.#size + data.length, at);
       }
       for (let written = 0; written < data.length;) {
         const bytes = writeSync(this.#file, data, written);
@@ -80,8 +103,13 @@ export class LimitedLog {
 
   #putAside(): void {
     this.close();
+    const rotated = `${this.#path}.1`;
     try {
-      renameSync(this.#path, `${this.#path}.1`);
+      // In this order, a crash can leave a log without times, but never with the times of another log.
+      rmSync(rotated, { force: true });
+      rmSync(timesPathOf(rotated), { force: true });
+      if (existsSync(timesPathOf(this.#path))) renameSync(timesPathOf(this.#path), timesPathOf(rotated));
+      renameSync(this.#path, rotated);
       this.#size = 0;
     } catch {
       // The directory has been deleted. The next write recreates it, or counts the lost bytes.

@@ -1,13 +1,18 @@
 import { shownLine } from "@holdfast/ui/text";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 
+import { ALL_INSTANCES, BUILD_LOG } from "../../model/log-sources.ts";
 import { labelsOf, workerLog } from "../../model/workers.ts";
+import type { LogEntry } from "../../operations/logs.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatWhen } from "../../text/elapsed.ts";
 import { formatTable } from "../../text/table.ts";
 import type { CommandContext } from "../command-context.ts";
 import type { Runner } from "../runner.ts";
 import { findTarget } from "../target.ts";
+
+const SELECTORS = ["build", "region", "process"];
+const UNKNOWN_TIME = "-".padEnd(new Date(0).toISOString().length);
 
 interface LogOptions {
   readonly follow?: boolean;
@@ -16,6 +21,10 @@ interface LogOptions {
   readonly process?: string;
   readonly env?: string;
   readonly lines: string;
+  readonly all?: boolean;
+  readonly source?: string;
+  readonly search?: string;
+  readonly timestamps?: boolean;
 }
 
 /** Adds the commands that read logs and the audit log. */
@@ -27,6 +36,19 @@ export function addRecords(program: Command, run: Runner): void {
     .option("--build", "show the build log instead of the instance logs")
     .option("--region <name>", "show logs from this region; default: the deployment's first region")
     .option("--process <name>", "show a worker's logs (NAME, NAME.2 and so on); default: web")
+    .addOption(
+      new Option("--all", "merge the logs of all instances and workers by time").conflicts([
+        "source",
+        ...SELECTORS,
+      ]),
+    )
+    .addOption(
+      new Option("--source <name>", "show one log by the name that --all prints, such as fra-1").conflicts(
+        SELECTORS,
+      ),
+    )
+    .option("--search <text>", "show only lines that contain this text, ignoring case")
+    .option("-t, --timestamps", "show the time of each line, in UTC")
     .option("--env <name>", "environment; default: production")
     .option("--lines <n>", "number of recent lines to show", "200")
     .description("Show the logs of a deployment.")
@@ -61,38 +83,57 @@ async function showLog(
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined)
     throw new UsageError(`The environment has no live deployment. See ${context.command("list")}`);
-  const detail = await client.deployment(id);
-  const region = options.region ?? detail.regions[0];
-  // A deployment that has never started has only a build log.
-  const { process: label = "web" } = options;
   const source =
-    options.build === true || region === undefined
-      ? "build"
-      : label === "web"
-        ? region
-        : workerLog(label.toLowerCase());
-  const others = labelsOf(detail.workers).filter(
-    (each) => options.process === undefined || each.startsWith(`${label}.`),
-  );
-  if (source !== "build" && others.length > 0 && context.options.json !== true)
-    caller.printError(
-      `Other processes have separate logs: ${others.map((each) => `--process ${each}`).join(", ")}`,
-    );
-  const lines = numberOf("--lines", options.lines);
+    options.all === true ? ALL_INSTANCES : (options.source ?? (await sourceOf(context, id, options)));
+  const { search, timestamps = false } = options;
+  const query = {
+    source,
+    lines: numberOf("--lines", options.lines),
+    ...(search === undefined ? {} : { search }),
+  };
+  const format = ({ at, source: name, text }: LogEntry): string => {
+    const time = at === undefined ? UNKNOWN_TIME : new Date(at).toISOString();
+    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES ? `[${name}] ` : ""}${shownLine(text)}`;
+  };
+  // Request entries only if they are needed, because older servers reject the parameter.
+  const needsEntries = timestamps || source === ALL_INSTANCES;
   if (options.follow !== true) {
-    const log = await client.log(id, { source, lines });
-    context.answer(log, () => log.lines.map(shownLine).join("\n"));
+    const log = await (needsEntries ? client.logEntries(id, query) : client.log(id, query));
+    context.answer(log, () =>
+      ("entries" in log ? log.entries.map(format) : log.lines.map(shownLine)).join("\n"),
+    );
     return;
   }
   const stop = new AbortController();
   const end = (): void => stop.abort();
   process.once("SIGINT", end);
   try {
-    for await (const some of client.followLog(id, { source, lines, signal: stop.signal }))
-      for (const line of some) caller.terminal.screen.write(`${shownLine(line)}\n`);
+    const following = { ...query, signal: stop.signal };
+    const print = (line: string): void => caller.terminal.screen.write(`${line}\n`);
+    if (needsEntries)
+      for await (const { entries } of client.followLogEntries(id, following))
+        entries.map(format).forEach(print);
+    else for await (const lines of client.followLog(id, following)) lines.map(shownLine).forEach(print);
   } finally {
     process.off("SIGINT", end);
   }
+}
+
+/** Returns the log that `--build`, `--region` and `--process` select, and mentions the logs of other processes. */
+async function sourceOf(context: CommandContext, id: string, options: LogOptions): Promise<string> {
+  const detail = await context.client.deployment(id);
+  const region = options.region ?? detail.regions[0];
+  // A deployment that has never started has only a build log.
+  if (options.build === true || region === undefined) return BUILD_LOG;
+  const { process: label = "web" } = options;
+  const others = labelsOf(detail.workers).filter(
+    (each) => options.process === undefined || each.startsWith(`${label}.`),
+  );
+  if (others.length > 0 && context.options.json !== true)
+    context.caller.printError(
+      `Other processes have separate logs: ${others.map((each) => `--process ${each}`).join(", ")}`,
+    );
+  return label === "web" ? region : workerLog(label.toLowerCase());
 }
 
 function numberOf(flag: string, text: string): number {

@@ -136,10 +136,11 @@ export class PodLogs {
       if (time === undefined || (!isNew && time <= from) || stop.signal.aborted) continue;
       isNew = true;
       if (time > copy.cursor) copy.cursor = time;
+      const at = Date.parse(time) || undefined;
       const words = line.subarray(time.length + 1);
       this.#files
         .get(copy.path)
-        ?.write(words.at(-1) === 10 ? words : Buffer.concat([words, Buffer.from("\n")]));
+        ?.write(words.at(-1) === 10 ? words : Buffer.concat([words, Buffer.from("\n")]), at);
     }
   }
 }

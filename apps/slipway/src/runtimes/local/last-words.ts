@@ -8,7 +8,9 @@ const LOOKED_AT = 3 * LINES_MAX;
 
 /** Returns the last lines that a program wrote to its log, excluding those of earlier runs. */
 export function lastWords(log: string): readonly string[] {
-  const lines = readLog(log, LOOKED_AT).lines.filter((line) => !ADDRESS.test(line));
+  const lines = readLog(log, LOOKED_AT)
+    .lines.map(({ text }) => text)
+    .filter((line) => !ADDRESS.test(line));
   const last = lines.findLastIndex((line) => !line.startsWith(OWN_LINE));
   // Slipway writes its own line each time a program exits, so the previous such line marks the start of this run.
   const before = lines.findLastIndex((line, index) => index < last && line.startsWith(OWN_LINE));

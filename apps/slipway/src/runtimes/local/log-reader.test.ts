@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, statSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { systemClock } from "../../platform/system-clock.ts";
 import { LimitedLog } from "../../processes/limited-log.ts";
-import { followLog, type LogPosition, readLog } from "./log-reader.ts";
+import { type LogLine, type LogPosition, readAfter, readLog } from "./log-reader.ts";
 
 const LINE = 10;
 const LIMIT = 20 * LINE;
@@ -17,13 +16,13 @@ function open(t: TestContext) {
   const log = new LimitedLog(path, LIMIT);
   t.after(() => log.close());
   const print = (from: number, to: number): void => {
-    for (let line = from; line < to; line++) log.write(encode(`${String(line).padStart(LINE - 1)}\n`));
+    for (let line = from; line < to; line++) log.write(encode(`${String(line).padStart(LINE - 1)}\n`), line);
   };
   return { path, log, print };
 }
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
-const numbers = (lines: readonly string[]): number[] => lines.map(Number);
+const numbers = (lines: readonly LogLine[]): number[] => lines.map(({ text }) => Number(text));
 
 it("a log never exceeds its limit, starts with a complete line, and keeps the previous file", (t) => {
   const { path, log, print } = open(t);
@@ -72,31 +71,46 @@ it("paging goes back to the oldest line, including the rotated file", (t) => {
   );
 });
 
-it("following a log yields every line once, even across a rotation", async (t) => {
+it("following a log yields every line once, even across a rotation", (t) => {
   const { path, log, print } = open(t);
   print(0, 5);
-  const stop = new AbortController();
-  const { end } = readLog(path, 2);
-  const seen: number[] = [];
-  log.write(encode("   5"));
-  const printing = (async () => {
-    await systemClock.sleep(20);
-    log.write(encode("\n"));
-    print(6, 30);
-    await systemClock.sleep(300);
-    print(30, 45);
-  })();
-  for await (const { lines } of followLog(path, {
-    clock: systemClock,
-    signal: stop.signal,
-    ...(end && { after: end }),
-  })) {
-    seen.push(...numbers(lines));
-    if (seen.at(-1) === 44) stop.abort();
-  }
-  await printing;
+  let { end } = readLog(path, 2);
+  const seen: LogLine[] = [];
+  const catchUp = (): void => {
+    for (let page; page?.hasMore !== false; end = page.end) seen.push(...(page = readAfter(path, end)).lines);
+  };
+  log.write(encode("   5"), 5);
+  catchUp();
+  log.write(encode("\n"), 999);
+  print(6, 30);
+  catchUp();
+  print(30, 45);
+  catchUp();
+  const expected = Array.from({ length: 40 }, (_, index) => index + 5);
+  assert.deepEqual(numbers(seen), expected);
   assert.deepEqual(
-    seen,
-    Array.from({ length: 40 }, (_, index) => index + 5),
+    seen.map(({ at }) => at),
+    expected,
+    "a line has the time of its first byte",
+  );
+});
+
+it("a line has no time if its writer recorded none", (t) => {
+  const { path, log } = open(t);
+  appendFileSync(path, "älter\r\n");
+  log.write(encode("one\ntwo\n"), 7);
+  log.close();
+  appendFileSync(path, "unknown\n");
+  appendFileSync(`${path}.times`, "torn");
+  log.write(encode("three"), 9);
+  assert.deepEqual(
+    readLog(path, 10).lines.map(({ text, at }) => [text, at]),
+    [
+      ["älter", undefined],
+      ["one", 7],
+      ["two", 7],
+      ["unknown", undefined],
+      ["three", 9],
+    ],
   );
 });

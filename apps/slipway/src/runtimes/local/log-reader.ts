@@ -1,13 +1,12 @@
 /** Reads the instance logs that `LimitedLog` writes: the newest lines, older pages, and new lines as they arrive. */
 
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 
-import type { Clock } from "../../model/interfaces/clock.ts";
+import { readTimes, timesPathOf, type LogTime } from "../../processes/log-times.ts";
 
 const LINE_END = 10;
 /** The maximum number of bytes that a page reads from one file, regardless of line length. */
 const PAGE_BYTES_MAX = 256 * 1024;
-const LOOK_MS = 250;
 
 const utf8 = new TextDecoder();
 
@@ -17,24 +16,32 @@ export interface LogPosition {
   readonly offset: number;
 }
 
+/** A line with the time of its first byte. */
+export interface LogLine extends LogTime {
+  readonly text: string;
+  readonly end: LogPosition;
+}
+
 export interface LogPage {
   /** Oldest first. */
-  readonly lines: readonly string[];
+  readonly lines: readonly LogLine[];
   /** The end of the previous page. Undefined if there are no older lines. */
   readonly older: LogPosition | undefined;
-  /** The end of this page. `followLog` can resume from here. */
+  /** The end of this page. `readAfter` can resume from here. */
   readonly end: LogPosition | undefined;
 }
 
 interface LogFile extends LogPosition {
   readonly descriptor: number;
+  /** The descriptor of the file with the times, if there is one. */
+  readonly times: number | undefined;
 }
 
 /** Returns the last lines before `before`, or the newest lines if it is omitted. A missing log has no lines. */
 export function readLog(path: string, linesMax: number, before?: LogPosition): LogPage {
   return withFiles(path, (files) => {
     const first = before === undefined ? 0 : files.findIndex(({ file }) => file === before.file);
-    let lines: readonly string[] = [];
+    let lines: readonly LogLine[] = [];
     let older: LogPosition | undefined = undefined;
     let end: LogPosition | undefined = undefined;
     // If the file that `before` refers to has been deleted by a rotation, there are no older lines.
@@ -54,56 +61,61 @@ export function readLog(path: string, linesMax: number, before?: LogPosition): L
 
 /** Newly written lines and the position at which they end. */
 export interface FollowedLines {
-  readonly lines: readonly string[];
+  readonly lines: readonly LogLine[];
   readonly end: LogPosition | undefined;
+  /** True if the next read can return more lines without waiting. */
+  readonly hasMore: boolean;
 }
 
-/** Yields complete lines as they are written, until the signal aborts. Starts at `after`, or at the current end of the log. */
-export async function* followLog(
-  path: string,
-  {
-    clock,
-    signal,
-    after,
-  }: { readonly clock: Clock; readonly signal: AbortSignal; readonly after?: LogPosition },
-): AsyncGenerator<FollowedLines> {
-  let position = after ?? readLog(path, 0).end;
-  while (!signal.aborted) {
-    const { lines, end } = withFiles(path, (files) => linesAfter(files, position));
-    const isAtEnd = end?.file === position?.file && end?.offset === position?.offset;
-    position = end;
-    if (lines.length > 0) yield { lines, end };
-    if (isAtEnd) await clock.sleep(LOOK_MS, signal).catch(() => undefined);
-  }
+/**
+ * Returns the next complete lines after `position`. Starts at the oldest available line if there is no position or its file
+ * is gone.
+ */
+export function readAfter(path: string, position: LogPosition | undefined): FollowedLines {
+  return withFiles(path, (files) => linesAfter(files, position));
 }
 
 /** Calls `read` with the log and its rotated file, newest first. Each file's offset is its size. */
 function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Result): Result {
-  const files: LogFile[] = [];
-  try {
-    for (const name of [path, `${path}.1`]) {
+  for (;;) {
+    const opened: number[] = [];
+    const open = (name: string): number | undefined => {
       try {
-        const descriptor = openSync(name, "r");
-        const { dev, ino, size } = fstatSync(descriptor);
-        files.push({ descriptor, file: `${dev}:${ino}`, offset: size });
+        opened.push(openSync(name, "r"));
+        return opened.at(-1);
       } catch {
-        // Nothing has been written yet, or the log has not been rotated.
+        return undefined; // Nothing has been written yet, or the log has not been rotated.
       }
+    };
+    try {
+      const before = inodeOf(path);
+      const files = [path, `${path}.1`].flatMap((name) => {
+        const descriptor = open(name);
+        if (descriptor === undefined) return [];
+        // Read the size first. The times of all bytes up to that size have been written by then.
+        const { dev, ino, size } = fstatSync(descriptor);
+        return [{ descriptor, times: open(timesPathOf(name)), file: `${dev}:${ino}`, offset: size }];
+      });
+      // Retry if the log was rotated in the meantime, because the opened files may not belong together.
+      if (inodeOf(path) === before) return read(files);
+    } finally {
+      for (const descriptor of opened) closeSync(descriptor);
     }
-    return read(files);
-  } finally {
-    for (const { descriptor } of files) closeSync(descriptor);
   }
 }
 
+function inodeOf(path: string): number | undefined {
+  return statSync(path, { throwIfNoEntry: false })?.ino;
+}
+
 function linesBefore(
-  { descriptor }: LogFile,
+  log: LogFile,
   end: number,
   linesMax: number,
-): { readonly lines: readonly string[]; readonly start: number } {
+): { readonly lines: readonly LogLine[]; readonly start: number } {
   if (linesMax === 0) return { lines: [], start: end };
   const from = Math.max(0, end - PAGE_BYTES_MAX);
-  const bytes = readBytes(descriptor, from, end);
+  const bytes = readBytes(log.descriptor, from, end);
   let start = bytes.length;
   for (let count = 0; count < linesMax && start > 0; count++) {
     const before = bytes.lastIndexOf(LINE_END, start - 2);
@@ -111,29 +123,24 @@ function linesBefore(
     if (start > 1 && before === -1 && from > 0 && count > 0) break;
     start = start > 1 ? before + 1 : 0;
   }
-  return { lines: splitLines(bytes.subarray(start)), start: from + start };
+  return { lines: splitLines(log, from + start, bytes.subarray(start)), start: from + start };
 }
 
-/**
- * Returns the complete lines after `position`. Starts at the oldest available line if there is no position or its file is
- * gone.
- */
-function linesAfter(
-  files: readonly LogFile[],
-  position: LogPosition | undefined,
-): { readonly lines: readonly string[]; readonly end: LogPosition | undefined } {
+function linesAfter(files: readonly LogFile[], position: LogPosition | undefined): FollowedLines {
   const found = files.findIndex(({ file }) => file === position?.file);
   const index = found === -1 ? files.length - 1 : found;
   const log = files[index];
-  if (log === undefined) return { lines: [], end: position };
+  if (log === undefined) return { lines: [], end: position, hasMore: false };
   const from = found === -1 ? 0 : (position?.offset ?? 0);
   const newer = files[index - 1];
-  if (from >= log.offset && newer !== undefined) return { lines: [], end: { file: newer.file, offset: 0 } };
+  if (from >= log.offset && newer !== undefined)
+    return { lines: [], end: { file: newer.file, offset: 0 }, hasMore: true };
   const bytes = readBytes(log.descriptor, from, Math.min(log.offset, from + PAGE_BYTES_MAX));
   // The last line may still be incomplete, unless its file was rotated or it is longer than a page.
   const isWhole = newer !== undefined || bytes.length === PAGE_BYTES_MAX;
   const length = bytes.lastIndexOf(LINE_END) + 1 || (isWhole ? bytes.length : 0);
-  return { lines: splitLines(bytes.subarray(0, length)), end: { file: log.file, offset: from + length } };
+  const end = { file: log.file, offset: from + length };
+  return { lines: splitLines(log, from, bytes.subarray(0, length)), end, hasMore: isWhole };
 }
 
 function readBytes(descriptor: number, from: number, end: number): Uint8Array {
@@ -141,12 +148,22 @@ function readBytes(descriptor: number, from: number, end: number): Uint8Array {
   return bytes.subarray(0, readSync(descriptor, bytes, 0, bytes.length, from));
 }
 
-function splitLines(bytes: Uint8Array): readonly string[] {
+/** Splits bytes that start at the offset `from` of a log. */
+function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): readonly LogLine[] {
   if (bytes.length === 0) return [];
-  return utf8
+  const texts = utf8
     .decode(bytes)
     .replace(/\r?\n$/, "")
     .split(/\r?\n/);
+  const starts: number[] = [];
+  for (let start = 0; starts.length < texts.length; start = bytes.indexOf(LINE_END, start) + 1)
+    starts.push(from + start);
+  return readTimes(times, starts).map(({ at, order }, index) => ({
+    at,
+    order,
+    text: texts[index] ?? "",
+    end: { file, offset: starts[index + 1] ?? from + bytes.length },
+  }));
 }
 
 function positionOf({ file, offset }: LogFile): LogPosition {

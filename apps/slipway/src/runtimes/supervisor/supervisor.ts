@@ -107,9 +107,9 @@ async function live(run: ProgramRun, revivals: Revivals | undefined): Promise<Pr
   }
   program =
     run.container === undefined || containers === undefined
-      ? Program.start({ ...run, onOutput: (data) => log.write(data) })
+      ? Program.start({ ...run, onOutput: (data) => log.write(data, Date.now()) })
       : new containers.ContainerProgram(run.container, {
-          onOutput: ({ data }) => log.write(data),
+          onOutput: ({ data }) => log.write(data, Date.now()),
           onNote: (text) => log.note(`${new Date().toISOString()} ${text}`),
         });
   tell({ kind: "running", pid: program.pid, graceMs, startedAt: Date.now(), note, revivals });

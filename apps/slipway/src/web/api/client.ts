@@ -3,13 +3,14 @@
 import type { Activation } from "../../database/activate.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import type { WantedImage } from "../../model/interfaces/images.ts";
+import type { LogSource } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import type { Role } from "../../model/roles.ts";
 import type { DeedView } from "../../operations/audit.ts";
 import type { PlannedDeletion } from "../../operations/deletions.ts";
 import type { DomainView } from "../../operations/domains.ts";
 import type { EventView } from "../../operations/events.ts";
-import type { LogView } from "../../operations/logs.ts";
+import type { LogEntries, LogView } from "../../operations/logs.ts";
 import type { MachineView } from "../../operations/machine.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
@@ -79,6 +80,15 @@ export interface TrafficQuery {
   readonly to?: number;
   /** The maximum number of intervals. */
   readonly points?: number;
+}
+
+export interface LogQuery {
+  /** The name of a `LogSource`, or "*" for all instances and workers, merged by time. Default: "build". */
+  readonly source?: string;
+  /** The maximum number of lines in a page. */
+  readonly lines?: number;
+  /** Selects the lines that contain this text, ignoring case. */
+  readonly search?: string;
 }
 
 /** A source archive that is uploaded from another machine. */
@@ -312,24 +322,50 @@ export class SlipwayClient {
     return this.#ask("DELETE", `${pathOf(place)}${path`/domains/${host}`}`);
   }
 
-  /** Returns the newest lines of a log, or an earlier page with `before`. `source` is "build", a region, or "worker.NAME". */
-  log(
-    deployment: string,
-    query: { readonly source?: string; readonly lines?: number; readonly before?: string } = {},
-  ): Promise<LogView> {
-    return this.#ask("GET", path`/v1/deployments/${deployment}/logs`, { query });
+  /** Returns the newest lines of a log, or an earlier page with `before`. */
+  log(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<LogView> {
+    return this.#ask("GET", path`/v1/deployments/${deployment}/logs`, { query: { ...query } });
+  }
+
+  /** Like `log`, but with the time and source of each line. */
+  logEntries(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<LogEntries> {
+    return this.#ask("GET", path`/v1/deployments/${deployment}/logs`, {
+      query: { ...query, entries: "true" },
+    });
+  }
+
+  async logSources(deployment: string): Promise<readonly LogSource[]> {
+    const to = path`/v1/deployments/${deployment}/logs/sources`;
+    return (await this.#ask<{ sources: LogSource[] }>("GET", to)).sources;
   }
 
   /** Yields the newest lines of a log and then all new lines, until the signal aborts. */
   async *followLog(
     deployment: string,
-    { source, lines, ...options }: FollowOptions & { readonly source?: string; readonly lines?: number } = {},
+    options: FollowOptions & LogQuery = {},
   ): AsyncGenerator<readonly string[]> {
-    const query = { source, lines, follow: "true" };
+    for await (const event of this.#followLog(deployment, options))
+      yield (JSON.parse(event) as Pick<LogView, "lines">).lines;
+  }
+
+  /** Like `followLog`, but with the time and source of each line. The first page may be empty, and has the `older` cursor. */
+  async *followLogEntries(
+    deployment: string,
+    options: FollowOptions & LogQuery = {},
+  ): AsyncGenerator<LogEntries> {
+    for await (const event of this.#followLog(deployment, options, "true"))
+      yield JSON.parse(event) as LogEntries;
+  }
+
+  #followLog(
+    deployment: string,
+    { source, lines, search, ...options }: FollowOptions & LogQuery,
+    entries?: "true",
+  ): AsyncGenerator<string> {
+    const query = { source, lines, search, entries, follow: "true" };
     const open = (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Response> =>
       this.#send("GET", path`/v1/deployments/${deployment}/logs`, { query }, headers, signal);
-    for await (const event of followStream(open, options))
-      yield (JSON.parse(event) as Pick<LogView, "lines">).lines;
+    return followStream(open, options);
   }
 
   async tokens(): Promise<readonly TokenView[]> {

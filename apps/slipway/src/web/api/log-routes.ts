@@ -1,14 +1,40 @@
 import { z } from "zod";
 
+import { BUILD_LOG } from "../../model/log-sources.ts";
 import { labelsOf, workerLog } from "../../model/workers.ts";
 import { RefusedError } from "../../operations/core.ts";
-import type { LogView } from "../../operations/logs.ts";
+import type { LogEntries, LogView } from "../../operations/logs.ts";
 import { eventStream, type StreamedEvent } from "./event-stream.ts";
 import { limit } from "./fields.ts";
 import type { Product } from "./product.ts";
 import { route, type Route } from "./route.ts";
 
 const LINES = 200;
+const SEARCH_CHARACTERS_MAX = 1_000;
+
+const logQuery = z.strictObject({
+  source: z
+    .string()
+    .default(BUILD_LOG)
+    .describe(
+      '"build", a region name ("fra-1" for the second instance in "fra"), "worker.NAME" ("worker.NAME.2" for a worker\'s second instance), or "*" for all instances and workers. Default: "build".',
+    ),
+  lines: limit.default(LINES).describe(`Default: ${LINES}.`),
+  before: z
+    .string()
+    .exactOptional()
+    .describe("Pagination cursor: the `older` value of the previous response."),
+  search: z
+    .string()
+    .max(SEARCH_CHARACTERS_MAX)
+    .exactOptional()
+    .describe("Returns only the lines that contain this text, ignoring case."),
+  entries: z
+    .enum(["true", "false"])
+    .default("false")
+    .describe("Returns `entries`, with the time and source of each line, instead of `lines`."),
+  follow: z.enum(["true", "false"]).default("false"),
+});
 
 /** Routes for build and instance logs. */
 export function logRoutes({ views, logs }: Product): readonly Route[] {
@@ -17,56 +43,65 @@ export function logRoutes({ views, logs }: Product): readonly Route[] {
       method: "GET",
       path: "/v1/deployments/{deployment}/logs",
       summary:
-        "Returns the build log or an instance log. With `follow`, streams new lines as server-sent events.",
+        "Returns or searches the build log or instance logs. With `follow`, streams new lines as server-sent events.",
       role: "read",
       scope: "deployment",
-      query: z.strictObject({
-        source: z
-          .string()
-          .default("build")
-          .describe(
-            '"build", a region name, or "worker.NAME" ("worker.NAME.2" for a worker\'s second instance). Default: "build".',
-          ),
-        lines: limit.default(LINES).describe(`Default: ${LINES}.`),
-        before: z
-          .string()
-          .exactOptional()
-          .describe("Pagination cursor: the `older` value of the previous response."),
-        follow: z.enum(["true", "false"]).default("false"),
-      }),
-      handle: async ({ params, query, headers }) => {
+      query: logQuery,
+      handle: async ({ params, query, headers, signal }) => {
         const { deployment } = params;
         const detail = await views.deployment(deployment);
         if (detail === undefined)
           throw new RefusedError("not_found", `There is no deployment ${deployment}.`);
-        const { source, lines, before } = query;
+        const { source, search, lines, before } = query;
         const labels = labelsOf(detail.workers);
-        if (source.startsWith(workerLog("")) && !labels.map(workerLog).includes(source))
+        const isListed = (): boolean => logs.sources(deployment).some(({ name }) => name === source);
+        if (source.startsWith(workerLog("")) && !labels.map(workerLog).includes(source) && !isListed())
           throw new RefusedError(
             "not_found",
             `${deployment} has no such process. Available processes: ${["web", ...labels].join(", ")}.`,
           );
+        const selection = { deployment, source, search };
         const after = headers.get("last-event-id");
         const first =
-          after === null ? logs.read(deployment, source, lines, before) : { lines: [], end: after };
-        if (query.follow === "false") return first;
-        const { end } = first;
-        return eventStream((signal) =>
-          streamed(
-            first,
-            logs.follow(deployment, source, { signal, ...(end === undefined ? {} : { after: end }) }),
-          ),
+          after === null
+            ? await logs.read({ ...selection, signal }, lines, before)
+            : { entries: [], end: after };
+        const hasEntries = query.entries === "true";
+        if (query.follow === "false") return hasEntries ? first : linesOf(first);
+        // With `entries`, an empty first page tells the client that the log is empty so far.
+        const known = first.entries.length > 0 || (hasEntries && after === null) ? [first] : [];
+        return eventStream((stop) =>
+          streamed(known, logs.follow({ ...selection, signal: stop }, first.end), hasEntries),
         );
+      },
+    }),
+    route({
+      method: "GET",
+      path: "/v1/deployments/{deployment}/logs/sources",
+      summary: "Lists the deployment's logs: the build log, and one log for each instance and worker.",
+      role: "read",
+      scope: "deployment",
+      handle: async ({ params: { deployment } }) => {
+        await views.requireDeployment(deployment);
+        return { sources: logs.sources(deployment) };
       },
     }),
   ];
 }
 
-async function* streamed(first: LogView, next: AsyncGenerator<LogView>): AsyncGenerator<StreamedEvent> {
-  const eventOf = ({ lines, end }: LogView): StreamedEvent => ({
-    data: { lines },
-    ...(end === undefined ? {} : { id: end }),
+function linesOf({ entries, ...cursors }: LogEntries): LogView {
+  return { lines: entries.map(({ text }) => text), ...cursors };
+}
+
+async function* streamed(
+  known: readonly LogEntries[],
+  next: AsyncGenerator<LogEntries>,
+  hasEntries: boolean,
+): AsyncGenerator<StreamedEvent> {
+  const eventOf = (page: LogEntries): StreamedEvent => ({
+    data: hasEntries ? page : { lines: linesOf(page).lines },
+    ...(page.end === undefined ? {} : { id: page.end }),
   });
-  if (first.lines.length > 0) yield eventOf(first);
+  yield* known.map(eventOf);
   for await (const page of next) yield eventOf(page);
 }

@@ -1,5 +1,6 @@
 import { UNDER_WAY } from "../../model/deployment-status.ts";
 import { reasonOf } from "../../model/error-reason.ts";
+import { BUILD_LOG } from "../../model/log-sources.ts";
 import { PRODUCTION } from "../../model/production.ts";
 import { MAIN, type Branch, type Push } from "../../operations/branches.ts";
 import { RefusedError } from "../../operations/core.ts";
@@ -239,9 +240,11 @@ export class PushDeployments implements PushTarget {
 
   /** Streams the build log. Builds can take minutes, and a silent push would appear to hang. */
   async #showBuild(deployment: string, view: ProgressView, signal: AbortSignal): Promise<void> {
+    const { logs } = this.#parts;
     try {
-      for await (const { lines } of this.#parts.logs.follow(deployment, "build", { signal }))
-        for (const line of lines) view.printOutput(line);
+      const after = logs.endOf(deployment, BUILD_LOG);
+      for await (const { entries } of logs.follow({ deployment, source: BUILD_LOG, signal }, after))
+        for (const { text } of entries) view.printOutput(text);
     } catch {
       // Keep showing the steps even if the log cannot be read.
     }

@@ -1,0 +1,143 @@
+/** Reads several logs as one, ordered by time. The lines of each log keep their order. Each read yields to the event loop. */
+
+import { setImmediate as nextTick } from "node:timers/promises";
+
+import { readAfter, readLog, type LogLine, type LogPosition } from "../runtimes/local/log-reader.ts";
+
+/** The number of lines that a search examines in one event-loop tick. */
+const SEARCHED_MAX = 4_000;
+/** A page ends once its lines have this many characters. */
+const PAGE_CHARACTERS_MAX = 1024 * 1024;
+
+/** A position in each log, by source name. */
+export type Positions = ReadonlyMap<string, LogPosition>;
+
+export interface MergedLogs {
+  /** The path of each log, by source name. */
+  readonly paths: ReadonlyMap<string, string>;
+  /** Selects the lines that contain this text, ignoring case. "" selects all lines. */
+  readonly search: string;
+  readonly signal: AbortSignal;
+}
+
+export interface SourcedLine extends LogLine {
+  readonly source: string;
+}
+
+export interface MergedPage {
+  /** Oldest first. */
+  readonly lines: readonly SourcedLine[];
+  readonly end: Positions;
+}
+
+interface Reader {
+  readonly source: string;
+  readonly path: string;
+  /** Lines that were read but not used yet. The next one is last. */
+  lines: LogLine[];
+  /** The position for the next read. */
+  position: LogPosition | undefined;
+  hasMore: boolean;
+}
+
+/**
+ * Returns the newest lines, or those before `before`. A log that is missing from `before` or from the returned `older` has
+ * no older lines.
+ */
+export async function mergeBefore(
+  { paths, search, signal }: MergedLogs,
+  linesMax: number,
+  before?: Positions,
+): Promise<MergedPage & { readonly older: Positions }> {
+  const readers = readersOf(paths, before).filter(({ source }) => before?.has(source) ?? true);
+  const matches = matcherOf(search);
+  const end = new Map<string, LogPosition>();
+  const fill = async (reader: Reader): Promise<void> => {
+    while (reader.lines.length === 0 && reader.hasMore && !signal.aborted) {
+      const page = readLog(reader.path, search === "" ? linesMax : SEARCHED_MAX, reader.position);
+      if (page.end !== undefined && !end.has(reader.source)) end.set(reader.source, page.end);
+      reader.lines = page.lines.filter(matches);
+      reader.position = page.older;
+      reader.hasMore = page.older !== undefined;
+      await nextTick();
+    }
+  };
+  for (const reader of readers) await fill(reader);
+  const lines: SourcedLine[] = [];
+  for (let characters = 0; lines.length < linesMax && characters < PAGE_CHARACTERS_MAX;) {
+    const reader = pick(readers, (order, best) => order >= best);
+    const line = reader?.lines.pop();
+    if (reader === undefined || line === undefined) break;
+    lines.push({ ...line, source: reader.source });
+    characters += line.text.length;
+    await fill(reader);
+  }
+  const older = readers.flatMap(({ source, lines: left }) => {
+    const next = left.at(-1);
+    return next === undefined ? [] : [[source, next.end] as const];
+  });
+  return { lines: lines.toReversed(), older: new Map(older), end };
+}
+
+/**
+ * Returns the next complete lines after `after`. A log that is missing from `after` is read from its start. `hasMore` is
+ * false if all logs were read to their end.
+ */
+export async function mergeAfter(
+  { paths, search }: MergedLogs,
+  after: Positions,
+): Promise<MergedPage & { readonly hasMore: boolean }> {
+  const readers = readersOf(paths, after);
+  const matches = matcherOf(search);
+  const end = new Map(after);
+  for (const reader of readers) {
+    const page = readAfter(reader.path, reader.position);
+    reader.lines = page.lines.filter(matches).toReversed();
+    reader.position = page.end;
+    reader.hasMore = page.hasMore;
+    await nextTick();
+  }
+  const lines: SourcedLine[] = [];
+  // Stop when a log's next line has not been read yet, because it may be older than the remaining lines of the others.
+  const isBlocked = (): boolean => readers.some((reader) => reader.hasMore && reader.lines.length === 0);
+  for (let characters = 0; characters < PAGE_CHARACTERS_MAX && lines.length < SEARCHED_MAX && !isBlocked();) {
+    const reader = pick(readers, (order, best) => order < best);
+    const line = reader?.lines.pop();
+    if (reader === undefined || line === undefined) break;
+    lines.push({ ...line, source: reader.source });
+    characters += line.text.length;
+    end.set(reader.source, line.end);
+  }
+  for (const { source, position, lines: left } of readers)
+    if (left.length === 0 && position !== undefined) end.set(source, position);
+  return { lines, end, hasMore: readers.some((reader) => reader.hasMore || reader.lines.length > 0) };
+}
+
+function readersOf(paths: MergedLogs["paths"], positions: Positions | undefined): readonly Reader[] {
+  return [...paths].map(([source, path]) => ({
+    source,
+    path,
+    lines: [],
+    position: positions?.get(source),
+    hasMore: true,
+  }));
+}
+
+/** Returns the reader whose next line comes first, or undefined if no reader has a line. */
+function pick(
+  readers: readonly Reader[],
+  isBetter: (order: number, best: number) => boolean,
+): Reader | undefined {
+  let picked: Reader | undefined;
+  for (const reader of readers) {
+    const next = reader.lines.at(-1);
+    const best = picked?.lines.at(-1);
+    if (next !== undefined && (best === undefined || isBetter(next.order, best.order))) picked = reader;
+  }
+  return picked;
+}
+
+function matcherOf(search: string): (line: LogLine) => boolean {
+  const wanted = search.toLowerCase();
+  return ({ text }) => wanted === "" || text.toLowerCase().includes(wanted);
+}

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { it } from "node:test";
+
+import { temporaryDirectory, until } from "@holdfast/testkit";
+
+import { readLog } from "../local/log-reader.ts";
+import { CONTAINER } from "./kinds.ts";
+import { PodLogs } from "./pod-logs.ts";
+
+it("a pod's lines keep the times that the node recorded", async (t) => {
+  const path = join(temporaryDirectory(t), "fra.log");
+  const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state: { running: {} } }] };
+  const pod = { metadata: { name: "web", uid: "1" }, status };
+  const output = "2026-01-02T03:04:05.678901234Z one\n2026-01-02T03:04:06.000000000Z two\n";
+  const api = { stream: () => Promise.resolve(Readable.from([Buffer.from(output)])) };
+  const logs = new PodLogs({ api, get: () => pod, pathOf: () => "" }, {});
+  t.after(() => logs.keep([]));
+  logs.copy(pod, path);
+  await until(() => readLog(path, 10).lines.length === 2);
+  assert.deepEqual(
+    readLog(path, 10).lines.map(({ at, text }) => [at, text]),
+    [
+      [Date.UTC(2026, 0, 2, 3, 4, 5, 678), "one"],
+      [Date.UTC(2026, 0, 2, 3, 4, 6), "two"],
+    ],
+  );
+});
