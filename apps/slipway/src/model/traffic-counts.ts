@@ -5,8 +5,8 @@ export const SAMPLE_MS = 10_000;
 
 /** Bucket `i` holds the latencies in (FIRST_MS * GROWTH^(i-1), FIRST_MS * GROWTH^i]. The last bucket ends at 3 minutes. */
 const FIRST_MS = 0.1;
-const GROWTH = 1.2;
-const BUCKETS = 80;
+const GROWTH = 1.09;
+const BUCKETS = 169;
 const STATUS_CLIENT_ERROR = 400;
 const STATUS_SERVER_ERROR = 500;
 
@@ -50,11 +50,13 @@ export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
 }
 
 /**
- * Returns the latency, in milliseconds, that `percent` percent of the requests did not exceed. The result is the harmonic
- * mean of the bucket's bounds, which is within 9.1% of every value in the bucket. Rounding adds at most 0.5%.
+ * Returns the latency, in milliseconds, that `percent` percent of the requests did not exceed. The result is interpolated
+ * within its bucket, so it is within 9% of the true value. Rounding adds at most 0.5%.
  */
 export function percentile({ requests, latency }: TrafficCounts, percent: number): number {
   let left = Math.ceil((requests * percent) / 100);
   const bucket = latency.findIndex((count) => (left -= count) <= 0);
-  return Number(((2 * FIRST_MS * GROWTH ** bucket) / (1 + GROWTH)).toPrecision(3));
+  // `-left` requests of this bucket are slower than the wanted one.
+  const position = bucket + (left - 0.5) / (latency[bucket] ?? 1);
+  return Number((FIRST_MS * GROWTH ** position).toPrecision(3));
 }

@@ -56,8 +56,8 @@ it("an environment's traffic has merged percentiles and the switches in the rang
   const { points, switches, stepMs } = await traffic.of(id, { last: HOUR, points: 61 });
   assert.equal(stepMs, MINUTE);
   assert.deepEqual(points, [
-    { at, requests: 100, clientErrors: 1, serverErrors: 2, p50: 10.4, p99: 993 },
-    { at: at + 2 * MINUTE, requests: 1, clientErrors: 0, serverErrors: 0, p50: 92.8, p99: 92.8 },
+    { at, requests: 100, clientErrors: 1, serverErrors: 2, p50: 10.1, p99: 947 },
+    { at: at + 2 * MINUTE, requests: 1, clientErrors: 0, serverErrors: 0, p50: 103, p99: 103 },
   ]);
   const liveAt = async (deployment) => (await world.views.deployment(deployment))?.liveAt;
   assert.deepEqual(switches, [

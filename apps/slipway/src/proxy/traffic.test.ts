@@ -80,9 +80,11 @@ describe("traffic through the edge proxy", () => {
 it("latency is the time to the response headers, within 10%", () => {
   const traffic = new Traffic();
   for (let ms = 0.1; ms < 170_000; ms *= 1.013) {
-    traffic.count({ environment: "env_shop", arrivedAt: 1, headersAt: 1 + ms }, 200);
-    const [sample] = traffic.takeSamples();
-    assert.ok(Math.abs(percentile(sample, 50) / ms - 1) < 0.1, `${ms} ms`);
+    for (let count = 0; count < 100; count++)
+      traffic.count({ environment: "env_shop", arrivedAt: 1, headersAt: 1 + ms }, 200);
+    for (const sample of traffic.takeSamples())
+      for (const percent of [1, 50, 99])
+        assert.ok(Math.abs(percentile(sample, percent) / ms - 1) < 0.1, `${ms} ms`);
   }
 });
 

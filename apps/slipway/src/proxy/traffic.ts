@@ -1,7 +1,7 @@
 import type { HostTraffic } from "../model/interfaces/edge.ts";
 import { countRequest, emptyCounts, SAMPLE_MS, type TrafficSample } from "../model/traffic-counts.ts";
 
-/** The most samples that wait for Slipway, about 30 MB. Above this limit, the oldest samples are dropped. */
+/** The most samples that wait for Slipway, about 60 MB. Above this limit, the oldest samples are dropped. */
 const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
 
