@@ -7,7 +7,10 @@ export type DeploymentSource =
       readonly repository: string;
       readonly branch: string;
       readonly commit: string;
+      /** The first line of the commit message. */
       readonly message?: string;
+      /** The name of the commit's author. Earlier Slipway versions did not record it. */
+      readonly author?: string;
       /** True if the commit was pushed from a shallow clone. */
       readonly isShallow?: true;
       readonly folder?: string;
@@ -25,4 +28,10 @@ export type DeploymentSource =
       readonly folder?: never;
     }
   /** The source of an earlier deployment. */
-  | { readonly kind: "deployment"; readonly deployment: string; readonly folder?: string };
+  | {
+      readonly kind: "deployment";
+      readonly deployment: string;
+      /** The source that the first deployment of these files had. Earlier Slipway versions did not record it. */
+      readonly original?: DeploymentSource;
+      readonly folder?: string;
+    };

@@ -63,11 +63,20 @@ export function possibleActions(facts: GateFacts): readonly DeploymentAction[] {
   return DEPLOYMENT_ACTIONS.filter((action) => obstacle(action, facts) === undefined);
 }
 
+/** Returns whether the deployment was live earlier, and a rollback can make it live again. */
+export function canRollBackTo(facts: Omit<GateFacts, "isHeld" | "hasEarlier">): boolean {
+  return facts.wasLive && !facts.isLive && !facts.isProjectDeleted && canStart(facts);
+}
+
 /**
  * Returns whether the deployment can be started. Also returns true while it is being restarted, so that a duplicate request
  * gets the same result.
  */
-function canStart({ status, wasLive, isRequested = false }: GateFacts): boolean {
+function canStart({
+  status,
+  wasLive,
+  isRequested = false,
+}: Pick<GateFacts, "status" | "wasLive" | "isRequested">): boolean {
   return (
     status === "ready" || status === "stopped" || ((wasLive || isRequested) && UNDER_WAY.includes(status))
   );

@@ -367,8 +367,14 @@ function sameSource(
   }
   if (digest === null) throw new RefusedError("conflict", `The source of ${id} was never uploaded.`);
   const { folder } = source;
+  const original = source.kind === "deployment" ? source.original : source;
   return {
-    source: { kind: "deployment", deployment: id, ...(folder === undefined ? {} : { folder }) },
+    source: {
+      kind: "deployment",
+      deployment: id,
+      ...(original && { original }),
+      ...(folder === undefined ? {} : { folder }),
+    },
     tree: { digest },
   };
 }

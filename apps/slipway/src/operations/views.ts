@@ -9,7 +9,7 @@ import type { DeploymentSource } from "../model/deployment-source.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import { differences, type Difference, type Version } from "../model/differences.ts";
 import { FAILURES, type FailureCode } from "../model/failure-codes.ts";
-import { possibleActions, type DeploymentAction } from "../model/gate.ts";
+import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/gate.ts";
 import type { Instance, InstanceTrouble, WorkerReadiness } from "../model/interfaces/region.ts";
 import { readinessFieldsOf } from "../model/patch/worker-readiness.ts";
 import { parsePlan, type Plan } from "../model/plan.ts";
@@ -76,6 +76,8 @@ export interface DeploymentView {
   readonly number: number;
   readonly status: DeploymentStatus;
   readonly isLive: boolean;
+  /** True if the deployment was live earlier, and a rollback can make it live again. */
+  readonly canRollBackTo: boolean;
   /**
    * The successor's ID, if this deployment is live but was stopped so that the successor can start. HTTP requests are held
    * until the successor is ready.
@@ -422,7 +424,7 @@ export class Views {
       .selectAll("deployment")
       .select(["environment.name as environment", "environment.liveId", "environment.replacingId"])
       .select(["project.name as project", "project.id as projectId", "project.earlierId"])
-      .select("environment.isHandingOver");
+      .select(["environment.isHandingOver", "project.deletionId"]);
     return this.#scope === undefined ? all : all.where("project.name", "in", this.#scope);
   }
 
@@ -431,6 +433,8 @@ export class Views {
     const { id, project, environment, environmentId, number, status, trigger, actor, createdAt } = row;
     const isVisible = (other: string): boolean =>
       this.#scope?.some((name) => isDeploymentOf(name, other)) ?? true;
+    const isLive = row.liveId === id;
+    const facts = { status, isLive, wasLive: row.liveAt !== null, isProjectDeleted: row.deletionId !== null };
     const queued = builder.placeOf(id);
     const instances = status === "ready" ? this.#instancesOf(id) : undefined;
     return {
@@ -445,8 +449,9 @@ export class Views {
       trigger,
       actor,
       createdAt,
-      isLive: row.liveId === id,
-      ...(row.liveId === id ? given("awaited", row.replacingId) : {}),
+      isLive,
+      canRollBackTo: canRollBackTo(facts),
+      ...(isLive ? given("awaited", row.replacingId) : {}),
       host: `${id}.${baseDomain}`,
       source: JSON.parse(row.source) as DeploymentSource,
       ...given("sourceDigest", row.sourceDigest),
@@ -470,6 +475,7 @@ type DeploymentRow = Selectable<DeploymentTable> & {
   readonly isHandingOver: number;
   readonly projectId: string;
   readonly earlierId: string | null;
+  readonly deletionId: string | null;
 };
 
 function failureView(row: DeploymentRow, code: FailureCode): FailureView {

@@ -117,24 +117,24 @@ export class Repositories {
   }
 
   /**
-   * Resolves an object to a commit and the first line of its message. Returns undefined if the object is not a commit or any
-   * of its files are missing. Unless `isShallow`, the full history must be present too.
+   * Resolves an object to a commit, the first line of its message, and its author. Returns undefined if the object is not a
+   * commit or any of its files are missing. Unless `isShallow`, the full history must be present too.
    */
   async admit(project: string, object: string, isShallow: boolean) {
     const reach = isShallow ? ["--no-walk", object] : [object, "--not", "--all"];
     const text = await this.#git(project, ["rev-list", "--objects", "--quiet", ...reach, "--"])
       .then(() =>
-        this.#git(project, ["log", "--no-walk", "--format=%H %s", `${object}^{commit}`, "--"], {
+        this.#git(project, ["log", "--no-walk", "--format=%H %s%n%an", `${object}^{commit}`, "--"], {
           outputBytesMax: SUBJECT_BYTES_MAX,
         }),
       )
       .catch(() => "");
-    const [, commit, message = ""] = /^(\w+) (.*)/.exec(text) ?? [];
+    const [, commit, message = "", author] = /^(\w+) (.*)(?:[^\n]*\n(.+))?/.exec(text) ?? [];
     if (commit === undefined) return undefined;
     // Ignore errors, because another push of this commit may hold the ref lock. Without the ref, the next push merely sends
     // more objects than necessary.
     if (!isShallow) await this.#git(project, ["update-ref", RECEIVED + commit, commit]).catch(() => "");
-    return { commit, message };
+    return { commit, message, ...(author === undefined ? {} : { author }) };
   }
 
   async isAncestor(project: string, older: string, newer: string): Promise<boolean> {

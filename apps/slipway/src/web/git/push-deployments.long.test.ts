@@ -100,6 +100,15 @@ async function openHarness() {
 }
 
 describe("git push", { skip, concurrency: true }, () => {
+  it("records the commit's branch, message and author", async () => {
+    await using harness = await openHarness();
+    const commit = await harness.commit("Add a cart\n\nWith details.");
+    await harness.push("main");
+    const [{ source }] = await harness.world.views.deployments();
+    const known = { repository: "shop", branch: "main", commit, message: "Add a cart", author: "Ada" };
+    assert.deepEqual(source, { kind: "git", ...known });
+  });
+
   it("does not move a branch when its deployment fails, and can still delete it", async () => {
     await using harness = await openHarness();
     const good = await harness.commit("good");

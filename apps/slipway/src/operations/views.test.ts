@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { World } from "../testing/world.ts";
+
+it("only a deployment that was live earlier is a rollback target", async () => {
+  await using world = await World.open();
+  const [first, second] = [await world.deploy(), await world.deploy()];
+  await world.deploy({ tree: undefined }); // Its source never arrives.
+  const targets = async () =>
+    (await world.views.deployments()).filter(({ canRollBackTo }) => canRollBackTo).map(({ id }) => id);
+  assert.deepEqual(await targets(), [first]);
+  const rollback = world.environments.rollBack((await world.production()).id, { to: first, actor: "ada" });
+  await world.advance("10s");
+  await rollback;
+  assert.deepEqual(await targets(), [second]);
+  await world.deletions.delete("shop", "ada", {});
+  assert.deepEqual(await targets(), []);
+});
+
+it("repeated redeployments keep the original source", async () => {
+  await using world = await World.open();
+  const second = await world.deployments.redeploy(await world.deploy(), "ada");
+  await world.advance("10s");
+  const third = await world.deployments.redeploy(second.id, "ada");
+  assert.deepEqual((await world.views.deployment(third.id))?.source, {
+    kind: "deployment",
+    deployment: second.id,
+    original: { kind: "directory", directory: "/shop" },
+  });
+});
