@@ -1,5 +1,5 @@
 /**
- * Measures how much the console's overview and plots slow down calls when many invocations are stored or in flight. Also
+ * Measures how much the console's pages slow down calls when many invocations are stored or in flight. Also
  * measures the cost of incident detection.
  */
 import { setTimeout as wait } from "node:timers/promises";
@@ -10,11 +10,14 @@ import { median } from "../report/ratio.ts";
 import type { Cell, Stage } from "./cell.ts";
 import { measureLoad } from "./measure-load.ts";
 import type { Measurement } from "./measurement.ts";
+import { post } from "./post.ts";
 import { fill, QUICK_STORED, STORED } from "./stored.ts";
 import { warmUp } from "./warm-up.ts";
 
 const CONNECTIONS = 50;
 const OPEN_SHARE = 0.1;
+/** The number of callees in the polled call tree. */
+const FAN_OUT = 5_000;
 const TURNS = 4;
 const WARM_UP_MS = 2_000;
 /** A shorter polling interval than the console uses. */
@@ -26,15 +29,27 @@ const QUICK_MS = 1_000;
 
 const call = { request: { method: "POST", path: "/bench/empty" }, expect: '"ok"' } as const;
 
-/** Maps each figure name to a request path and its interval in seconds. The overview refreshes its counts every ten seconds. */
-const PAGES: Readonly<Record<string, readonly [path: string, every: number]>> = {
-  incidents: ["/incidents", 1],
-  counts: [
-    "/invocations/count?by=reason&status=scheduled,queued,ready,running,suspended,backing-off,paused",
-    10,
-  ],
-  plots: ["/history?last=7d", 1],
-};
+/** Maps each figure name to a request path, its interval in seconds, and a string that the response must contain. */
+type Pages = Readonly<Record<string, readonly [path: string, every: number, expected: string]>>;
+
+/** The overview refreshes its counts every ten seconds, and the navigation every five. */
+function pagesOf(incident: string, fanOut: string): Pages {
+  return {
+    incidents: ["/incidents", 1, "troubled/pay"],
+    counts: [
+      "/invocations/count?by=reason&status=scheduled,queued,ready,running,suspended,backing-off,paused",
+      10,
+      '"items"',
+    ],
+    plots: ["/history?last=7d", 1, '"series"'],
+    navigation: ["/counts", 5, '"inFlight"'],
+    // The first string is a prefix of most tags. The second matches nothing, so no limit on results ends the search early.
+    search: ["/search?q=c", 2, '"tag"'],
+    searchMiss: ["/search?q=nothing-like-this", 2, '"items":[]'],
+    tree: [`/invocations/${fanOut}/tree`, 1, '"moreChildren"'],
+    incident: [`/incidents/${incident}`, 1, '"timeline"'],
+  };
+}
 
 export const pageCells: readonly Cell[] = [
   {
@@ -59,23 +74,26 @@ async function measurePages(stage: Stage, stored: number): Promise<Measurement> 
   const open = 2 * Math.ceil((stored * OPEN_SHARE) / 2);
   // Both rounds use the same keys.
   for (let round = 0; round < 2; round++) await sendTroubled(stage, running, open / 2);
+  const sent = await post(running, "/bench/park/send", String(FAN_OUT));
   await wait(stage.quick ? QUICK_MS : SETTLE_MS);
   const idleMs = stage.quick ? QUICK_MS : IDLE_MS;
   const before = usageOf(running.pids("server")).cpuMicros;
   await wait(idleMs);
   const idleCpuPercent = (100 * (usageOf(running.pids("server")).cpuMicros - before)) / (idleMs * 1_000);
   await warmUp(running, stage.load, WARM_UP_MS);
+  const { invocationId } = JSON.parse(sent) as { invocationId: string };
+  const pages = pagesOf(await troubledIncident(running), invocationId);
 
   const rates = { beside: [] as number[], alone: [] as number[] };
   const p99s = { beside: [] as number[], alone: [] as number[] };
-  const times = new Map(Object.keys(PAGES).map((name) => [name, [] as number[]]));
+  const times = new Map(Object.keys(pages).map((name) => [name, [] as number[]]));
   for (let turn = 0; turn < TURNS; turn++) {
     for (const name of turn % 2 === 0 ? (["beside", "alone"] as const) : (["alone", "beside"] as const)) {
       const over = new AbortController();
       const tagged = { ...stage, tag: `${stage.tag}${name}${turn}-` };
       const [{ measurement }] = await Promise.all([
         measureLoad(tagged, { ...call, connections: CONNECTIONS, running }).finally(() => over.abort()),
-        name === "beside" ? askForPages(running, times, over.signal) : undefined,
+        name === "beside" ? askForPages(running, pages, times, over.signal) : undefined,
       ]);
       rates[name].push(measurement.value);
       p99s[name].push(measurement.latency?.p99 ?? 0);
@@ -109,22 +127,36 @@ async function sendTroubled(stage: Stage, running: RunningContender, keys: numbe
   );
 }
 
+async function troubledIncident(running: RunningContender): Promise<string> {
+  const report = await getPage(running, "/incidents", "troubled/pay");
+  const { open } = JSON.parse(report) as { open: ReadonlyArray<{ id: string; service?: string }> };
+  const incident = open.find(({ service }) => service === "troubled");
+  if (incident === undefined) throw new Error(`the failing calls have no incident: ${report}`);
+  return incident.id;
+}
+
 async function askForPages(
-  { admin }: RunningContender,
+  running: RunningContender,
+  pages: Pages,
   times: ReadonlyMap<string, number[]>,
   over: AbortSignal,
 ): Promise<void> {
-  if (admin === undefined) throw new Error("the contender has no admin API");
   for (let round = 0; !over.aborted; round++) {
-    for (const [name, [path, every]] of Object.entries(PAGES)) {
+    for (const [name, [path, every, expected]] of Object.entries(pages)) {
       if (round % every !== 0) continue;
       const startedAt = performance.now();
-      const response = await fetch(`http://${admin.host}:${admin.port}${path}`);
-      const text = await response.text();
+      await getPage(running, path, expected);
       times.get(name)?.push(performance.now() - startedAt);
-      if (!response.ok || (name === "incidents" && !text.includes("troubled/pay")))
-        throw new Error(`${path} returned ${response.status}: ${text}`);
     }
     await wait(ASK_MS, undefined, { signal: over }).catch(() => {});
   }
+}
+
+async function getPage({ admin }: RunningContender, path: string, expected: string): Promise<string> {
+  if (admin === undefined) throw new Error("the contender has no admin API");
+  const response = await fetch(`http://${admin.host}:${admin.port}${path}`);
+  const text = await response.text();
+  if (!response.ok || !text.includes(expected))
+    throw new Error(`${path} returned ${response.status}: ${text}`);
+  return text;
 }
