@@ -20,10 +20,10 @@ type Prepare = (sql: string) => StatementSync;
 /** The maximum number of index lookups in a search for keys. */
 const KEY_LOOKUPS_MAX = 2_000;
 /** The number of rows that a search for labels examines. Rows above `ROW_BYTES_MAX` are skipped without being read. */
-const LABEL_ROWS_MAX = 20_000;
+const LABEL_ROWS_MAX = 5_000;
 const ROW_BYTES_MAX = 16 * 1024;
 /** The maximum number of rows to decode for tags, and again for idempotency keys. */
-const DECODED_ROWS_MAX = 1_000;
+const DECODED_ROWS_MAX = 500;
 /** The maximum size of all decoded rows. A compressed row can be much larger than `ROW_BYTES_MAX`. */
 const DECODED_BYTES_MAX = 8 * 1024 * 1024;
 
