@@ -10,7 +10,7 @@ import { summaryOf, waitContextOf } from "../invocations/invocation-view.ts";
 import { shownTo } from "../payloads.ts";
 import { prefixRank, RANKS, RESULTS_MAX, type Match } from "./match.ts";
 
-/** Every id starts with these characters, so they select nothing by themselves. */
+/** All ids share their first characters, so a prefix must be longer. */
 const ID_START = /^inv_1./;
 const WAITS_MAX = 5;
 
