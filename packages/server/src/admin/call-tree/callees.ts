@@ -7,7 +7,7 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { decodeEntry } from "../invocations/journal-view.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
-const ENTRIES_MAX = 40_000;
+const ENTRIES_MAX = 20_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 /** The share of the remaining budget that one journal may use. */
 const JOURNAL_SHARE = 1 / 4;
