@@ -41,6 +41,10 @@ export type HistorySeries = {
   readonly points: readonly HistoryPoint[];
   /** For "duration", oldest first and accurate to 5%. Intervals that earlier versions recorded have no entry. */
   readonly quantiles?: readonly HistoryQuantiles[];
+  /** For "backlog", the value at `now`. Absent if the period has ended. */
+  readonly current?: number;
+  /** The percentiles of the whole period. Present if `quantiles` is. */
+  readonly overall?: { readonly p50: number; readonly p99: number };
   /**
    * Set if durations have increased significantly since a release. Contains the time of the release, and the mean duration
    * before and after it.

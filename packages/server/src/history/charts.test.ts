@@ -77,6 +77,16 @@ test("after a restart, a period that includes earlier data uses the stored step"
   assert.deepEqual([own.stepMs, own.series[0].points], [10_000, [[START + 3 * MINUTE, 1, 60]]]);
 });
 
+test("the overall percentiles weigh each interval by its calls", async (t) => {
+  const past = await start(t);
+  await sendAt(past, 0, shop.buy, 40, 40, 40);
+  await sendAt(past, MINUTE, shop.buy, 1_000);
+  await past.advanceTo(START + 2 * MINUTE);
+  const [{ quantiles, overall }] = (await past.history.read({ lastMs: QUARTER, kinds: ["duration"] })).series;
+  assert.equal(quantiles.length, 2);
+  assert.deepEqual(overall, { p50: 41.14, p99: 955.6 });
+});
+
 test("quantiles are merged across handlers, services and intervals in every tier", async (t) => {
   const past = await start(t);
   await sendAt(past, 0, shop.buy, 40, 40, 40);
@@ -88,6 +98,7 @@ test("quantiles are merged across handlers, services and intervals in every tier
     kind: "duration",
     points: [[START, count, sum]],
     quantiles: [[START, p50, p99]],
+    overall: { p50, p99 },
   });
   for (const period of [{ lastMs: QUARTER, points: 30 }, { lastMs: DAY }, { lastMs: 7 * DAY }]) {
     const read = async (filter) => (await past.history.read({ ...period, kinds, ...filter })).series;
@@ -114,7 +125,7 @@ test("the backlog is the mean number of waiting invocations, and is returned onl
     (await past.history.read({ lastMs, kinds: ["backlog"], by: "server" })).series;
   await past.advanceTo(START + 95_000);
   const points = [2, 2, 2, 1, 1].map((level, index) => [START + (index + 1) * 10_000, 1, level]);
-  assert.deepEqual(await backlog(QUARTER), [{ kind: "backlog", points }]);
+  assert.deepEqual(await backlog(QUARTER), [{ kind: "backlog", points, current: 0 }]);
   assert.deepEqual((await backlog(DAY))[0].points, [[START, 10, 8]]);
   await past.advanceTo(START + 2 * HOUR);
   assert.deepEqual((await backlog(DAY))[0].points, [[START, 30, 8]]);
@@ -126,6 +137,7 @@ test("the backlog is the mean number of waiting invocations, and is returned onl
   await past.client.send(cart.hold, "ada", DAY);
   await past.advanceTo(START + 4 * HOUR);
   assert.deepEqual((await backlog(7 * DAY))[0].points[2], [START + 3 * HOUR, 360, 360]);
+  assert.equal((await backlog(7 * DAY))[0].current, 1);
 });
 
 test("totals by service and server include the handlers that have no series of their own", async (t) => {

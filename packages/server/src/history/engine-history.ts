@@ -23,6 +23,7 @@ import { LatestDurations, type Durations } from "../metrics/latest-durations.ts"
 import { NAME_LENGTH_MAX, selectorOf, seriesInfo, type HistoryQuery } from "./history-query.ts";
 import { FINE_MS, History } from "./history.ts";
 import { releaseMarks } from "./release-marks.ts";
+import type { Selector } from "./series-reader.ts";
 import { LIVE, startOf } from "./tiers.ts";
 
 const QUEUES_MAX = 50;
@@ -72,10 +73,9 @@ export class EngineHistory {
     const period =
       "lastMs" in query ? { from: this.#engine.now() - query.lastMs } : { from: query.from, to: query.to };
     const storedOnly = key !== undefined || (kinds?.every((kind) => SLOW_KINDS.has(kind)) ?? false);
-    const { series: found, ...range } = await this.#history.read(
-      { ...period, points, storedOnly },
-      selectorOf(query),
-    );
+    const select = selectorOf(query);
+    const { series: found, ...range } = await this.#history.read({ ...period, points, storedOnly }, select);
+    const backlogs = range.to < range.now ? undefined : this.#currentBacklogs(select);
     const end = range.to < range.now ? range.to : Infinity;
     const releases = releaseMarks(this.#engine.tables).filter(
       (release) =>
@@ -83,7 +83,9 @@ export class EngineHistory {
     );
     const series: HistorySeries[] = [];
     for (const one of found) {
-      series.push(seriesInfo(one, releases, range));
+      const info = seriesInfo(one, releases, range);
+      const isCurrent = info.kind === "backlog" && backlogs !== undefined;
+      series.push(isCurrent ? { ...info, current: backlogs.get(JSON.stringify(one.name)) ?? 0 } : info);
       await this.#engine.pause();
     }
     return { ...range, releases, series };
@@ -103,6 +105,16 @@ export class EngineHistory {
     this.#engine.meters.signal.listener = undefined;
     this.#sample();
     this.#history.flush();
+  }
+
+  /** Returns the current value of each selected backlog series, by its name in JSON. */
+  #currentBacklogs(select: Selector): ReadonlyMap<string, number> {
+    const backlogs = new Map<string, number>();
+    for (const meter of this.#engine.meters.parts()) {
+      const key = JSON.stringify(select(["backlog", meter.service, meter.handler]) ?? null);
+      backlogs.set(key, (backlogs.get(key) ?? 0) + meter.backlog());
+    }
+    return backlogs;
   }
 
   #wait(): void {

@@ -43,7 +43,7 @@ export function selectorOf({ kinds = DEFAULT_KINDS, service, handler, key, by }:
 }
 
 export function seriesInfo(
-  { name, points, quantiles }: Series,
+  { name, points, quantiles, overall }: Series,
   releases: readonly Release[],
   range: Omit<Reading, "series">,
 ): HistorySeries {
@@ -60,6 +60,7 @@ export function seriesInfo(
     ...(third !== undefined && { step: third }),
     points: kind === "backlog" ? withAllSamples(points, range) : points,
     ...(quantiles && { quantiles }),
+    ...(overall && { overall }),
   };
   if (kind !== "step" && kind !== "duration") return series;
   const times = releases.flatMap((release) => (release.service === service ? [release.at] : []));

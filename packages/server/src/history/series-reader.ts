@@ -1,6 +1,6 @@
 /** Merges intervals into the series of one read. */
 
-import type { HistoryPoint, HistoryQuantiles } from "@holdfast/protocol";
+import type { HistoryPoint, HistoryQuantiles, HistorySeries } from "@holdfast/protocol";
 
 import { DurationBuckets, percentileOf } from "../metrics/duration-buckets.ts";
 import type { SeriesName, StoredInterval } from "./interval.ts";
@@ -10,6 +10,7 @@ export type Series = {
   readonly name: SeriesName;
   readonly points: readonly HistoryPoint[];
   readonly quantiles?: readonly HistoryQuantiles[];
+  readonly overall?: HistorySeries["overall"];
 };
 
 /** Returns the name under which a stored series is read, or undefined to skip it. Series with the same name are merged. */
@@ -21,6 +22,8 @@ type Growing = {
   readonly quantiles: HistoryQuantiles[];
   /** The histogram of the last point. Earlier points keep only their quantiles. */
   buckets?: DurationBuckets;
+  /** The histogram of all points except the last. */
+  total?: DurationBuckets;
 };
 
 export class SeriesReader {
@@ -57,8 +60,15 @@ export class SeriesReader {
   finish(): Series[] {
     return Array.from(this.#series.values(), (series) => {
       completePoint(series);
-      const { name, points, quantiles } = series;
-      return quantiles.length === 0 ? { name, points } : { name, points, quantiles };
+      const { name, points, quantiles, total } = series;
+      if (total === undefined) return { name, points };
+      const counts = total.take();
+      return {
+        name,
+        points,
+        quantiles,
+        overall: { p50: percentileOf(counts, 50), p99: percentileOf(counts, 99) },
+      };
     });
   }
 
@@ -70,8 +80,10 @@ export class SeriesReader {
   }
 }
 
-function completePoint({ points, quantiles, buckets }: Growing): void {
+function completePoint(series: Growing): void {
+  const { points, quantiles, buckets } = series;
   const [last, counts] = [points.at(-1), buckets?.take()];
   if (last === undefined || counts === undefined || counts.length === 0) return;
   quantiles.push([last[0], percentileOf(counts, 50), percentileOf(counts, 99)]);
+  (series.total ??= new DurationBuckets()).merge(counts);
 }
