@@ -3,7 +3,14 @@ import { setImmediate as nextTick } from "node:timers/promises";
 import { sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
 import type { ActivationKind } from "../model/activation.ts";
 import { isInScope, type Scope } from "../model/scope.ts";
-import { percentile, SAMPLE_MS } from "../model/traffic-counts.ts";
+import {
+  addCounts,
+  emptyCounts,
+  percentile,
+  SAMPLE_MS,
+  type TrafficCounts,
+  type TrafficSample,
+} from "../model/traffic-counts.ts";
 import type { Core } from "./core.ts";
 import { rangeOf, resolutionOf, type TrafficRange, type WantedRange } from "./traffic-range.ts";
 
@@ -40,6 +47,8 @@ export interface TrafficView extends TrafficRange {
   readonly points: readonly TrafficPoint[];
   /** The newest 200 switches in the range, oldest first. */
   readonly switches: readonly TrafficSwitch[];
+  /** The latency percentiles of the whole range. Absent if there were no requests. */
+  readonly overall?: Pick<TrafficPoint, "p50" | "p99">;
 }
 
 export interface TrafficOverview extends TrafficRange {
@@ -101,7 +110,11 @@ export class Traffic {
     const switches = rows
       .toReversed()
       .map(({ number, ...rest }) => (number === null ? rest : { ...rest, number }));
-    return { ...range, points: this.#points(environmentId, range), switches };
+    const sums = this.#sums(environmentId, range);
+    const total = emptyCounts();
+    for (const sum of sums) addCounts(total, sum);
+    const overall = total.requests === 0 ? {} : { overall: percentilesOf(total) };
+    return { ...range, points: sums.map(pointOf), switches, ...overall };
   }
 
   /** Returns the traffic of every environment in the scope, ordered by project name. */
@@ -117,7 +130,7 @@ export class Traffic {
       .execute();
     const environments: TrafficOverview["environments"][number][] = [];
     for (const { id, ...place } of rows.filter(({ project }) => isInScope(scope, project))) {
-      environments.push({ ...place, points: this.#points(id, range) });
+      environments.push({ ...place, points: this.#sums(id, range).map(pointOf) });
       await nextTick();
     }
     return { ...range, environments };
@@ -161,11 +174,16 @@ export class Traffic {
     return this.#collecting;
   }
 
-  #points(environmentId: string, { from, to, stepMs }: TrafficRange): readonly TrafficPoint[] {
-    const rows = this.#history.read(environmentId, resolutionOf(stepMs).stepMs, from, to);
-    return sumByInterval(rows, stepMs).map((sum) => {
-      const { at, requests, clientErrors, serverErrors } = sum;
-      return { at, requests, clientErrors, serverErrors, p50: percentile(sum, 50), p99: percentile(sum, 99) };
-    });
+  #sums(environmentId: string, { from, to, stepMs }: TrafficRange): readonly TrafficSample[] {
+    return sumByInterval(this.#history.read(environmentId, resolutionOf(stepMs).stepMs, from, to), stepMs);
   }
+}
+
+function percentilesOf(counts: TrafficCounts): Pick<TrafficPoint, "p50" | "p99"> {
+  return { p50: percentile(counts, 50), p99: percentile(counts, 99) };
+}
+
+function pointOf(sample: TrafficSample): TrafficPoint {
+  const { at, requests, clientErrors, serverErrors } = sample;
+  return { at, requests, clientErrors, serverErrors, ...percentilesOf(sample) };
 }
