@@ -1,7 +1,7 @@
 /** The types and formats that separately deployed programs must agree on. */
 
 export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
-export { counted, numberText } from "./counted.ts";
+export { counted, numberText, pluralOf } from "./counted.ts";
 export { executedTimes } from "./execution-words.ts";
 export { ALL_STEPS, stepKey, StepKeys, type KeptKeys } from "./step-keys.ts";
 export {

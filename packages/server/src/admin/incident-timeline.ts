@@ -2,6 +2,8 @@
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
 import {
+  auditActionText,
+  capitalized,
   DAY,
   HANDLER_RULE,
   releaseId,
@@ -96,7 +98,7 @@ function serviceOf(tables: Tables, { service, ids: [id] = [] }: InvocationFilter
 }
 
 function actionEvent({ at, name, action, target, detail, reason }: AuditEntry): RecordedEvent {
-  const change = detail === undefined ? `${action}: ${target}` : `${action}: ${target} (${detail})`;
+  const change = `${capitalized(auditActionText(action))} ${target}${detail === undefined ? "" : `: ${detail}`}`;
   const text = reason === undefined ? change : `${change}. Reason: ${reason}`;
   return { at: Date.parse(at), kind: "action", text, ...(name === undefined ? {} : { by: name }) };
 }

@@ -178,8 +178,5 @@ function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSumm
     name,
   ];
   const words = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
-  return [
-    inspect,
-    openAction("Resolve the promise (replace VALUE with JSON)", pageOf(["invocations", id]), ...words),
-  ];
+  return [inspect, openAction("Resolve the promise", pageOf(["invocations", id]), ...words)];
 }

@@ -9,6 +9,7 @@ import {
   OPEN_STATUSES,
   TagTally,
   counted,
+  pluralOf,
   formatTagFilter,
   type HitTag,
   type Tags,
@@ -192,8 +193,7 @@ export function tenantTag(tags: Tags | undefined): string | undefined {
 export function whose([tag]: readonly HitTag[], isPart: boolean): string {
   if (tag === undefined) return "";
   if (tag.distinct === 1 && !isPart) return ` from ${tag.name} ${tag.values[0]?.value}`;
-  const many = tag.name.replace(/(?<![aeiou])y$/, "ie").replace(/s?$/, "s");
-  return ` from ${isPart ? "at least " : ""}${counted(tag.distinct, tag.name, many)}`;
+  return ` from ${isPart ? "at least " : ""}${counted(tag.distinct, tag.name, pluralOf(tag.name))}`;
 }
 
 export function tagsOf(

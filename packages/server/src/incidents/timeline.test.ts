@@ -79,7 +79,7 @@ test("a long timeline keeps its first and its latest events", async (t) => {
   for (let n = 0; n < 60; n++) await harness.acknowledge(id, { note: `note ${n}` });
   const texts = (await harness.watch.detail(id)).events.map(({ text }) => text);
   assert.equal(texts.length, 42);
-  assert.deepEqual([texts[2], texts.at(-1)], ["Severity raised to urgent", "Acknowledged: note 59"]);
+  assert.deepEqual([texts[2], texts.at(-1)], ["Classified as urgent", "Acknowledged: note 59"]);
 });
 
 test("an incident that was stored without a timeline lists the events that its fields imply", async (t) => {

@@ -32,7 +32,7 @@ export function recordEvent(entry: Entry, event: RecordedEvent): void {
 }
 
 export function severityEvent(severity: IncidentSeverity, at: number): RecordedEvent {
-  return { at, kind: "severity", text: `Severity raised to ${SEVERITY_NAMES[severity]}` };
+  return { at, kind: "severity", text: `Classified as ${SEVERITY_NAMES[severity]}` };
 }
 
 export function alertEvent({ event }: Alert, receiver: string, at: number): RecordedEvent {
