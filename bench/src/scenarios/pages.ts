@@ -45,7 +45,7 @@ function pagesOf(incident: string, fanOut: string): Pages {
     navigation: ["/counts", 5, '"inFlight"'],
     // The first string is a prefix of most tags. The second matches nothing, so no limit on results ends the search early.
     search: ["/search?q=c", 2, '"tag"'],
-    searchMiss: ["/search?q=nothing-like-this", 2, '"items":[]'],
+    searchMiss: ["/search?q=nothing-like-this", 2, '"isUnconfirmed"'],
     tree: [`/invocations/${fanOut}/tree`, 1, '"moreChildren"'],
     incident: [`/incidents/${incident}`, 1, '"timeline"'],
   };

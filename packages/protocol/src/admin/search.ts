@@ -23,10 +23,7 @@ export type SearchResult =
       readonly kind: "tag";
       readonly name: string;
       readonly value: string;
-      /**
-       * Set if the string has the form `name=value`, but no recent invocation has this tag.
-       * An older invocation may have it.
-       */
+      /** Set if the tag is only a suggestion. No recent invocation has it, but an older invocation may. */
       readonly isUnconfirmed?: true;
     }
   | { readonly kind: "service"; readonly service: string; readonly handler?: string }

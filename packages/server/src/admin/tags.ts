@@ -67,7 +67,7 @@ async function change(
   return { body: { items: tagInfos(engine.tables, service) } };
 }
 
-function tagInfos(tables: Tables, only: string | undefined): readonly TagInfo[] {
+export function tagInfos(tables: Tables, only?: string): readonly TagInfo[] {
   const infos = tables.tagPaths.map((each): TagInfo => ({ ...each, setBy: "operator" }));
   for (const [service, { handlers, tagSources }] of tables.services) {
     for (const [handler, { ofOperators }] of tagSources) {

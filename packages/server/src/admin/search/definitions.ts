@@ -10,7 +10,7 @@ import { matchNames, prefixRank, RESULTS_MAX, type Match } from "./match.ts";
 /** The number of schedules that are searched by substring. Any others are found only by prefix. */
 const SCHEDULES_MAX = 1_000;
 /** All ids share their first characters, so a prefix must be longer. */
-const DEPLOYMENT_ID_START = /^dp_1./;
+export const DEPLOYMENT_ID_START: RegExp = /^dp_1./;
 
 export async function matchServices(engine: EngineAccess, text: string): Promise<readonly Match[]> {
   const [services, handlers]: readonly [Match[], Match[]] = [[], []];

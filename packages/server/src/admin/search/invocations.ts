@@ -1,14 +1,13 @@
-/** Searches invocations by id and idempotency key, and the tags of invocations. */
+/** Searches invocations by id and idempotency key. */
 
-import type { Tables } from "@holdfast/engine";
-import { isTagValue, parseAwakeableId, splitTag, type Identity } from "@holdfast/protocol";
+import { parseAwakeableId, type Identity } from "@holdfast/protocol";
 import type { FoundLabels } from "@holdfast/storage";
 
 import { LISTED_LENGTH_MAX } from "../../base/shown-length.ts";
 import type { EngineAccess } from "../../engine/engine-access.ts";
 import { summaryOf, waitContextOf } from "../invocations/invocation-view.ts";
 import { shownTo } from "../payloads.ts";
-import { prefixRank, RANKS, RESULTS_MAX, type Match } from "./match.ts";
+import { prefixRank, RESULTS_MAX, type Match } from "./match.ts";
 
 /** All ids share their first characters, so a prefix must be longer. */
 const ID_START = /^inv_1./;
@@ -51,9 +50,15 @@ export async function matchInvocations(
   return matches;
 }
 
-function byId({ store }: EngineAccess, text: string, unstored: readonly string[]): readonly Candidate[] {
+/** Returns the invocation id, or the start of one, that the string denotes. */
+export function idPrefixOf(text: string): string | undefined {
   const prefix = parseAwakeableId(text)?.invocationId ?? text;
-  if (!ID_START.test(prefix)) return [];
+  return ID_START.test(prefix) ? prefix : undefined;
+}
+
+function byId({ store }: EngineAccess, text: string, unstored: readonly string[]): readonly Candidate[] {
+  const prefix = idPrefixOf(text);
+  if (prefix === undefined) return [];
   const stored = store.scan("invocations", prefix, `${prefix}\uffff`, RESULTS_MAX).map(([id]) => id);
   return [prefix, ...unstored, ...stored].map((id) => ({
     id,
@@ -80,23 +85,4 @@ async function byDerivedId(
     }
   }
   return found;
-}
-
-export function matchTags(tables: Tables, text: string, labels: readonly FoundLabels[]): readonly Match[] {
-  const tags = labels.flatMap((each) => each.tags);
-  const matches = tags.map(({ name, value }): Match => {
-    const isExact = text === value || text === `${name}=${value}`;
-    return { rank: isExact ? RANKS.exact : RANKS.prefix, result: { kind: "tag", name, value } };
-  });
-  const [name, value = ""] = splitTag(text) ?? [];
-  if (name === undefined || value === "" || !isTagValue(value) || !usesTags(tables)) return matches;
-  if (matches.some(({ rank }) => rank === RANKS.exact)) return matches;
-  // Keep room for the typed value, because it is the only way to reach a tag that only older invocations have.
-  const typed: Match = { rank: RANKS.unconfirmed, result: { kind: "tag", name, value, isUnconfirmed: true } };
-  return [...matches.slice(0, RESULTS_MAX - 1), typed];
-}
-
-/** The names of tags are not known in advance, because a handler's tag function computes them. */
-function usesTags({ services }: Tables): boolean {
-  return [...services.values()].some(({ tagSources }) => tagSources.size > 0);
 }

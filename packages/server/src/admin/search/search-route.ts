@@ -4,9 +4,10 @@ import { SEARCH_LENGTH_MAX, type SearchResults } from "@holdfast/protocol";
 
 import { readQuery, type AdminAnswer, type AdminExchange } from "../exchange.ts";
 import { matchDeployments, matchSchedules, matchServices } from "./definitions.ts";
-import { matchInvocations, matchTags } from "./invocations.ts";
+import { matchInvocations } from "./invocations.ts";
 import { keyQueriesOf, matchKeys } from "./keys.ts";
 import { best } from "./match.ts";
+import { matchTags } from "./tags.ts";
 import { searchUnstored } from "./unstored.ts";
 
 /** Matches a string without the whitespace and quotes around it. */

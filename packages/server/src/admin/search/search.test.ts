@@ -34,9 +34,10 @@ async function run(path: string, input: unknown, idempotencyKey: string): Promis
 
 const search = (q: string) => admin(`/search?${new URLSearchParams({ q })}`);
 
-/** Returns each result as one line. */
+/** Returns each confirmed result as one line. */
 async function found(text: string): Promise<string[]> {
-  return (await search(text)).items.map(({ invocation, ...fields }) =>
+  const confirmed = (await search(text)).items.filter(({ isUnconfirmed }) => isUnconfirmed !== true);
+  return confirmed.map(({ invocation, ...fields }) =>
     [...Object.values(fields), ...(invocation === undefined ? [] : [invocation.id])].join(" "),
   );
 }
@@ -83,7 +84,15 @@ for (const place of ["before a checkpoint", "after a checkpoint"]) {
     it("marks a typed tag that no recent invocation has", async () => {
       const tag = { kind: "tag", name: "customer", value: "zoe", isUnconfirmed: true };
       assert.deepEqual(await search("customer=zoe"), { items: [tag] });
-      assert.deepEqual(await found("region="), []);
+      assert.deepEqual(await search("region="), { items: [] });
+    });
+
+    it("suggests the defined tag names for a value that no recent invocation has", async () => {
+      const tag = { kind: "tag", name: "customer", isUnconfirmed: true };
+      assert.deepEqual(await search("zoe"), { items: [{ ...tag, value: "zoe" }] });
+      assert.deepEqual((await search("ad")).items.at(-1), { ...tag, value: "ad" });
+      for (const text of ["ada", charged, formatAwakeableId(charged, 17), "x".repeat(257)])
+        assert.equal((await search(text)).items.at(-1)?.isUnconfirmed, undefined, text);
     });
 
     it("finds services, handlers, schedules and deployments", async () => {
@@ -111,4 +120,18 @@ it("finds an invocation that is no longer recent by its complete idempotency key
   t.mock.method(harness.server.engine.tables.invocations, "inSteps", () => []);
   t.mock.method(harness.server.engine.store, "findLabels", async () => ({ tags: [], invocations: [] }));
   assert.deepEqual(await found("order-17"), [`invocation idempotencyKey ${charged}`]);
+});
+
+it("suggests at most three tag names, starting with the most common one", async () => {
+  const paths = { a: "$.a", b: "$.b", customer: "$.customer", d: "$.d" };
+  const response = await fetch(`${harness.server.adminUrl}/tags`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ service: "cart", paths }),
+  });
+  assert.equal(response.status, 200, await response.text());
+  assert.deepEqual(
+    (await search("zoe")).items.map(({ name }) => name),
+    ["customer", "a", "b"],
+  );
 });

@@ -1,0 +1,47 @@
+/** Searches the tags of recent invocations, and suggests tags that only older invocations may have. */
+
+import type { Tables } from "@holdfast/engine";
+import { isTagValue, splitTag } from "@holdfast/protocol";
+import type { FoundLabels } from "@holdfast/storage";
+
+import { tagInfos } from "../tags.ts";
+import { DEPLOYMENT_ID_START } from "./definitions.ts";
+import { idPrefixOf } from "./invocations.ts";
+import { best, RANKS, RESULTS_MAX, type Match } from "./match.ts";
+
+/** The maximum number of tag names that are suggested for a value. */
+const NAMES_MAX = 3;
+
+export function matchTags(tables: Tables, text: string, labels: readonly FoundLabels[]): readonly Match[] {
+  const tags = labels.flatMap((each) => each.tags);
+  const matches = tags.map(({ name, value }): Match => {
+    const isExact = text === value || text === `${name}=${value}`;
+    return { rank: isExact ? RANKS.exact : RANKS.prefix, result: { kind: "tag", name, value } };
+  });
+  if (matches.some(({ rank }) => rank === RANKS.exact)) return matches;
+  const suggested = suggestTags(tables, text);
+  // Keep room for the suggestions, because they are the only way to reach a tag that only older invocations have.
+  return [...best(matches).slice(0, RESULTS_MAX - suggested.length), ...suggested];
+}
+
+function suggestTags(tables: Tables, text: string): readonly Match[] {
+  const [given, value = text] = splitTag(text) ?? [];
+  const isId = idPrefixOf(text) !== undefined || DEPLOYMENT_ID_START.test(text);
+  if (isId || !isTagValue(value) || !usesTags(tables)) return [];
+  return (given === undefined ? commonNames(tables) : [given]).map((name) => ({
+    rank: RANKS.unconfirmed,
+    result: { kind: "tag", name, value, isUnconfirmed: true },
+  }));
+}
+
+/** Returns the tag names with the most definitions. */
+function commonNames(tables: Tables): readonly string[] {
+  const byName = Map.groupBy(tagInfos(tables), ({ name }) => name);
+  const sorted = [...byName].sort(([, a], [, b]) => b.length - a.length);
+  return sorted.slice(0, NAMES_MAX).map(([name]) => name);
+}
+
+/** A server can use tags without knowing their names, because a handler's tag function can compute them. */
+function usesTags({ services }: Tables): boolean {
+  return [...services.values()].some(({ tagSources }) => tagSources.size > 0);
+}
