@@ -31,6 +31,10 @@ const flow = service("flow", {
     await ctx.send(flow.fan, count);
     await ctx.send(flow.chain, 3);
   },
+  loop: async (ctx, left: number) => {
+    for (let n = 0; n < 4; n++) await ctx.send(leaf.work, "ok");
+    if (left > 0) await ctx.send(flow.loop, left - 1);
+  },
   chain: async (ctx, left: number) => {
     if (left > 0) await ctx.send(flow.chain, left - 1);
   },
@@ -106,6 +110,15 @@ test("a long chain is cut above and below the requested invocation", async (t) =
     [{ id: ids[64], isRetained: true }, true, 1],
   );
   assert.deepEqual((await tree(ids[70], "?limit=1")).root, ids[70]);
+});
+
+test("the callees of distant callers do not displace those of the requested invocation", async (t) => {
+  const { id, tree } = await run(t, flow.loop, 120);
+  const last = (await tree(id, "?limit=1000")).nodes.findLast(({ handler: name }) => name === "loop");
+  const { nodes } = await tree(last.id);
+  const childrenOf = (parent: string) => nodes.filter((node) => node.parent === parent).length;
+  assert.deepEqual([nodes.length, childrenOf(last.id), childrenOf(last.parent)], [300, 4, 5]);
+  assert.deepEqual([childrenOf(nodes[0].id), nodes[0].moreChildren], [1, 4]);
 });
 
 for (const [count, isCounted] of [

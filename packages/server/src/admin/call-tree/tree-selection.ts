@@ -4,6 +4,9 @@
  * The path from the root to the requested invocation is always selected. The other invocations are added breadth-first, in
  * rounds. In each round, a caller adds a share of its callees and then returns to the end of the queue, so a large fan-out
  * leaves room for its siblings and their callees.
+ *
+ * In a long chain, the callees of distant callers would use up the limit and the journal budget before the requested
+ * invocation gets its turn. Distant callers therefore join the queue only when it is empty, nearest first.
  */
 
 import type { Invocation } from "@holdfast/engine";
@@ -16,6 +19,8 @@ import { CalleeReader, type Callee, type Callees } from "./callees.ts";
 const ROUND_SHARE = 1 / 3;
 /** The maximum number of callees that are looked up and turn out not to be retained. */
 const MISSING_MAX = 2_000;
+/** A caller is distant if it is more than this many levels above the requested invocation. */
+const NEAR_LEVELS = 10;
 
 export type Branch = {
   readonly id: string;
@@ -50,7 +55,9 @@ export class TreeSelection {
     const root = this.#add(rootId);
     let caller = root;
     for (const id of path) caller = this.#add(id, caller);
-    for (let branch = this.#queue.shift(); branch !== undefined; branch = this.#queue.shift()) {
+    const distant = this.#queue.splice(0, Math.max(0, path.length - NEAR_LEVELS));
+    const next = (): Branch | undefined => this.#queue.shift() ?? distant.pop();
+    for (let branch = next(); branch !== undefined; branch = next()) {
       const room = this.#limit - this.#selected.size;
       const share = Math.ceil(Math.min(this.#limit * ROUND_SHARE, room / (this.#queue.length + 1)));
       // Read the journal even if there is no room, to count the callees that are left out.
