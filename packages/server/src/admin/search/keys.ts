@@ -8,6 +8,8 @@ import type { EngineAccess } from "../../engine/engine-access.ts";
 import { RANKS, RESULTS_MAX, type Match } from "./match.ts";
 
 const LAST_KEY = "\uffff\uffff";
+/** The maximum number of stored rows that one query examines for state. */
+const STORED_ROWS_MAX = 200;
 
 /** A key can contain a slash, so `cart/ada` is both a key prefix of any service and a key prefix of the service `cart`. */
 export function keyQueriesOf(tables: Tables, text: string): readonly KeyQuery[] {
@@ -41,26 +43,43 @@ export async function matchKeys(
   });
 }
 
-/** Finds unscoped keys whose state may have outlived their invocations. */
+/**
+ * Finds unscoped keys whose state may have outlived their invocations. `Table.each` would be simpler, but it sorts all
+ * matching keys in memory in one tick.
+ */
 async function keysWithState(engine: EngineAccess, query: KeyQuery): Promise<readonly ObjectName[]> {
-  const { tables } = engine;
-  const { prefix, limit } = query;
-  const found: ObjectName[] = [];
-  for (const service of query.service === undefined ? tables.services.keys() : [query.service]) {
-    if (keyedKind(tables, service) === undefined) continue;
+  const { tables, store } = engine;
+  const { objects } = tables;
+  const starts = (query.service === undefined ? [...tables.services.keys()] : [query.service])
+    .filter((service) => keyedKind(tables, service) !== undefined)
+    .map((service) => objectKey(service, query.prefix));
+  const found = new Set<string>();
+  // Read memory first. A row that leaves memory in the meantime is in the store by then.
+  await engine.pause();
+  const steps = objects.inSteps((key) => {
+    if (found.size >= query.limit || !starts.some((start) => key.startsWith(start))) return;
+    if (hasState(objects.peek(key))) found.add(key);
+  });
+  for (const _step of steps) await engine.pause();
+  let readsLeft = STORED_ROWS_MAX;
+  for (const start of starts) {
     await engine.pause();
-    const from = objectKey(service, prefix);
-    // A row contains all of a key's state. Once there are enough results, read only exact matches.
-    if (found.length >= limit) {
-      if (tables.objects.get(from) !== undefined) found.push({ service, key: prefix });
-      continue;
-    }
-    for (const [key] of tables.objects.each(from, from + LAST_KEY)) {
-      if (found.push(splitObjectKey(key)) >= limit) break;
+    if (hasState(objects.get(start))) found.add(start);
+    // A row contains all of a key's state, so read one row at a time, and no more than necessary.
+    for (let from = start; found.size < query.limit && readsLeft > 0; readsLeft--) {
+      const [key] = store.scan("objects", from, start + LAST_KEY, 1)[0] ?? [];
+      if (key === undefined) break;
+      if (hasState(objects.get(key))) found.add(key);
+      from = `${key}\u0000`;
       await engine.pause();
     }
   }
-  return found;
+  return [...found].sort().map((key) => splitObjectKey(key));
+}
+
+/** A row remains after its state has been cleared, because it holds the state version. */
+function hasState(row: ReturnType<Tables["objects"]["get"]>): boolean {
+  return row !== undefined && row.state.size > 0;
 }
 
 function keyedKind(tables: Tables, service: string): "object" | "workflow" | undefined {

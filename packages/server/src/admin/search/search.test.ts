@@ -17,6 +17,7 @@ const billing = service("billing", {
 const cart = object("cart", {
   look: async () => {},
   fill: async (ctx) => ctx.state.set("items", 1),
+  empty: async (ctx) => ctx.state.clearAll(),
 });
 const signup = workflow("signup", async () => {});
 
@@ -134,4 +135,21 @@ it("suggests at most three tag names, starting with the most common one", async 
     (await search("zoe")).items.map(({ name }) => name),
     ["customer", "a", "b"],
   );
+});
+
+it("merges the keys with state in memory and in the store, without sorting the rows in memory", async (t) => {
+  const { engine } = harness.server;
+  const fill = async (key: string) =>
+    admin(`/invocations/${await run(`/cart/${key}/fill`, null, key)}/purge`, {});
+  for (const key of ["kim-1", "kim-2", "kim-3"]) await fill(key);
+  await engine.checkpoint();
+  await fill("kim-4");
+  await admin(`/invocations/${await run("/cart/kim-2/empty", null, "empty")}/purge`, {});
+  const each = t.mock.method(engine.tables.objects, "each");
+  assert.deepEqual(await found("kim"), [
+    "key cart kim-1 object",
+    "key cart kim-3 object",
+    "key cart kim-4 object",
+  ]);
+  assert.equal(each.mock.callCount(), 0);
 });
