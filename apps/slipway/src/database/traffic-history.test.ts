@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
@@ -66,4 +67,19 @@ it("the history is kept in memory if the file cannot be opened", (t) => {
   assert.deepEqual(history.read("env_a", HOUR, 0, Infinity), [sample(NOW)]);
   assert.equal(warnings.length, 1);
   assert.match(warnings[0], /only until Slipway stops/);
+});
+
+it("a failed write loses only its own samples, even if the file cannot be opened again", (t) => {
+  const { path, history, warnings } = open(t);
+  history.add([sample(NOW)], NOW);
+  using other = new DatabaseSync(path);
+  other.exec("BEGIN IMMEDIATE");
+  history.add([sample(NOW, 10)], NOW);
+  other.exec("ROLLBACK");
+  // Opening the path now fails, as it does when the disk is full.
+  renameSync(path, `${path}.moved`);
+  mkdirSync(path);
+  history.add([sample(NOW, 2)], NOW);
+  assert.deepEqual(history.read("env_a", HOUR, 0, Infinity), [sample(NOW, 3)]);
+  assert.equal(warnings.length, 1);
 });

@@ -109,12 +109,21 @@ export class TrafficHistory {
       this.#connection ??= this.#open();
       return work(this.#connection);
     } catch (error) {
-      this.close(); // Closing rolls back an open transaction.
+      this.#rollBack();
       if (isDamage(error)) this.#discard(error);
       else if (!this.#hasWarned)
         this.#onWarning(`Some traffic history is lost, because ${this.#path} failed: ${reasonOf(error)}`);
       this.#hasWarned = true;
       return undefined;
+    }
+  }
+
+  /** Keeps the connection if possible, because the file cannot be opened again while the disk is full. */
+  #rollBack(): void {
+    try {
+      if (this.#connection?.database.isTransaction === true) this.#connection.database.exec("ROLLBACK");
+    } catch {
+      this.close(); // Closing also rolls back the transaction.
     }
   }
 
@@ -129,6 +138,7 @@ export class TrafficHistory {
   }
 
   #discard(damage: unknown): void {
+    this.close();
     try {
       for (const ending of ["-wal", "-shm", ""]) rmSync(`${this.#path}${ending}`, { force: true });
       this.#onWarning(`The traffic history was reset, because ${this.#path} is damaged: ${reasonOf(damage)}`);
