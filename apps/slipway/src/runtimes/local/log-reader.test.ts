@@ -114,3 +114,12 @@ it("a line has no time if its writer recorded none", (t) => {
     ],
   );
 });
+
+it("a position in a deleted file is not applied to a new file with the same inode number", (t) => {
+  const { path, print } = open(t);
+  print(0, 45);
+  // A position near the end of the first file, whose inode number the third file has reused.
+  const stale = { file: readLog(path, 0).end.file, offset: 18 * LINE };
+  assert.equal(numbers(readAfter(path, stale).lines)[0], 20);
+  assert.deepEqual(readLog(path, 10, stale).lines, []);
+});

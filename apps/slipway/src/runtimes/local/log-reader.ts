@@ -40,14 +40,14 @@ interface LogFile extends LogPosition {
 /** Returns the last lines before `before`, or the newest lines if it is omitted. A missing log has no lines. */
 export function readLog(path: string, linesMax: number, before?: LogPosition): LogPage {
   return withFiles(path, (files) => {
-    const first = before === undefined ? 0 : files.findIndex(({ file }) => file === before.file);
+    const first = before === undefined ? 0 : indexOfFile(files, before);
     let lines: readonly LogLine[] = [];
     let older: LogPosition | undefined = undefined;
     let end: LogPosition | undefined = undefined;
     // If the file that `before` refers to has been deleted by a rotation, there are no older lines.
     for (const [index, log] of files.entries()) {
       if (first === -1 || index < first) continue;
-      const offset = index === first ? Math.min(before?.offset ?? log.offset, log.offset) : log.offset;
+      const offset = index === first && before !== undefined ? before.offset : log.offset;
       const part = linesBefore(log, offset, linesMax - lines.length);
       lines = [...part.lines, ...lines];
       end ??= { file: log.file, offset };
@@ -108,6 +108,14 @@ function inodeOf(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.ino;
 }
 
+/**
+ * Returns the index of the file that contains a position, or -1. A new file often reuses the inode number of the file that
+ * the rotation deleted. Logs only grow, so a position beyond the end of a file belongs to a deleted file.
+ */
+function indexOfFile(files: readonly LogFile[], position: LogPosition): number {
+  return files.findIndex(({ file, offset }) => file === position.file && position.offset <= offset);
+}
+
 function linesBefore(
   log: LogFile,
   end: number,
@@ -127,7 +135,7 @@ function linesBefore(
 }
 
 function linesAfter(files: readonly LogFile[], position: LogPosition | undefined): FollowedLines {
-  const found = files.findIndex(({ file }) => file === position?.file);
+  const found = position === undefined ? -1 : indexOfFile(files, position);
   const index = found === -1 ? files.length - 1 : found;
   const log = files[index];
   if (log === undefined) return { lines: [], end: position, hasMore: false };
