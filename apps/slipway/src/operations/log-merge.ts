@@ -2,10 +2,14 @@
 
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { readAfter, readLog, type LogLine, type LogPosition } from "../runtimes/local/log-reader.ts";
+import {
+  readAfter,
+  readLog,
+  TICK_LINES_MAX,
+  type LogLine,
+  type LogPosition,
+} from "../runtimes/local/log-reader.ts";
 
-/** The number of lines that a search examines in one event-loop tick. */
-const SEARCHED_MAX = 4_000;
 /** A page ends once its lines have this many characters. */
 const PAGE_CHARACTERS_MAX = 1024 * 1024;
 
@@ -54,7 +58,7 @@ export async function mergeBefore(
   const end = new Map<string, LogPosition>();
   const fill = async (reader: Reader): Promise<void> => {
     while (reader.lines.length === 0 && reader.hasMore && !signal.aborted) {
-      const page = readLog(reader.path, search === "" ? linesMax : SEARCHED_MAX, reader.position);
+      const page = readLog(reader.path, search === "" ? linesMax : TICK_LINES_MAX, reader.position);
       if (page.end !== undefined && !end.has(reader.source)) end.set(reader.source, page.end);
       reader.lines = page.lines.filter(matches);
       reader.position = page.older;
@@ -100,7 +104,10 @@ export async function mergeAfter(
   const lines: SourcedLine[] = [];
   // Stop when a log's next line has not been read yet, because it may be older than the remaining lines of the others.
   const isBlocked = (): boolean => readers.some((reader) => reader.hasMore && reader.lines.length === 0);
-  for (let characters = 0; characters < PAGE_CHARACTERS_MAX && lines.length < SEARCHED_MAX && !isBlocked();) {
+  for (
+    let characters = 0;
+    characters < PAGE_CHARACTERS_MAX && lines.length < TICK_LINES_MAX && !isBlocked();
+  ) {
     const reader = pick(readers, (order, best) => order < best);
     const line = reader?.lines.pop();
     if (reader === undefined || line === undefined) break;

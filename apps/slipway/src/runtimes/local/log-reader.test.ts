@@ -123,3 +123,11 @@ it("a position in a deleted file is not applied to a new file with the same inod
   assert.equal(numbers(readAfter(path, stale).lines)[0], 20);
   assert.deepEqual(readLog(path, 10, stale).lines, []);
 });
+
+it("following returns a bounded number of short lines in each read", (t) => {
+  const { path } = open(t);
+  appendFileSync(path, "y\n".repeat(10_000));
+  const counts: number[] = [];
+  for (let page; page?.hasMore !== false;) counts.push((page = readAfter(path, page?.end)).lines.length);
+  assert.deepEqual(counts, [4_000, 4_000, 2_000]);
+});

@@ -7,6 +7,8 @@ import { readTimes, timesPathOf, type LogTime } from "../../processes/log-times.
 const LINE_END = 10;
 /** The maximum number of bytes that a page reads from one file, regardless of line length. */
 const PAGE_BYTES_MAX = 256 * 1024;
+/** The maximum number of lines to decode in one event-loop tick. */
+export const TICK_LINES_MAX = 4_000;
 
 const utf8 = new TextDecoder();
 
@@ -146,9 +148,21 @@ function linesAfter(files: readonly LogFile[], position: LogPosition | undefined
   const bytes = readBytes(log.descriptor, from, Math.min(log.offset, from + PAGE_BYTES_MAX));
   // The last line may still be incomplete, unless its file was rotated or it is longer than a page.
   const isWhole = newer !== undefined || bytes.length === PAGE_BYTES_MAX;
-  const length = bytes.lastIndexOf(LINE_END) + 1 || (isWhole ? bytes.length : 0);
+  const length = lengthOfLines(bytes, TICK_LINES_MAX) || (isWhole ? bytes.length : 0);
+  const hasMore = isWhole || bytes.includes(LINE_END, length);
   const end = { file: log.file, offset: from + length };
-  return { lines: splitLines(log, from, bytes.subarray(0, length)), end, hasMore: isWhole };
+  return { lines: splitLines(log, from, bytes.subarray(0, length)), end, hasMore };
+}
+
+/** Returns the number of bytes in the first complete lines, up to `linesMax` of them. */
+function lengthOfLines(bytes: Uint8Array, linesMax: number): number {
+  let length = 0;
+  for (let count = 0; count < linesMax; count++) {
+    const end = bytes.indexOf(LINE_END, length);
+    if (end === -1) break;
+    length = end + 1;
+  }
+  return length;
 }
 
 function readBytes(descriptor: number, from: number, end: number): Uint8Array {
