@@ -272,3 +272,22 @@ test("the route accepts epoch and ISO times, and names the invalid parameter", a
     assert.deepEqual([response.status, JSON.parse(response.text).details.field], [400, field], query);
   }
 });
+
+const cart = object("cart", { hold: wait });
+
+/** Leaves two invocations queued behind one that sleeps for a day. */
+async function queueTwo(past: Past): Promise<void> {
+  for (let call = 0; call < 3; call++) await past.client.send(cart.hold, "ada", DAY);
+}
+
+async function backlogOf(past: Past, lastMs: number) {
+  return (await past.history.read({ lastMs, kinds: ["backlog"], by: "server" })).series;
+}
+
+test("the current backlog is returned before its first sample", async (t) => {
+  const past = await start(t, [cart]);
+  await queueTwo(past);
+  await past.advanceTo(START + 5_000);
+  assert.deepEqual(await backlogOf(past, QUARTER), [{ kind: "backlog", points: [], current: 2 }]);
+  assert.deepEqual((await past.history.read({ lastMs: QUARTER, kinds: ["retries"] })).series, []);
+});

@@ -22,6 +22,7 @@ import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
 import { NAME_LENGTH_MAX, selectorOf, seriesInfo, type HistoryQuery } from "./history-query.ts";
 import { FINE_MS, History } from "./history.ts";
+import type { SeriesName } from "./interval.ts";
 import { releaseMarks } from "./release-marks.ts";
 import type { Selector } from "./series-reader.ts";
 import { LIVE, startOf } from "./tiers.ts";
@@ -76,6 +77,10 @@ export class EngineHistory {
     const select = selectorOf(query);
     const { series: found, ...range } = await this.#history.read({ ...period, points, storedOnly }, select);
     const backlogs = range.to < range.now ? undefined : this.#currentBacklogs(select);
+    // A backlog that formed after the last sample has no points yet.
+    const sampled = new Set(found.map(({ name }) => JSON.stringify(name)));
+    for (const name of backlogs?.keys() ?? [])
+      if (!sampled.has(name)) found.push({ name: JSON.parse(name) as SeriesName, points: [] });
     const end = range.to < range.now ? range.to : Infinity;
     const releases = releaseMarks(this.#engine.tables).filter(
       (release) =>
@@ -107,11 +112,13 @@ export class EngineHistory {
     this.#history.flush();
   }
 
-  /** Returns the current value of each selected backlog series, by its name in JSON. */
+  /** Returns the current value of each selected backlog series that is not zero, by its name in JSON. */
   #currentBacklogs(select: Selector): ReadonlyMap<string, number> {
     const backlogs = new Map<string, number>();
     for (const meter of this.#engine.meters.parts()) {
-      const key = JSON.stringify(select(["backlog", meter.service, meter.handler]) ?? null);
+      const name = select(["backlog", meter.service, meter.handler]);
+      if (name === undefined || meter.backlog() === 0) continue;
+      const key = JSON.stringify(name);
       backlogs.set(key, (backlogs.get(key) ?? 0) + meter.backlog());
     }
     return backlogs;
