@@ -291,3 +291,19 @@ test("the current backlog is returned before its first sample", async (t) => {
   assert.deepEqual(await backlogOf(past, QUARTER), [{ kind: "backlog", points: [], current: 2 }]);
   assert.deepEqual((await past.history.read({ lastMs: QUARTER, kinds: ["retries"] })).series, []);
 });
+
+test("a flush of several intervals loses nothing if the engine holds the write", async (t) => {
+  const past = await start(t);
+  const { engine } = past;
+  const history = new History(engine);
+  for (const minute of [0, 5, 10]) history.add(START + minute * MINUTE, ["calls"], 1);
+  const submit = t.mock.method(engine, "submit", () => {});
+  history.flush();
+  submit.mock.restore();
+  for (const call of submit.mock.calls) engine.submit(...call.arguments);
+  await past.advanceTo(START + HOUR);
+  const { series } = await history.read({ from: START - 7 * DAY }, (name) =>
+    name[0] === "calls" ? name : undefined,
+  );
+  assert.deepEqual(series[0].points, [[START, 3, 0]]);
+});

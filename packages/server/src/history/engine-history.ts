@@ -129,10 +129,12 @@ export class EngineHistory {
     this.#stop = this.#sources.clock.after(FINE_MS - (this.#engine.now() % FINE_MS), () => {
       this.#sample();
       const intervalAt = startOf(FINE_MS, this.#engine.now());
-      this.#history.flush(intervalAt);
       // The timer can fire just before the interval ends, because the wall clock and the monotonic clock drift apart.
-      // Ignore the error, because an unreadable store is reported separately.
-      if (intervalAt !== startedIn) this.#sampleLevels().catch(() => undefined);
+      if (intervalAt !== startedIn) {
+        this.#history.flush(intervalAt);
+        // Ignore the error, because an unreadable store is reported separately.
+        this.#sampleLevels().catch(() => undefined);
+      }
       this.#wait();
     });
   }

@@ -71,20 +71,12 @@ export class History {
    * rejects the write, the charts have a gap.
    */
   flush(keptAt?: number): void {
-    for (const [at, pending] of this.#pending) {
-      if (at === keptAt) continue;
-      this.#pending.delete(at);
-      const values = pending.stored();
-      const changes = [FINE, COARSE].flatMap((tier): DocumentChange[] => {
-        const key = this.#keyOf(tier, startOf(tier.stepMs, at));
-        const text = documentText(this.#engine.tables, key);
-        const stored = text === undefined ? { series: [] } : this.#intervalIn(key, text);
-        if (stored === undefined) return this.#tooOld(tier, at);
-        const merged = new Interval().merge(stored).merge(values);
-        return [{ key, text: INTERVAL.write(merged.stored()) }, ...this.#tooOld(tier, at)];
-      });
-      keepDocuments(this.#engine, changes);
-    }
+    const flushed = [...this.#pending].filter(([at]) => at !== keptAt);
+    for (const [at] of flushed) this.#pending.delete(at);
+    // Submit one record. The engine can hold a record, and a second one would then overwrite the same hourly document.
+    const changes =
+      flushed.length === 0 ? [] : [FINE, COARSE].flatMap((tier) => this.#changesOf(tier, flushed));
+    if (changes.length > 0) keepDocuments(this.#engine, changes);
   }
 
   /** Returns the selected series. With `storedOnly`, the step is at least five minutes. Yields to other work while reading. */
@@ -131,9 +123,24 @@ export class History {
     return undefined;
   }
 
-  #tooOld(tier: Tier, now: number): DocumentChange[] {
-    const old = this.#stored(tier, 0, Math.max(0, now - tier.keptMs - tier.stepMs), REMOVED_AT_ONCE);
-    return old.map(({ at }) => ({ key: this.#keyOf(tier, at), text: undefined }));
+  /** Returns the changes that add `flushed` to the documents of a tier and remove its expired documents. */
+  #changesOf(tier: Tier, flushed: ReadonlyArray<readonly [at: number, values: Interval]>): DocumentChange[] {
+    const keptFrom = Math.max(0, Math.max(...flushed.map(([at]) => at)) - tier.keptMs - tier.stepMs);
+    const changes = this.#stored(tier, 0, keptFrom, REMOVED_AT_ONCE).map(({ at }): DocumentChange => ({
+      key: this.#keyOf(tier, at),
+      text: undefined,
+    }));
+    for (const [start, parts] of Map.groupBy(flushed, ([at]) => startOf(tier.stepMs, at))) {
+      if (start < keptFrom) continue;
+      const key = this.#keyOf(tier, start);
+      const text = documentText(this.#engine.tables, key);
+      const stored = text === undefined ? { series: [] } : this.#intervalIn(key, text);
+      if (stored === undefined) continue;
+      const merged = new Interval().merge(stored);
+      for (const [, values] of parts) merged.merge(values.stored());
+      changes.push({ key, text: INTERVAL.write(merged.stored()) });
+    }
+    return changes;
   }
 
   #stored(tier: Tier, from: number, to: number, limit: number): Array<{ at: number; text: string }> {
