@@ -307,3 +307,57 @@ test("a flush of several intervals loses nothing if the engine holds the write",
   );
   assert.deepEqual(series[0].points, [[START, 3, 0]]);
 });
+
+/** Returns the mean backlog in each five-minute interval, by its minute. */
+async function meanBacklogs(past: Past): Promise<Record<number, number>> {
+  const [{ points }] = await backlogOf(past, DAY);
+  return Object.fromEntries(points.map(([at, count, sum]) => [(at - START) / MINUTE, sum / count]));
+}
+
+/** Stops the server at minute `from` and starts it at minute `to`. A crash skips the final flush. */
+async function restart(t: TestContext, past: Past, from: number, to: number, isCrash = false): Promise<void> {
+  await past.advanceTo(START + from * MINUTE);
+  const flush = isCrash ? t.mock.method(History.prototype, "flush", () => {}) : undefined;
+  await past.close();
+  flush?.mock.restore();
+  while (past.clock.step(START + to * MINUTE));
+  await past.release(`minute ${to}`, [cart]);
+}
+
+for (const isCrash of [false, true])
+  test(`the backlog has no dip after a ${isCrash ? "crash" : "restart"}`, async (t) => {
+    const past = await start(t, [cart]);
+    await queueTwo(past);
+    await restart(t, past, 7.25, 7.25, isCrash);
+    await restart(t, past, 8, 16, isCrash);
+    await past.advanceTo(START + 21 * MINUTE);
+    assert.deepEqual(await meanBacklogs(past), { 0: 58 / 30, 5: 2, 10: 2, 15: 2, 20: 2 });
+  });
+
+test("only the last 15 minutes of a long outage are filled with the backlog", async (t) => {
+  const past = await start(t, [cart]);
+  await queueTwo(past);
+  await restart(t, past, 1, 120);
+  assert.deepEqual(await meanBacklogs(past), { 0: 12 / 30, 105: 2, 110: 2, 115: 2, 120: 2 });
+});
+
+test("a backlog that formed just before a crash is not extended into the past", async (t) => {
+  const past = await start(t, [cart]);
+  for (let call = 0; call < 2; call++) await past.client.send(cart.hold, "bo", 6 * MINUTE);
+  await past.advanceTo(START + 31 * MINUTE);
+  await queueTwo(past);
+  await restart(t, past, 32, 33, true);
+  await past.advanceTo(START + 34 * MINUTE);
+  assert.deepEqual(Object.keys(await meanBacklogs(past)), ["0", "5", "30"]);
+});
+
+test("the backlog is not sampled twice after the clock is set back", async (t) => {
+  const past = await start(t, [cart]);
+  await queueTwo(past);
+  await past.advanceTo(START + 8 * MINUTE);
+  await meanBacklogs(past);
+  const now = t.mock.method(past.engine, "now", () => START + 6 * MINUTE);
+  await meanBacklogs(past);
+  now.mock.restore();
+  assert.equal((await meanBacklogs(past))[5], 2);
+});

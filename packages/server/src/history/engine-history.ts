@@ -7,7 +7,9 @@
  */
 
 import {
+  HoldfastError,
   HOUR,
+  MINUTE,
   withoutValues,
   type HistoryInfo,
   type HistorySeries,
@@ -20,6 +22,7 @@ import type { DiskUse } from "../base/disk-use.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { HandlerMeter } from "../metrics/handler-meters.ts";
 import { LatestDurations, type Durations } from "../metrics/latest-durations.ts";
+import { backlogMarkChanges, readBacklogMark } from "./backlog-mark.ts";
 import { NAME_LENGTH_MAX, selectorOf, seriesInfo, type HistoryQuery } from "./history-query.ts";
 import { FINE_MS, History } from "./history.ts";
 import type { SeriesName } from "./interval.ts";
@@ -28,6 +31,8 @@ import type { Selector } from "./series-reader.ts";
 import { LIVE, startOf } from "./tiers.ts";
 
 const QUEUES_MAX = 50;
+/** The longest gap in the backlog samples that is filled. It bounds the work after an outage or a clock jump. */
+const FILLED_MS_MAX = 15 * MINUTE;
 /** The kinds that are sampled at most every five minutes, so that a finer step would only add gaps. */
 const SLOW_KINDS: ReadonlySet<SeriesKind> = new Set(["queue", "disk-free", "disk-used"]);
 
@@ -57,7 +62,10 @@ export class EngineHistory {
     this.#engine = engine;
     this.#sources = sources;
     this.#history = new History(engine, sources.onUnreadable);
-    this.#backlogAt = startOf(LIVE.stepMs, engine.now());
+    // Nothing runs while no server is running, so the recovered backlog also applies to that time.
+    const mark = readBacklogMark(engine.tables);
+    if (mark instanceof HoldfastError) sources.onUnreadable?.(mark);
+    this.#backlogAt = typeof mark === "number" ? mark : startOf(LIVE.stepMs, engine.now());
     // Start from the current totals, because earlier counts may already have been sampled.
     for (const meter of engine.meters.parts()) {
       this.#totals.set(meter, totalsOf(meter));
@@ -109,7 +117,16 @@ export class EngineHistory {
     this.#stop = undefined;
     this.#engine.meters.signal.listener = undefined;
     this.#sample();
-    this.#history.flush();
+    this.#flush();
+  }
+
+  /** Stores the samples, except for those of the five-minute interval that starts at `keptAt`. */
+  #flush(keptAt?: number): void {
+    const { meters, tables } = this.#engine;
+    const storedAt = keptAt === undefined ? this.#backlogAt : keptAt - LIVE.stepMs;
+    const hasBacklog = [...meters.parts()].some((meter) => meter.backlog() > 0);
+    // The mark and the samples are in one record, so a crash cannot cause a sample to be stored twice.
+    this.#history.flush(keptAt, backlogMarkChanges(tables, hasBacklog ? storedAt : undefined));
   }
 
   /** Returns the current value of each selected backlog series that is not zero, by its name in JSON. */
@@ -131,7 +148,7 @@ export class EngineHistory {
       const intervalAt = startOf(FINE_MS, this.#engine.now());
       // The timer can fire just before the interval ends, because the wall clock and the monotonic clock drift apart.
       if (intervalAt !== startedIn) {
-        this.#history.flush(intervalAt);
+        this.#flush(intervalAt);
         // Ignore the error, because an unreadable store is reported separately.
         this.#sampleLevels().catch(() => undefined);
       }
@@ -181,11 +198,11 @@ export class EngineHistory {
    */
   #sampleBacklog(): void {
     const [previous, last] = [this.#backlogAt, startOf(LIVE.stepMs, this.#engine.now())];
+    // If the clock was set back, skip the times that already have a sample, unless that would stop sampling for long.
+    if (last <= previous && previous - last <= FILLED_MS_MAX) return;
     this.#backlogAt = last;
-    if (last <= previous) return;
     const waiting = [...this.#engine.meters.parts()].filter((meter) => meter.backlog() > 0);
-    // A longer gap means that the machine slept or that the clock was set forward.
-    for (let at = Math.max(previous + LIVE.stepMs, last - FINE_MS); at <= last; at += LIVE.stepMs)
+    for (let at = Math.max(previous + LIVE.stepMs, last - FILLED_MS_MAX); at <= last; at += LIVE.stepMs)
       for (const meter of waiting)
         this.#history.add(at, ["backlog", meter.service, meter.handler], 1, meter.backlog());
   }

@@ -68,14 +68,15 @@ export class History {
 
   /**
    * Writes the pending values, except for the interval that starts at `keptAt`, and removes expired intervals. If the engine
-   * rejects the write, the charts have a gap.
+   * rejects the write, the charts have a gap. `others` are written in the same record.
    */
-  flush(keptAt?: number): void {
+  flush(keptAt?: number, others: readonly DocumentChange[] = []): void {
     const flushed = [...this.#pending].filter(([at]) => at !== keptAt);
     for (const [at] of flushed) this.#pending.delete(at);
     // Submit one record. The engine can hold a record, and a second one would then overwrite the same hourly document.
     const changes =
       flushed.length === 0 ? [] : [FINE, COARSE].flatMap((tier) => this.#changesOf(tier, flushed));
+    changes.push(...others);
     if (changes.length > 0) keepDocuments(this.#engine, changes);
   }
 
