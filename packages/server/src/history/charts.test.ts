@@ -177,7 +177,7 @@ test("an idle server wakes every five minutes and writes once an hour", async (t
   assert.equal(submit.mock.callCount(), 2);
 });
 
-test("intervals in the released format load without quantiles, and keep their version when extended", async (t) => {
+test("intervals without histograms load without quantiles, and keep their version when extended", async (t) => {
   const past = await start(t);
   const key = `history/engine/fine/000${START}`;
   const text = '{"version":2,"series":[[["duration","shop","buy"],3,120]]}';

@@ -1,6 +1,6 @@
 /**
- * Samples an engine's metrics into its history, and reads them back. Sampling adds no cost to calls, because it reads
- * counters that the meters already maintain.
+ * Samples an engine's metrics into its history, and reads them back. Sampling adds almost no cost to calls, because it
+ * reads counters that the meters already maintain.
  *
  * The first change of a meter starts a timer for the end of the current ten-second interval, and the sample at that time
  * assigns the counts to that interval. An idle server therefore wakes only every five minutes.

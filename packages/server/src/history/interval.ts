@@ -12,7 +12,7 @@ type Value = readonly [name: SeriesName, count: number, sum: number];
 
 export type StoredInterval = {
   readonly series: readonly Value[];
-  /** The histogram of each series, by position. Earlier releases do not write this field, and they ignore it. */
+  /** The histogram of each series, by position. Absent if no series has one. */
   readonly buckets?: readonly Buckets[] | undefined;
 };
 
