@@ -159,7 +159,7 @@ export type InvocationExtras = CallExtras & {
   readonly stalledOn?: number;
   /** The time of the last cancel signal. Absent after completion, and for signals from before the seventh edition. */
   readonly cancelledAt?: number;
-  /** The number of cancel signals in the journal, including copied ones. Absent in the same cases as `cancelledAt`. */
+  /** The number of cancel signals in the journal, including those that a restart copied. Counted from the seventh edition on. */
   readonly cancels?: number;
   /** Set while a scheduled invocation is counted by `DeadlockTables.countAwaitedDelay`. */
   readonly isAwaitedDelay?: true;

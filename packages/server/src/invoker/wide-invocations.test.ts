@@ -208,7 +208,7 @@ describe("a paced item of a tick queue", () => {
 });
 
 for (const parents of [1, 40]) {
-  it(`fan-outs do not start callees faster than their results are recorded (${parents} at once)`, async () => {
+  it(`fan-outs do not start callees faster than their results are recorded (${parents} concurrently)`, async () => {
     const callees = 16 * RECORD_MESSAGES_MAX;
     let runningMax = 0;
     const child = service("child", {
@@ -219,6 +219,6 @@ for (const parents of [1, 40]) {
     });
     await using world = await SessionWorld.open(await inProcess([parent, child]));
     await Promise.all(range(parents).map(() => world.client.call(parent.go)));
-    assert.ok(runningMax <= callees / 2, `${runningMax} invocations were running at once`);
+    assert.ok(runningMax <= callees / 2, `${runningMax} invocations were running concurrently`);
   });
 }
