@@ -27,11 +27,11 @@ const ACTIONS_MAX = 50;
 const ENTRIES_MAX = 1_000;
 
 const RELEASE_TEXTS: Readonly<Record<ReleaseCause, (name: string) => string>> = {
-  registration: (name) => `Release ${name} was registered`,
-  reconstructed: (name) => `Release ${name} was registered`,
+  registration: (name) => `Released ${name}`,
+  reconstructed: (name) => `Released ${name}`,
   replacement: (name) => `Release ${name} replaced the code at the same address`,
   activation: (name) => `Release ${name} was activated`,
-  rollback: (name) => `Rolled back to release ${name}`,
+  rollback: (name) => `Rolled back to ${name}`,
   removal: (name) => `Release ${name} became current, because a deployment was removed`,
 };
 

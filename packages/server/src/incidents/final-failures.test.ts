@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MINUTE } from "@holdfast/protocol";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 
+import { mergeFindings } from "./finding.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
 const dns = service("dns", {
@@ -88,4 +89,50 @@ test("a surge at the end of an undo outage notes that its rate may be overstated
     ["open"],
   );
   assert.match(harness.taken.find(({ kind }) => kind === "failing").text, /the rate may be overstated/);
+});
+
+test("an incident begins with its first failure, not with the interval that contains it", async (t) => {
+  const harness = await WatchHarness.start(t, [dns]);
+  await runInterval(harness, 60, 0);
+  await runInterval(harness, 60, 0);
+  await harness.after(3);
+  const began = harness.past.clock.now();
+  assert.notEqual(began % (5 * MINUTE), 0);
+  await runInterval(harness, 0, 30);
+  const [{ id, since }] = (await harness.after(0)).open;
+  assert.equal(Date.parse(since), began);
+  assert.equal((await harness.watch.detail(id)).events.find(({ kind }) => kind === "started").at, began);
+  // The server reads only a limited number of failures.
+  await runInterval(harness, 0, 250);
+  assert.equal((await harness.after(0)).open[0].since, since);
+});
+
+test("an incident still begins with its first failed attempt after the retries are exhausted", async (t) => {
+  const retry = { attempts: 3, initial: "1m", max: "1m", whenExhausted: "kill" } as const;
+  const bank = service(
+    "bank",
+    { retry },
+    {
+      pay: async () => {
+        throw new Error("no connection");
+      },
+    },
+  );
+  const harness = await WatchHarness.start(t, [bank]);
+  await harness.after(1);
+  const began = harness.past.clock.now();
+  for (let n = 0; n < 30; n++) await harness.past.client.send(bank.pay);
+  assert.equal(Date.parse((await harness.after(1.5)).open[0].since), began);
+  const [{ impact, since }] = (await harness.after(3)).open;
+  assert.match(impact, /failed permanently/);
+  assert.equal(Date.parse(since), began);
+});
+
+test("a merged finding has an exact start only if its earliest part has one", () => {
+  const part = { kind: "failing", identity: "failing bank/pay", severity: "page", calls: 1, actions: [] };
+  const retrying = { ...part, since: 9 * MINUTE };
+  const startWith = (final) => mergeFindings([retrying, { ...part, ...final }])[0].firstFailureAt;
+  assert.equal(startWith({ since: 5 * MINUTE }), undefined);
+  assert.equal(startWith({ since: 5 * MINUTE, firstFailureAt: 6 * MINUTE }), 6 * MINUTE);
+  assert.equal(startWith({ since: 10 * MINUTE }), 9 * MINUTE);
 });

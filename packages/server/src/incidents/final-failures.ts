@@ -206,7 +206,8 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
   const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
   const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : usual;
   const first = Math.min(survey.now, ...usual.map(({ at }) => at));
-  const began = read.length > 0 && read.length < ROWS ? first : surge.at;
+  const isComplete = read.length > 0 && read.length < ROWS;
+  const began = isComplete ? first : surge.at;
   const deployments = usual.map(({ deployment }) => deployment);
   const isAfterUndo = mayBeDelayed(survey, of, read);
   // If undo steps delayed the failures, their completion times cannot be used to blame a release. The failure rate measured
@@ -241,6 +242,7 @@ async function causeOf(survey: Survey, of: Handler, surge: Surge): Promise<Cause
     severity,
     ...of,
     since: surge.at,
+    ...(isComplete && { firstFailureAt: first }),
     title: isExpiring
       ? `Calls to ${nameOf(of)} have been expiring in the queue since ${sentenceTime(began)}`
       : `${nameOf(of)} has been failing ${words}${after?.title ?? ""}`,

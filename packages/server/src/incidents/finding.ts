@@ -8,6 +8,8 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
+import { FINE_MS } from "../history/history.ts";
+
 /**
  * The maximum length of user-supplied text in an incident's sentences. The length is limited because incidents are stored
  * and sent to receivers.
@@ -51,6 +53,8 @@ export type Finding = Omit<
   /** A key that is the same in every check that finds the same incident. */
   readonly identity: string;
   readonly since: number;
+  /** The exact time of the first failure, if known. `since` may be the start of the five-minute interval that contains it. */
+  readonly firstFailureAt?: number;
   /** The grace period, in ms. The incident has the severity "note" until it has been observed for this long. */
   readonly graceMs?: number;
   /** If set, no alert is sent. Only incidents stored by release 0.1.0 have this flag. */
@@ -105,16 +109,19 @@ export function mergeFindings(findings: readonly Finding[]): Finding[] {
 
 /** Merges two findings. The worse one provides the title. They may have unrelated causes, so both causes are shown. */
 function merge(worse: Finding, other: Finding): Finding {
-  const { graceMs = 0, state: _state, ...kept } = worse;
+  const { graceMs = 0, state: _state, firstFailureAt: _firstFailureAt, ...kept } = worse;
   const impact = [worse.impact, other.impact].filter(Boolean).join("; ");
   const join = (field: "cause" | "outlook", separator: string) => {
     const texts = [...new Set([worse[field], other[field]])].filter(Boolean);
     return texts.length === 0 ? {} : { [field]: texts.join(separator) };
   };
+  const starts = [worse, other].flatMap((each) => exactFailureStart(each) ?? []);
+  const isExact = exactFailureStart(worse.since <= other.since ? worse : other) !== undefined;
   const labels = new Set(worse.actions.map(({ label }) => label));
   return {
     ...kept,
     since: Math.min(worse.since, other.since),
+    ...(isExact && { firstFailureAt: Math.min(...starts) }),
     calls: worse.calls + other.calls,
     ...(impact === "" ? {} : { impact }),
     ...join("cause", "; also: "),
@@ -155,4 +162,12 @@ export function command(...words: readonly string[]): string {
 /** Returns the largest group of items with the same name. */
 export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {
   return [...Map.groupBy(items, name).values()].toSorted((a, b) => b.length - a.length)[0] ?? [];
+}
+
+/**
+ * Returns the exact time of a failing handler's first failure, if the finding has it. A `since` that was derived from the
+ * history is the start of a five-minute interval.
+ */
+export function exactFailureStart({ kind, since, firstFailureAt }: Finding): number | undefined {
+  return firstFailureAt ?? (kind === "failing" && since % FINE_MS !== 0 ? since : undefined);
 }

@@ -10,6 +10,7 @@ import {
 
 import type { RecordedEvent } from "../admin/admin-settings.ts";
 import { shape, StoredDocument } from "../base/stored-document.ts";
+import { FINE_MS } from "../history/history.ts";
 import type { DetectorState, Finding, MissedRange } from "./finding.ts";
 
 export const ENTRY_PREFIX = "incidents/";
@@ -23,12 +24,14 @@ export type Acknowledgement = {
   readonly calls: number;
 };
 
-type StoredFinding = Omit<Finding, "callIds" | "causes">;
+type StoredFinding = Omit<Finding, "callIds" | "causes" | "firstFailureAt">;
 
 export type Entry = {
   readonly id: string;
   readonly seenAt: number;
   since: number;
+  /** The earliest `firstFailureAt` of the findings. */
+  firstFailureAt?: number;
   severity: IncidentSeverity;
   /** The time at which the incident reached this severity. */
   risenAt: number;
@@ -105,6 +108,7 @@ export const ENTRY_DOCUMENT: StoredDocument<Entry> = new StoredDocument({
     id: string,
     seenAt: number,
     since: number,
+    firstFailureAt: optional(number),
     severity,
     risenAt: number,
     worst: finding,
@@ -137,4 +141,14 @@ export function entryChange(entry: Entry): DocumentChange {
 
 export function entryRemoval({ id }: Entry): DocumentChange {
   return { key: ENTRY_PREFIX + id, text: undefined };
+}
+
+/** Returns the time of the first failure, if it is known and no other finding began in an earlier interval. */
+export function firstFailureOf({
+  since,
+  firstFailureAt,
+}: Pick<Entry, "since" | "firstFailureAt">): number | undefined {
+  return firstFailureAt !== undefined && firstFailureAt < since + FINE_MS
+    ? Math.max(since, firstFailureAt)
+    : undefined;
 }

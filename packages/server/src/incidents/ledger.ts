@@ -26,8 +26,15 @@ import {
 import type { RecordedEvent } from "../admin/admin-settings.ts";
 import { iso } from "../base/shown-time.ts";
 import { documentsUnder } from "../engine/documents.ts";
-import { mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";
-import { ENTRY_DOCUMENT, ENTRY_PREFIX, entryChange, entryRemoval, type Entry } from "./ledger-entry.ts";
+import { exactFailureStart, mergeFindings, rank, worstFirst, type Finding, type Known } from "./finding.ts";
+import {
+  firstFailureOf,
+  ENTRY_DOCUMENT,
+  ENTRY_PREFIX,
+  entryChange,
+  entryRemoval,
+  type Entry,
+} from "./ledger-entry.ts";
 import { markAnnounced, takeNewCauses } from "./new-causes.ts";
 import { acknowledgedEvent, eventsOf, recordEvent, severityEvent } from "./timeline.ts";
 
@@ -265,7 +272,9 @@ export class Ledger {
     return entry;
   }
 
-  #see({ callIds = [], causes: _causes, ...finding }: Finding, now: number): void {
+  #see(found: Finding, now: number): void {
+    const { callIds = [], causes: _causes, firstFailureAt: _firstFailureAt, ...finding } = found;
+    const firstFailureAt = exactFailureStart(found);
     const { identity, since, graceMs = 0, requiresAcknowledgement } = finding;
     let entry = this.#lasting.get(identity);
     if (entry === undefined) {
@@ -275,6 +284,8 @@ export class Ledger {
       this.#lasting.set(identity, entry);
     }
     entry.since = Math.min(entry.since, since);
+    if (firstFailureAt !== undefined)
+      entry.firstFailureAt = Math.min(entry.firstFailureAt ?? Infinity, firstFailureAt);
     entry.callIds = callIds.slice(0, CALL_IDS_MAX);
     for (const id of callIds) if (!this.#incidentOfCall.has(id)) this.#incidentOfCall.set(id, entry.id);
     if (extentOf(finding) > extentOf(entry.worst)) this.#grown.add(entry);
@@ -396,16 +407,8 @@ export class Ledger {
     return old.map(entryRemoval);
   }
 
-  #incidentOf({
-    id,
-    since,
-    severity,
-    worst,
-    healedAt,
-    continuedIn,
-    wasCancelled,
-    acknowledgement,
-  }: Entry): Incident {
+  #incidentOf(entry: Entry): Incident {
+    const { id, since, severity, worst, healedAt, continuedIn, wasCancelled, acknowledgement } = entry;
     const finding: Finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
     const {
       identity: _identity,
@@ -414,9 +417,10 @@ export class Ledger {
       callIds: _callIds,
       causes: _causes,
       state: _state,
+      firstFailureAt: _firstFailureAt,
       ...shown
     } = finding;
-    let incident: Incident = { id, ...shown, severity, since: iso(since) };
+    let incident: Incident = { id, ...shown, severity, since: iso(firstFailureOf(entry) ?? since) };
     if (acknowledgement !== undefined) {
       const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
       incident = { ...incident, acknowledged: { at: iso(at), ...who } };

@@ -4,7 +4,8 @@ import { closureText, type Incident, type IncidentKind, type IncidentSeverity } 
 
 import type { RecordedEvent } from "../admin/admin-settings.ts";
 import type { Alert } from "../alerts/alert.ts";
-import type { Acknowledgement, Entry } from "./ledger-entry.ts";
+import { FINE_MS } from "../history/history.ts";
+import { firstFailureOf, type Acknowledgement, type Entry } from "./ledger-entry.ts";
 
 /** An entry keeps its first events and its most recent ones. */
 const FIRST_KEPT = 10;
@@ -46,10 +47,14 @@ export function acknowledgedEvent({ at, by, note }: Acknowledgement): RecordedEv
 
 /** Returns the recorded events and those that the entry's fields imply. They are not sorted by time. */
 export function eventsOf(entry: Entry, incident: Incident): readonly RecordedEvent[] {
-  const { since, seenAt, healedAt, acknowledgement, timeline = [] } = entry;
-  const started = FAILURE_KINDS.has(incident.kind) ? "First failure" : "The problem started";
+  const { seenAt, healedAt, acknowledgement, timeline = [] } = entry;
+  // Permanent failures are detected from five-minute intervals. The exact time is unknown if there were too many to read.
+  const isRounded =
+    incident.kind === "failing" && firstFailureOf(entry) === undefined && entry.since % FINE_MS === 0;
+  const first = isRounded ? "First failure (up to five minutes after this time)" : "First failure";
+  const started = FAILURE_KINDS.has(incident.kind) ? first : "The problem started";
   const events: RecordedEvent[] = [
-    { at: since, kind: "started", text: started },
+    { at: Date.parse(incident.since), kind: "started", text: started },
     { at: seenAt, kind: "detected", text: "Incident detected" },
     ...timeline,
   ];
