@@ -70,6 +70,8 @@ export type HistoryInfo = {
   readonly from: number;
   /** The end of the data. It equals `now` if the last interval is unfinished. */
   readonly to: number;
+  /** The time at which this server began to record. If its predecessor crashed, up to five minutes before it are missing. */
+  readonly startedAt: number;
   /** The server's time. */
   readonly now: number;
   /** Length of an interval. */

@@ -39,7 +39,13 @@ test("a new server counts calls in the ten-second interval in which they happene
   await past.advanceTo(START + 345_000);
   const { series, releases, ...range } = await past.history.read({ lastMs: QUARTER, service: "shop" });
   const now = START + 345_000;
-  assert.deepEqual(range, { from: START + 340_000 - QUARTER, to: now, now, stepMs: 10_000 });
+  assert.deepEqual(range, {
+    from: START + 340_000 - QUARTER,
+    to: now,
+    now,
+    startedAt: START,
+    stepMs: 10_000,
+  });
   assert.deepEqual(
     releases.map(({ name }) => typeof name),
     ["string"],
@@ -240,6 +246,7 @@ test("the route accepts epoch and ISO times, and names the invalid parameter", a
     from: START,
     to: now,
     now,
+    startedAt: START,
     stepMs: MINUTE,
     series: [
       {

@@ -55,12 +55,14 @@ export class EngineHistory {
   #changed: { readonly at: number; readonly stopTimer: () => void } | undefined;
   /** The time of the last backlog sample, which is the start of a ten-second interval. */
   #backlogAt: number;
+  readonly #startedAt: number;
   #diskAt = -Infinity;
   #stop: (() => void) | undefined;
 
   constructor(engine: Engine, sources: HistorySources) {
     this.#engine = engine;
     this.#sources = sources;
+    this.#startedAt = engine.now();
     this.#history = new History(engine, sources.onUnreadable);
     // Nothing runs while no server is running, so the recovered backlog also applies to that time.
     const mark = readBacklogMark(engine.tables);
@@ -101,7 +103,7 @@ export class EngineHistory {
       series.push(isCurrent ? { ...info, current: backlogs.get(JSON.stringify(one.name)) ?? 0 } : info);
       await this.#engine.pause();
     }
-    return { ...range, releases, series };
+    return { ...range, startedAt: this.#startedAt, releases, series };
   }
 
   /** Returns the most recent durations of handlers and steps in this process. */
