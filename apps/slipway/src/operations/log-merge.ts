@@ -2,6 +2,7 @@
 
 import { setImmediate as nextTick } from "node:timers/promises";
 
+import { withoutStyles } from "../model/terminal-styles.ts";
 import {
   readAfter,
   readLog,
@@ -19,7 +20,7 @@ export type Positions = ReadonlyMap<string, LogPosition>;
 export interface MergedLogs {
   /** The path of each log, by source name. */
   readonly paths: ReadonlyMap<string, string>;
-  /** Selects the lines that contain this text, ignoring case. "" selects all lines. */
+  /** Selects the lines that contain this text, ignoring case and terminal colors. "" selects all lines. */
   readonly search: string;
   readonly signal: AbortSignal;
 }
@@ -146,5 +147,5 @@ function pick(
 
 function matcherOf(search: string): (line: LogLine) => boolean {
   const wanted = search.toLowerCase();
-  return ({ text }) => wanted === "" || text.toLowerCase().includes(wanted);
+  return ({ text }) => wanted === "" || withoutStyles(text).toLowerCase().includes(wanted);
 }

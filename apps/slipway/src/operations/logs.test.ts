@@ -81,6 +81,13 @@ it("following resumes from every cursor without lost or repeated lines, and find
   assert.deepEqual((await next).value.entries, [second]);
 });
 
+it("a search matches the visible text of a colored line", async (t) => {
+  const { logs, all, write } = open(t);
+  const colored = write({ at: 5, source: "fra", text: "\u001B[38;5;1mERROR\u001B[0m: disk full" });
+  assert.deepEqual((await logs.read({ ...all, search: "error: disk" }, 10)).entries, [colored]);
+  assert.deepEqual((await logs.read({ ...all, search: "38;5" }, 10)).entries, []);
+});
+
 it("lines from an earlier Slipway version have no time and come first", async (t) => {
   const { directory, logs, all, write } = open(t);
   const timed = write({ at: 5, source: "fra", text: "new" });
