@@ -12,6 +12,8 @@ const SILENCE_MS = 40_000;
 
 export interface FollowOptions {
   readonly signal?: AbortSignal;
+  /** The ID of the event after which the stream starts. */
+  readonly lastEventId?: string | undefined;
   /** How long to keep reconnecting before throwing the error, in milliseconds. Unlimited by default. */
   readonly patienceMs?: number;
   /** Called with true when the server responds, and with false when the connection is lost. `error` is the cause, if known. */
@@ -32,11 +34,12 @@ export async function* followStream(
   open: OpenStream,
   {
     signal = new AbortController().signal,
+    lastEventId,
     patienceMs = Number.POSITIVE_INFINITY,
     onConnection = () => undefined,
   }: FollowOptions = {},
 ): AsyncGenerator<string> {
-  let lastId: string | undefined;
+  let lastId = lastEventId;
   let lostAt: number | undefined;
   for (let waitMs = WAIT_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
     const silence = new AbortController();
