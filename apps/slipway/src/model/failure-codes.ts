@@ -57,7 +57,7 @@ export const FAILURES = {
   },
   build_command_failed: {
     meaning: "The application's build failed.",
-    hint: "Check the build log. To set a missing variable, use: env set",
+    hint: "Check the build log. If a variable is missing, add it with: slipway env set",
     isRetryable: false,
   },
   build_oom: {
