@@ -25,10 +25,15 @@ function step(world: World, ctx: Context, name: string, ms: number): Promise<voi
   return ctx.run(name, ({ signal }) => world.work(ms, signal));
 }
 
+/** The duration is chosen inside the step, so that a replay check sees the same values as the original run. */
+function variedStep(world: World, ctx: Context, name: string, ms: number): Promise<void> {
+  return ctx.run(name, ({ signal }) => world.work(world.vary(ms), signal));
+}
+
 /** The broken release sends an API key that the gateway does not know. */
 export function billingOf(world: World, isBroken: boolean) {
   const charge = async (ctx: Context, order: Order): Promise<string> => {
-    await step(world, ctx, "find the card", world.vary(20));
+    await variedStep(world, ctx, "find the card", 20);
     return ctx.run("charge", async ({ idempotencyKey }) => {
       await world.work(world.vary(300));
       if (isBroken) throw new Error(`the gateway answers 401 for ${order.id}: unknown API key`);
@@ -48,7 +53,7 @@ export function searchOf(world: World, ms: number) {
 /** A service whose process is shut down while reminders for it are still scheduled. */
 export function remindersOf(world: World) {
   return service("reminders", KEPT, {
-    remind: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", world.vary(50))),
+    remind: handler({ tags }, (ctx, _to: OfCustomer) => variedStep(world, ctx, "send", 50)),
   });
 }
 
@@ -56,11 +61,11 @@ export function remindersOf(world: World) {
 export function shopOf(world: World) {
   const billing = billingOf(world, false);
   const stock = object("stock", KEPT, {
-    reserve: (ctx) => step(world, ctx, "reserve", world.vary(30)),
+    reserve: (ctx) => variedStep(world, ctx, "reserve", 30),
     count: async (ctx, onShelf: number) => ctx.state.set("onShelf", onShelf),
   });
   const mail = service("mail", KEPT, {
-    send: handler({ tags }, (ctx, _to: OfCustomer) => step(world, ctx, "send", world.vary(120))),
+    send: handler({ tags }, (ctx, _to: OfCustomer) => variedStep(world, ctx, "send", 120)),
   });
   const shipping = service(
     "shipping",
@@ -94,7 +99,7 @@ export function shopOf(world: World) {
     catalogue: (ctx, file: string) => step(world, ctx, "download", file === "stuck.csv" ? MONTH_MS : 4_000),
   });
   const reports = service("reports", KEPT, {
-    nightly: (ctx) => step(world, ctx, "add up", world.vary(40_000)),
+    nightly: (ctx) => variedStep(world, ctx, "add up", 40_000),
   });
   const trials = workflow("trials", { ...KEPT, tags }, (ctx, _of: OfCustomer) => ctx.sleep("14d"));
   const cleanup = service("cleanup", KEPT, {

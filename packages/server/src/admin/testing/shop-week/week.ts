@@ -20,7 +20,8 @@ const CHECK_MS = 10 * MINUTE;
 
 type Event = readonly [agoMs: number, happen: () => Promise<unknown>];
 
-export async function liveThroughWeek(past: Past, world: World): Promise<void> {
+/** If `isBusy` is true, the last seven hours have enough calls to fill the charts. That takes longer to simulate. */
+export async function liveThroughWeek(past: Past, world: World, isBusy = false): Promise<void> {
   const end = past.clock.now() + WEEK_MS;
   const shop = shopOf(world);
   await past.release("shop", Object.values(shop));
@@ -31,6 +32,7 @@ export async function liveThroughWeek(past: Past, world: World): Promise<void> {
   const events: Event[] = [
     ...routine(past, world, shop),
     ...troubles(past, world, shop),
+    ...(isBusy ? background(past, shop) : []),
     // Start watching after the last restart and before the import hangs. Incident checks see only checkpointed calls, so a
     // checkpoint follows.
     [BROKEN_FOR_MS + 1, async () => watching.adopt(watchIncidents(past), (watch) => watch.close())],
@@ -103,6 +105,19 @@ function routine(past: Past, world: World, shop: ReturnType<typeof shopOf>): Eve
     ...spread(12, WEEK_MS, 0, (n) => past.client.send(shop.trials, customer(n), { customer: customer(n) })),
     ...spread(5, 2 * DAY, 0, (n) => past.client.send(shop.cleanup.remove, `project-${n}`, { delay: "3d" })),
   ];
+}
+
+/** Batches of calls that succeed, and whose number varies slowly. */
+function background(past: Past, { mail, stock }: ReturnType<typeof shopOf>): Event[] {
+  return spread(168, 7 * HOUR, 0, (n) =>
+    Promise.all(
+      Array.from({ length: Math.round(22 + 6 * Math.sin(n / 14) + 3 * Math.sin(n * 1.3)) }, (_, call) =>
+        call % 3 === 0
+          ? past.client.send(stock.reserve, `product-${10 + call}`)
+          : past.client.send(mail.send, { customer: CUSTOMERS[(n + call) % CUSTOMERS.length] }),
+      ),
+    ),
+  );
 }
 
 function troubles(past: Past, world: World, shop: ReturnType<typeof shopOf>): Event[] {

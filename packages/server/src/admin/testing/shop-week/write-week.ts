@@ -15,7 +15,7 @@ const DISK_LASTS_MS = 20 * 86_400_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Returns the deployment ids by name, and the bank's charges. The deployments are served until `opened` is disposed. */
-export async function writeWeek(opened: AsyncDisposableStack, data: string) {
+export async function writeWeek(opened: AsyncDisposableStack, data: string, isBusy = false) {
   const random = seededRandom(43);
   const present: World = {
     // Most executions take 70% to 130% of the typical time, and one in twelve takes up to three times as long as that.
@@ -31,7 +31,9 @@ export async function writeWeek(opened: AsyncDisposableStack, data: string) {
   });
   const past = new Past(now - WEEK_MS, disk, data);
   const work = (ms) => new Promise<void>((done) => void past.clock.after(ms, done));
-  await liveThroughWeek(past, { ...present, work });
+  await liveThroughWeek(past, { ...present, work }, isBusy);
+  // Simulate the time that the simulation took, so that the charts have no gap.
+  if (isBusy) await past.advanceTo(Date.now());
   const served = {
     shop: Object.values(shopOf(present)),
     "billing-1": [billingOf(present, false)],
