@@ -1,10 +1,12 @@
 // Builds the console (packages/console) and Slipway's dashboard, which shares its style. Each is a single self-contained
-// HTML page with inline styles and script.
+// HTML page with inline styles, font and script.
 
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+
+import { licensesOf } from "./licenses.mjs";
 
 /**
  * @typedef Page
@@ -40,6 +42,23 @@ const SHELL = "packages/ui/src/page.html";
 const PAGE_URL = /new URL\("[^"]+\/dist\/console\/page\.json", import\.meta\.url\)/;
 
 /**
+ * Leaves out the protocol modules that a page does not use. They only define constants and functions, but esbuild cannot
+ * prove that for a constant that a function call computes.
+ *
+ * @type {import("esbuild").Plugin}
+ */
+const dropUnusedProtocol = {
+  name: "drop-unused-protocol",
+  setup({ onResolve }) {
+    onResolve({ filter: /^\..*\.ts$/ }, ({ path, resolveDir }) =>
+      /[\\/]packages[\\/]protocol[\\/]src\b/.test(resolveDir)
+        ? { path: join(resolveDir, path), sideEffects: false }
+        : undefined,
+    );
+  },
+};
+
+/**
  * Returns the page and its content security policy as JSON. `build` is esbuild's function. The source paths are added to
  * `inputs`.
  *
@@ -67,6 +86,9 @@ export async function bundlePage(
     platform: "browser",
     jsx: "automatic",
     jsxImportSource: "preact",
+    loader: { ".woff2": "dataurl" },
+    legalComments: "none",
+    plugins: [dropUnusedProtocol],
     metafile: true,
     write: false,
     logLevel: "silent",
@@ -76,9 +98,10 @@ export async function bundlePage(
   const text = (/** @type {string} */ ending) =>
     outputFiles.find(({ path }) => path.endsWith(ending))?.text.trim() ?? "";
   const [program, styles] = [text(".js"), text(".css")];
-  const notice = await readFile(join(root, "node_modules/preact/LICENSE"), "utf8");
+  // A comment cannot contain "--", which licenses use to draw lines.
+  const notice = licensesOf(root, Object.keys(metafile.inputs)).replaceAll(/--+/g, "");
   const page = (await readFile(join(root, SHELL), "utf8"))
-    .replace("<!-- notice -->", () => `<!-- Contains Preact:\n${notice.trim()}\n-->`)
+    .replace("<!-- notice -->", () => `<!-- Contains these packages:\n\n${notice.trim()}\n-->`)
     .replace("<!-- title -->", name)
     .replace("<!-- without JavaScript -->", withoutScript)
     .replace("<style></style>", () => `<style>${styles}</style>`)
@@ -125,6 +148,7 @@ function policyOf(program, styles) {
     `style-src '${hashOf(styles)}'`,
     "connect-src 'self'",
     "img-src data:",
+    "font-src data:",
     "base-uri 'none'",
     "form-action 'none'",
     "frame-ancestors 'none'",

@@ -13,7 +13,7 @@ import { until } from "@holdfast/testkit";
 
 import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admin/testing/shop-week/week.ts";
 import { IN_BROWSER, launch } from "../../ui/src/testing/browser.ts";
-import { findHardToUse, heading, openTab, press } from "../../ui/src/testing/tabs.ts";
+import { findHardToUse, openTab, press, summary } from "../../ui/src/testing/tabs.ts";
 import { badMorning } from "./testing/bad-morning.ts";
 import { Visitor } from "./testing/visitor.ts";
 
@@ -28,8 +28,9 @@ let browser;
 /** Maps each idempotency key that the console has shown for the "charge" step to its order. */
 const keysSeen = new Map<string, string>();
 
-const incident = (you, name) => you.page.getByRole("article", { name });
-const payments = (you) => incident(you, /billing\/charge has been failing/);
+const incidents = (you) => you.page.getByRole("list", { name: "Incidents" });
+const incident = (you, name) => incidents(you).getByRole("link", { name });
+const openPayments = (you) => you.link(/^billing\/charge has been failing/, incidents(you));
 const dialog = (you) => you.page.getByRole("dialog");
 const list = (you) => you.page.getByRole("table", { name: "Invocations" });
 
@@ -45,27 +46,34 @@ async function visitor(viewport, usesKeys): Promise<Visitor> {
 const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> = {
   "What needs someone right now?": [
     async (you) => {
-      const titles = await you.page.getByRole("article").getByRole("heading").allInnerTexts();
+      const titles = await incidents(you)
+        .getByRole("listitem")
+        .filter({ hasText: /^(Urgent|Non-urgent)/ })
+        .allInnerTexts();
       assert.match(titles[0], /^Urgent\s+billing\/charge has been failing/);
       for (const title of [/accounts\/ada/, /waiting for each other/, /"download" of import/, /reminders/])
         assert.equal(titles.filter((each) => title.test(each)).length, 1, `${title} in ${titles}`);
       // A single poisoned order is not urgent, and a sleeping invocation is not an incident.
       assert.doesNotMatch(titles.join(), /shipping|trials|cleanup/);
-      await you.sees(/shipping\/ship/);
+      await you.link("View all incidents");
+      await you.sees(/shipping\/ship/, you.page.getByRole("list", { name: "Open incidents" }));
     },
   ],
   "When did it begin, and with which release?": [
     async (you) => {
       const { createdAt } = await morning.holdfast.admin.deployments.get(morning.deployments["billing-2"]);
       const time = withClockTimes(createdAt.replace(/:\d\d\.\d+Z$/, "Z"), Date.now());
-      await heading(you.page, `billing/charge has been failing since the release at ${time}`);
-      await you.button("Review a rollback…", payments(you));
+      await summary(you.page, `billing/charge has been failing since the release at ${time}`);
+      await openPayments(you);
+      await you.sees(/^Released /, you.page.getByRole("region", { name: "Timeline" }));
+      await you.button("Review a rollback…");
       await you.sees(`instead of ${releaseId(2)}.`, dialog(you));
     },
   ],
   "Whose orders are affected?": [
     async (you) => {
-      await you.link(new RegExp(`^${UNPAID_ORDERS} calls from ${CUSTOMERS.length} customers`), payments(you));
+      await openPayments(you);
+      await you.link(new RegExp(`^${UNPAID_ORDERS} calls from ${CUSTOMERS.length} customers`));
       await you.button("Count by customer");
       const counted = you.page.locator(".by-tag").getByRole("link");
       await counted.first().waitFor();
@@ -74,43 +82,43 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "Why has this customer's payment not gone through?": [
     async (you) => {
-      await you.link("bo", payments(you));
-      await heading(you.page, "5 invocations");
+      await openPayments(you);
+      await you.link("bo 5");
+      await summary(you.page, "5 invocations");
       await you.link("billing/charge", list(you));
-      await heading(
+      await summary(
         you.page,
-        /step `charge` failed \d+ times, next attempt .*401 for unpaid-\d*1: unknown API key/i,
+        /step charge failed \d+ times, next attempt .*401 for unpaid-\d*1: unknown API key/i,
       );
     },
   ],
   "Who is in whose way?": [
     (you) => incident(you, "wallets/ada and wallets/bo are waiting for each other").waitFor(),
     async (you) => {
-      await you.link("View lock holders");
+      await you.link("Lock holders");
       await you.link("accounts/ada");
-      await heading(
+      await summary(
         you.page,
         new RegExp(`^Locked by raiseLimit for 5.*, with ${BEHIND_APPROVAL} invocations waiting$`),
       );
       await you.sees(/held by accounts\/ada\/raiseLimit, which is waiting for awakeable/);
     },
     async (you) => {
-      await you.link(/^1 waiting for a concurrency limit/);
+      await you.link("1 Queued by limit");
       await you.link("import/catalogue", list(you));
       await you.link("import/catalogue", you.page.locator("h2:text('Concurrency slot holders') + ul"));
-      await heading(you.page, /^Running step `download` \(2h so far\)/);
+      await summary(you.page, /^Running step download \(2h so far\)/);
     },
   ],
   "What happens if nobody acts?": [
-    (you) =>
-      you.sees(
-        /Retries run out between .*\d\d:\d\d and .*\d\d:\d\d\. Each call is then paused/,
-        payments(you),
-      ),
+    async (you) => {
+      await openPayments(you);
+      await you.sees(/Retries run out between .*\d\d:\d\d and .*\d\d:\d\d\. Each call is then paused/);
+    },
     async (you) => {
       await you.goTo("Invocations");
       await you.link("Delayed");
-      await heading(you.page, "8 invocations");
+      await summary(you.page, "8 invocations");
       // All reminders were sent before the first removal, but their start times alternate.
       const [remind, remove] = ["reminders/remind", "cleanup/remove"];
       const shown = async () => (await list(you).locator(".of").allTextContents()).join();
@@ -120,7 +128,8 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "Can just these be tried again, on code that works?": [
     async (you) => {
-      await you.button("Review a rollback…", payments(you));
+      await openPayments(you);
+      await you.button("Review a rollback…");
       await you.sees(
         `New calls to billing go to ${releaseId(1)} (${morning.deployments["billing-1"]}`,
         dialog(you),
@@ -134,9 +143,9 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "What keeps a card from being charged twice?": [
     async (you) => {
-      await you.link("ada", payments(you));
+      await openPayments(you);
+      await you.link("ada 5");
       await you.link("billing/charge", list(you));
-      await you.use(you.page.locator("summary", { hasText: "step charge" }));
       const told = await you.page.getByText(/^Executed \d+ times, with the idempotency key/).innerText();
       const order = /unpaid-\d+/.exec(await you.page.getByRole("main").innerText())[0];
       keysSeen.set(/idempotency key ([\w:]+)/.exec(told)[1], order);
@@ -144,7 +153,8 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   ],
   "How is the damage stopped?": [
     async (you) => {
-      await you.button("Pause billing/charge…", payments(you));
+      await openPayments(you);
+      await you.button("Pause billing/charge…");
       await you.sees("No new attempts start", dialog(you));
       await you.sees("Reject new calls with 503", dialog(you));
     },
@@ -162,13 +172,13 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
   "Is the server itself well, and how long does its disk last?": [
     async (you) => {
       await you.goTo("Health");
-      await heading(you.page, /^The server is (healthy|running)/);
+      await summary(you.page, /^The server is (healthy|running)/);
       await you.sees(/At this rate, the disk will be full in (1[7-9]|2[0-2]) ?d/);
     },
   ],
   "Where is a wrong value put right?": [
     async (you) => {
-      await you.link("View lock holders");
+      await you.link("Lock holders");
       await you.link("stock/product-3");
       await you.button("Edit onShelf");
       assert.equal(await you.page.getByLabel("onShelf as JSON").inputValue(), "-40");
@@ -178,10 +188,11 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
     (you) =>
       incident(you, /Step "download" of import\/catalogue has been running for 2h.*, normally 4s/).waitFor(),
     async (you) => {
-      await you.goTo("Services");
+      await you.link("View all services");
       await you.link("search");
-      const plot = you.page.getByRole("figure").filter({ hasText: "Step write the index" });
-      await you.sees(/slower since the release at .*: 9\d\d ?ms, previously 150 ?ms/, plot);
+      await you.link("7d");
+      const chart = you.page.getByRole("figure", { name: "write the index" });
+      await you.sees(/9\d\d ms since the release at .*, previously 150 ms/, chart);
     },
   ],
 };
@@ -231,6 +242,9 @@ describe("the bad morning", IN_BROWSER, () => {
     const dialogs = { "/services/billing": "Roll back…", "/services/mail": "Pause service…" };
     const pages = [
       "/",
+      "/?last=7d",
+      "/incidents",
+      "/services",
       `/incidents/${id}`,
       `/invocations/${waiting.id}`,
       "/objects/accounts/ada",
@@ -272,12 +286,13 @@ describe("the bad morning", IN_BROWSER, () => {
     const metrics = async () => (await fetch(`${morning.server.adminUrl}/metrics`)).text();
     await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts");
     await you.begin();
-    await you.button("Pause billing/charge…", payments(you));
+    await openPayments(you);
+    await you.button("Pause billing/charge…");
     await you.type(dialog(you).getByLabel(/^Reason/), "the gateway refuses our key");
     await you.button("Pause", dialog(you));
     await you.sees("billing/charge is paused: the gateway refuses our key");
 
-    await you.button("Review a rollback…", payments(you));
+    await you.button("Review a rollback…");
     await you.sees(`${UNPAID_ORDERS} in-flight invocations move to that deployment`, dialog(you));
     await you.type(dialog(you).getByLabel(/^Reason/), "payments fail since the release");
     await you.button("Roll back", dialog(you));
@@ -307,8 +322,9 @@ describe("the bad morning", IN_BROWSER, () => {
     assert.ok(keysSeen.size > 0);
     for (const [key, order] of keysSeen) assert.equal(charged.get(key), order);
 
-    await you.link(/billing\/charge has been failing since the release at .* from .* to /);
-    await you.sees(/^Resolved\./);
+    await summary(you.page, /^Lasted from .* to /);
+    await you.sees(/^Resolved$/, you.page.locator(".page-head"));
+    await you.sees(/^Rolled back billing/, you.page.getByRole("region", { name: "Timeline" }));
     const { items } = await holdfast.admin.audit({ limit: 3 });
     assert.deepEqual(
       items.map(({ action, reason }) => [action, reason]),

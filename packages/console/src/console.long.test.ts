@@ -5,7 +5,7 @@ import { before, describe, test } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../ui/src/testing/browser.ts";
-import { heading, press } from "../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN, TOKENS } from "./testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "./testing/sample-services.ts";
 
@@ -30,9 +30,9 @@ describe("the console", IN_BROWSER, () => {
     await page.getByText("This token is not valid.").waitFor();
     await page.getByLabel("Admin token").fill(TOKEN);
     await page.keyboard.press("Enter");
-    await page.getByRole("link", { name: /^1 waiting for a decision/ }).waitFor();
+    await page.getByRole("link", { name: "1 Awaiting promise" }).waitFor();
     await page.reload();
-    await page.getByRole("link", { name: /^1 waiting for a decision/ }).waitFor();
+    await page.getByRole("link", { name: "1 Awaiting promise" }).waitFor();
     assert.equal(page.url(), `${harness.server.adminUrl}/`);
     await press(page, "Sign out");
     await page.reload();
@@ -54,20 +54,20 @@ describe("the console", IN_BROWSER, () => {
 
   test("the overview counts the waiting invocations, and each count links to its list", async () => {
     const page = await harness.open("/");
-    await page.getByRole("link", { name: /^1 waiting for a decision/ }).waitFor();
-    await page.getByRole("link", { name: /^1 waiting for a key that another invocation has locked/ }).click();
-    await heading(page, "1 invocation");
-    await page.getByRole("row", { name: /Key lock shop\// }).waitFor();
+    await page.getByRole("link", { name: "1 Awaiting promise" }).waitFor();
+    await page.getByRole("link", { name: "1 Queued for key" }).click();
+    await summary(page, "1 invocation");
+    await page.getByRole("row", { name: /Queued for key shop\// }).waitFor();
   });
 
   test("the list filters and sorts, and its URL can be shared", async () => {
     const page = await harness.open("/invocations");
-    await heading(page, "7 invocations");
+    await summary(page, "7 invocations");
     await page.getByLabel("Service", { exact: true }).fill("bank");
     await page.keyboard.press("Enter");
-    await heading(page, "4 invocations");
+    await summary(page, "4 invocations");
     await press(page, "Duration");
-    await heading(page, "3 invocations");
+    await summary(page, "3 invocations");
     assert.equal(
       await page.getByRole("columnheader", { name: "Duration" }).getAttribute("aria-sort"),
       "descending",
@@ -81,9 +81,9 @@ describe("the console", IN_BROWSER, () => {
     );
 
     const other = await harness.open(new URL(page.url()).hash.slice(1));
-    await heading(other, "3 invocations");
+    await summary(other, "3 invocations");
     await press(other, "Remove filter: Service");
-    await heading(other, "3 invocations");
+    await summary(other, "3 invocations");
     await other.getByLabel("Filter by").selectOption("Created after");
     await other.getByLabel("Created after").last().fill("yesterday");
     await other.keyboard.press("Enter");
@@ -109,11 +109,11 @@ describe("the console", IN_BROWSER, () => {
 
   test("untrusted names and errors are rendered as text", async () => {
     const page = await harness.open("/invocations?service=shop");
-    await heading(page, "2 invocations");
+    await summary(page, "2 invocations");
     const shown = HOSTILE.replace("\u202E", String.raw`\u202e`);
     assert.deepEqual(await page.locator("tbody .of bdi:nth-of-type(2)").allTextContents(), [shown, shown]);
     await page.goto(`${harness.server.adminUrl}/#/invocations/${(await harness.find("bank", "refuse")).id}`);
-    await heading(page, /^Failed after .*card declined <img src=x/);
+    await summary(page, /^Failed after .*card declined <img src=x/);
     assert.equal(await page.locator("img").count(), 0);
     assert.match(await page.title(), /^bank\/refuse/);
   });
@@ -121,7 +121,7 @@ describe("the console", IN_BROWSER, () => {
   test("a viewer sees why an invocation waits, but no payloads and no buttons that the role cannot use", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["vera:viewer"]);
-    await heading(page, /^Waiting for promise `approval`/);
+    await summary(page, /^Waiting for promise approval/);
     await page.getByText("vera, viewer").waitFor();
     await page.getByText("The viewer role has read-only access.").waitFor();
     await page.locator(".journal summary").first().click();
@@ -133,21 +133,21 @@ describe("the console", IN_BROWSER, () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`, TOKENS["otto:operator"]);
     await page.getByText("otto, operator").waitFor();
-    await heading(page, /^Waiting for promise `approval`/);
+    await summary(page, /^Waiting for promise approval/);
     await page.getByText("step build").click();
     await page.getByText('"image": "shop:1"').waitFor();
     await page.getByText("call bank/add").click();
     await page.getByRole("link", { name: "View invocation", exact: true }).click();
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
     await page.goBack();
-    await heading(page, /^Waiting for promise/);
+    await summary(page, /^Waiting for promise/);
     await page.getByRole("link", { name: "1 invocation" }).click();
     await page.getByRole("row", { name: /bank\/add/ }).waitFor();
   });
 
   test("the services page shows the callable services and their deployments", async () => {
     const page = await harness.open("/services");
-    await heading(page, "3 services");
+    await summary(page, "3 services on 1 deployment");
     await page.getByText(harness.handlers.url).waitFor();
     await page.getByRole("link", { name: /^\d in flight$/ }).click();
     await page.getByRole("row", { name: /deploy/ }).waitFor();
@@ -156,7 +156,7 @@ describe("the console", IN_BROWSER, () => {
   test("an operator settles the promise that a workflow is waiting for", async () => {
     const { id } = await harness.find("deploy", "run");
     const page = await harness.open(`/invocations/${id}`);
-    const form = page.getByRole("form", { name: "Decision: approval" });
+    const form = page.getByRole("form", { name: "Promise: approval" });
     await press(form, "Reject");
     await form.getByText("Enter a reason").waitFor();
     await press(form, "Resolve");
@@ -172,7 +172,7 @@ describe("the console", IN_BROWSER, () => {
     await press(form, "Edit as form");
     await form.getByLabel("true").check();
     await press(form, "Resolve");
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
   });
 
   test("a result of nine million characters does not freeze the page", async () => {
@@ -200,11 +200,11 @@ describe("the console", IN_BROWSER, () => {
     assert.notEqual((await harness.find("bank", "charge")).status, "completed");
     await enter("Kill…");
     await enter("Kill invocation");
-    await heading(page, /^Failed after/);
+    await summary(page, /^Failed after/);
     assert.equal((await harness.find("bank", "charge")).result, "failure");
     await enter("Restart…");
     await enter("Restart");
-    await heading(page, /^(?!Failed)/);
+    await summary(page, /^(?!Failed)/);
     const { restartedFrom } = await harness.find("bank", "charge");
     assert.equal(restartedFrom, id);
   });

@@ -2,7 +2,7 @@
 
 import type { AuditEntry, AuditFilter, Page as ListPage } from "@holdfast/client";
 import { auditActionText, counted } from "@holdfast/protocol";
-import { errorText, fieldOf, goTo, linkTo, Name, queryText, shownCount } from "@holdfast/ui";
+import { EmptyState, errorText, fieldOf, goTo, linkTo, Name, queryText, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
@@ -23,7 +23,6 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
     value,
     error,
     at = 0,
-    isSlow,
   } = useAnswer(
     () => admin.audit({ ...filter(Date.now()), ...(cursor === undefined ? {} : { cursor }) }),
     [JSON.stringify(asked)],
@@ -35,12 +34,15 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
     path: `/audit${queryText({ ...filter(at) })}`,
   };
   return (
-    <Page title="Audit log" heading={headingOf(value, isFiltered, cursor)} same={same}>
+    <Page title="Audit log" summary={summaryOf(value, isFiltered, cursor)} same={same}>
       <Filters key={JSON.stringify(chosen)} chosen={chosen} />
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {value === undefined && error === undefined && <p class="lead">{isSlow && "Loading…"}</p>}
-      {value?.items.length === 0 && !isFiltered && (
-        <p class="empty">Changes that operators make through the console, the CLI or the API appear here.</p>
+      {value?.items.length === 0 && (
+        <EmptyState icon="audit" title="No entries">
+          {isFiltered
+            ? "Select a longer time range, or clear the filters."
+            : "Changes that operators make through the console, the CLI or the API appear here."}
+        </EmptyState>
       )}
       {value !== undefined && value.items.length > 0 && <AuditEntries entries={value.items} now={at} />}
       <p class="pages">
@@ -58,12 +60,12 @@ function filterOf({ since, ...filter }: AuditQuery, now: number): AuditFilter {
   return { ...filter, ...(ms === undefined ? {} : { after: new Date(now - ms).toISOString() }) };
 }
 
-function headingOf(
+function summaryOf(
   page: ListPage<AuditEntry> | undefined,
   isFiltered: boolean,
   cursor: string | undefined,
 ): string {
-  if (page === undefined) return "Audit log";
+  if (page === undefined) return "Loading…";
   const { items, nextCursor } = page;
   if (items.length === 0) return isFiltered ? "No matching changes" : "No changes yet";
   if (cursor !== undefined) return "Earlier changes";

@@ -7,7 +7,7 @@ import {
   type ComparedSide,
   type ComparedStep,
 } from "@holdfast/protocol";
-import { linkTo, Name, queryText, shownCount, shownDuration, StateMark } from "@holdfast/ui";
+import { Badge, linkTo, Name, queryText, Sentence, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -33,6 +33,7 @@ export function ComparePage({ id, other, isWhole }: ComparePageProps): JSX.Eleme
   return other === undefined ? <Choice id={id} /> : <Comparison ids={[id, other]} isWhole={isWhole} />;
 }
 
+const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
 const OFFERED = 20;
 
 /**
@@ -51,12 +52,18 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
     return { own, offered: [...related.filter((each) => each !== undefined), ...others] };
   }, [id]);
   const { value, at = 0 } = answer;
-  if (value === undefined) return unanswered(answer, { title: "Compare", failed: "Compare" });
+  if (value === undefined)
+    return unanswered(answer, {
+      title: "Compare runs",
+      crumbs: CRUMBS,
+      failed: "Could not load the invocation",
+    });
   const { own, offered } = value;
   return (
     <Page
-      title="Compare"
-      heading={offered.length === 0 ? "No other runs to compare with" : "Select a run to compare with"}
+      title="Compare runs"
+      crumbs={CRUMBS}
+      summary={offered.length === 0 ? "No other runs to compare with" : "Select a run to compare with"}
       same={{
         cli: ["invocations", "list", "--service", own.service, "--handler", own.handler],
         path: `/invocations${queryText({ service: own.service, handler: own.handler })}`,
@@ -66,12 +73,14 @@ function Choice({ id }: { readonly id: string }): JSX.Element {
       <ul class="lines">
         {offered.map((run) => (
           <li key={run.id}>
-            <StateMark {...stateOf(run)} />{" "}
+            <Badge {...stateOf(run)} />{" "}
             <a href={linkTo(["invocations", own.id, "compare", run.id])}>
               {relationOf(own, run)} <Moment at={run.createdAt} now={at} />
             </a>{" "}
-            <Target of={run} />
-            <span class="more">{sentenceOf(run)}</span>
+            <Target of={run} /> <code class="soft">{run.id}</code>
+            <span class="more">
+              <Sentence>{sentenceOf(run)}</Sentence>
+            </span>
           </li>
         ))}
       </ul>
@@ -86,7 +95,7 @@ function relationOf(own: InvocationDetail, { id }: InvocationSummary): string {
 
 function Title({ of }: { readonly of: InvocationSummary }): JSX.Element {
   return (
-    <p class="crumb">
+    <p class="lead">
       <Target of={of} />{" "}
       <a href={linkTo(["invocations", of.id])}>
         <code>{of.id}</code>
@@ -112,15 +121,20 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   const { value, at = 0 } = answer;
   const [first, second] = value?.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)) ?? [];
   if (first === undefined || second === undefined)
-    return unanswered(answer, { title: "Compare", failed: "Compare" });
+    return unanswered(answer, {
+      title: "Compare runs",
+      crumbs: CRUMBS,
+      failed: "Could not load the invocation",
+    });
   const steps = compareRuns(first, second);
   const different = steps.filter(({ differences }) => differences.length > 0);
   const shown = isWhole ? steps : different;
   const all = isWhole ? ["--all"] : [];
   return (
     <Page
-      title="Compare"
-      heading={<bdi>{headingOf(different)}</bdi>}
+      title="Compare runs"
+      crumbs={CRUMBS}
+      summary={<bdi>{summaryOf(different)}</bdi>}
       same={{
         cli: ["invocations", "compare", first.id, second.id, ...all],
         path: `/invocations/${second.id}`,
@@ -141,7 +155,8 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
           {isWhole ? "Show only differences" : "Show all steps"}
         </a>
       </p>
-      <ol class="compared">
+      {shown.length > 0 && <ColumnNames />}
+      <ol class="lines compared">
         {shown.map((step, place) => (
           <li key={place}>
             <Step step={step} />
@@ -151,7 +166,7 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
       {[first, second].map(
         ({ id, journal, journalEntries }) =>
           journal.length < journalEntries && (
-            <p class="empty" key={id}>
+            <p class="lead" key={id}>
               Only the first {shownCount(journal.length)} of {shownCount(journalEntries)} journal entries of{" "}
               <code>{id}</code> were compared.
             </p>
@@ -161,8 +176,8 @@ function Comparison({ ids, isWhole }: ComparisonProps): JSX.Element {
   );
 }
 
-/** Returns the heading. It mentions a difference in duration only if nothing else differs. */
-function headingOf(different: readonly ComparedStep[]): string {
+/** Returns the summary. It mentions a difference in duration only if nothing else differs. */
+function summaryOf(different: readonly ComparedStep[]): string {
   const step =
     different.find(({ differences }) => differences.some((each) => each !== "duration")) ?? different[0];
   if (step === undefined) return "No differences found";
@@ -181,7 +196,7 @@ function Run({ title, run, now }: RunProps): JSX.Element {
   return (
     <section aria-label={title}>
       <h2>
-        {title} <StateMark {...stateOf(run)} /> {stateOf(run).word}
+        {title} <Badge {...stateOf(run)} />
       </h2>
       <Title of={run} />
       <p class="more">
@@ -195,7 +210,9 @@ function Run({ title, run, now }: RunProps): JSX.Element {
           </>
         )}
       </p>
-      <p class="more">{sentenceOf(run)}</p>
+      <p class="more">
+        <Sentence>{sentenceOf(run)}</Sentence>
+      </p>
     </section>
   );
 }
@@ -230,7 +247,7 @@ function Brief({ side }: SideProps): JSX.Element {
   const took = tookMs === undefined || tookMs === 0 ? "" : shownDuration(tookMs);
   return (
     <span>
-      {failure !== undefined && <StateMark mark="fail" tone="stop" />} {isOpen ? "no result" : took}{" "}
+      {failure !== undefined && <StateMark mark="fail" />} {isOpen ? "no result" : took}{" "}
       <bdi>{shownLine(failure?.message ?? valueText(side))}</bdi>
     </span>
   );
@@ -254,5 +271,16 @@ function Whole({ title, side }: SideProps & { readonly title: string }): JSX.Ele
       {value !== undefined && <StoredValue label={`${title}: result`} value={value} />}
       {failure !== undefined && <FailureText failure={failure} />}
     </div>
+  );
+}
+
+function ColumnNames(): JSX.Element {
+  return (
+    <p class="compared-head" aria-hidden="true">
+      <span>Step</span>
+      <span>First run</span>
+      <span>Second run</span>
+      <span>Difference</span>
+    </p>
   );
 }

@@ -33,16 +33,16 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
       const isFirst = await (given === undefined ? settling.reject(reason) : settling.resolve(given.value));
       const done = `${isRejected ? "Rejected" : "Resolved"} ${promise ?? awakeable}.`;
       onDone(
-        isFirst ? done : "This decision was already resolved or rejected. Its outcome cannot be changed.",
+        isFirst ? done : "This promise was already resolved or rejected. Its outcome cannot be changed.",
       );
     } catch (error) {
       if (!value.refuse(error)) throw error;
     }
   });
 
-  if (!mayAct) return <p class="lead">You need the operator role to resolve or reject this decision.</p>;
+  if (!mayAct) return <p class="lead">You need the operator role to resolve or reject this promise.</p>;
   return (
-    <form class="decision" onSubmit={submit} aria-label={`Decision: ${shownLine(promise ?? awakeable)}`}>
+    <form class="decision" onSubmit={submit} aria-label={`Promise: ${shownLine(promise ?? awakeable)}`}>
       {value.fields}
       <div class="actions">
         <button class="main" name="verb" value="resolve" disabled={isBusy}>

@@ -1,6 +1,6 @@
 /** Lists the promises and awakeables that invocations are waiting for, oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
-import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
+import { EmptyState, Icon, linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -14,6 +14,8 @@ import { DecisionForm } from "./decision-form.tsx";
 
 const EVERY_MS = 5_000;
 const STEP = 50;
+/** The number of characters of an awakeable's ID that are shown. */
+const AWAKEABLE_SHOWN = 16;
 
 export function DecisionsPage(): JSX.Element {
   const { admin } = useSession();
@@ -27,15 +29,15 @@ export function DecisionsPage(): JSX.Element {
    */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
   if (value === undefined)
-    return unanswered(answer, { title: "Decisions", failed: "Could not load decisions" });
+    return unanswered(answer, { title: "Promises", failed: "Could not load the promises" });
   const { items, nextCursor } = value;
   const ids = new Set(items.map(idOf));
   const gone = opened.filter((each) => !ids.has(idOf(each)));
   const shown = [...items, ...gone].toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   return (
     <Page
-      title="Decisions"
-      heading={headingOf(items, nextCursor !== undefined, at)}
+      title="Promises"
+      summary={summaryOf(items, nextCursor !== undefined, at)}
       same={{
         cli: ["promises", "list"],
         path: "/decisions",
@@ -45,7 +47,13 @@ export function DecisionsPage(): JSX.Element {
       <p class="lead" role="status">
         {said}
       </p>
-      <ul class="decisions">
+      {shown.length === 0 && (
+        <EmptyState icon="approval" title="No invocation is waiting for a promise">
+          When a handler waits for <code>ctx.promise</code> or <code>ctx.awakeable</code>, you can resolve or
+          reject it here.
+        </EmptyState>
+      )}
+      <ul class="lines decisions">
         {shown.map((decision) => (
           <Decision
             key={idOf(decision)}
@@ -79,14 +87,14 @@ function idOf({ invocation, promise, awakeable }: OpenDecision): string {
   return `${invocation.id} ${promise ?? awakeable}`;
 }
 
-function headingOf(items: readonly OpenDecision[], hasMore: boolean, now: number): string {
+function summaryOf(items: readonly OpenDecision[], hasMore: boolean, now: number): string {
   const [oldest] = items.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
-  if (oldest === undefined) return "No pending decisions";
+  if (oldest === undefined) return "No pending promises";
   const age = shownDuration(now - Date.parse(oldest.since));
-  if (hasMore) return `The oldest decision has been pending for ${age}`;
+  if (hasMore) return `The oldest promise has been pending for ${age}`;
   return items.length === 1
-    ? `1 decision has been pending for ${age}`
-    : `${shownCount(items.length)} decisions are pending, the oldest for ${age}`;
+    ? `1 promise has been pending for ${age}`
+    : `${shownCount(items.length)} promises are pending, the oldest for ${age}`;
 }
 
 type DecisionProps = {
@@ -120,11 +128,12 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
             pending for {shownDuration(now - Date.parse(since))}
             {until !== undefined && `, ${shownDuration(Date.parse(until) - now)} left`}
           </span>
+          <Icon name={isOpen ? "expanded" : "collapsed"} />
         </summary>
         {isOpen && (
           <div class="inside">
             {isGone && (
-              <Problem text="This decision is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
+              <Problem text="This promise is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
             )}
             <p class="more">
               Pending since <Moment at={since} now={now} />
@@ -161,8 +170,8 @@ function Asked({
           <Name>{question}</Name>{" "}
         </>
       )}
-      <code>
-        <Name>{promise ?? awakeable}</Name>
+      <code title={promise ?? awakeable}>
+        <Name>{promise ?? `${awakeable.slice(0, AWAKEABLE_SHOWN)}…`}</Name>
       </code>
     </>
   );
@@ -184,9 +193,9 @@ export function InvocationDecisions({
   return (
     <>
       {decisions.map((decision) => (
-        <section key={decision.promise ?? decision.awakeable}>
+        <section key={decision.promise ?? decision.awakeable} class="notice ask">
           <h2>
-            Decision: <Asked decision={decision} />
+            Promise: <Asked decision={decision} />
           </h2>
           <DecisionForm
             decision={decision}

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -44,20 +44,20 @@ describe("decisions in the console", IN_BROWSER, () => {
     const { id } = await harness.find("release", "run");
     await harness.checkUse(["/decisions", `/invocations/${id}`], async (page, path) => {
       if (path !== "/decisions") return;
-      await heading(page, /^3 decisions/);
+      await summary(page, /^3 promises/);
       for (const summary of await page.locator(".decisions summary").all()) await summary.click();
       // Submit this form by name, because it fails validation. The other forms would settle their decisions, and the forms
       // can appear in any order.
-      await press(page.getByRole("form", { name: "Decision: approval" }), "Resolve");
+      await press(page.getByRole("form", { name: "Promise: approval" }), "Resolve");
     });
   });
 
   test("a workflow receives the entered value after the validation errors are corrected", async () => {
     const page = await harness.open("/decisions");
-    await heading(page, /^3 decisions are pending, the oldest for/);
+    await summary(page, /^3 promises are pending, the oldest for/);
     await page.getByText("Ship it to everybody?").click();
     await page.getByText(/left$/).first().waitFor();
-    const form = page.getByRole("form", { name: "Decision: approval" });
+    const form = page.getByRole("form", { name: "Promise: approval" });
     const resolve = form.getByRole("button", { name: "Resolve" });
     await form.getByLabel("percent").fill("250");
     await resolve.click();
@@ -69,7 +69,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     await form.getByLabel("hours").fill("3");
     await resolve.click();
     await page.getByText("Resolved approval.").waitFor();
-    await heading(page, /^3 decisions are pending/); // The workflow is now waiting for its next promise.
+    await summary(page, /^3 promises are pending/); // The workflow is now waiting for its next promise.
     const { value } = await harness.holdfast.admin.promise("release", "shop@42", "approval");
     assert.deepEqual(value?.json, {
       ok: true,
@@ -83,7 +83,7 @@ describe("decisions in the console", IN_BROWSER, () => {
     const page = await harness.open(`/invocations/${items[0]?.id}`);
     await page.getByText("Resolve or reject a promise in advance").click();
     await press(page, "anything");
-    const form = page.getByRole("form", { name: "Decision: anything" });
+    const form = page.getByRole("form", { name: "Promise: anything" });
     await form.getByLabel("Value").fill('{"$date":"2030-01-31T00:00:00.000Z"}');
     await press(form, "Resolve");
     await page.getByText("Resolved anything.").waitFor();
@@ -94,7 +94,7 @@ describe("decisions in the console", IN_BROWSER, () => {
   test("an awakeable is resolved, or rejected with a reason that the handler receives", async () => {
     const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
-    const form = page.getByRole("form", { name: /^Decision: sign_1/ });
+    const form = page.getByRole("form", { name: /^Promise: sign_1/ });
     await press(form, "Reject");
     await form.getByText("Enter a reason").waitFor();
     await form.getByLabel("Rejection reason").fill("not before Monday");
@@ -109,13 +109,13 @@ describe("decisions in the console", IN_BROWSER, () => {
     await harness.reaches("ask", "person", ({ waitingFor }) => waitingFor?.[0]?.kind === "awakeable");
     const page = await harness.open("/decisions");
     await page.getByText(/^sign_1/).click();
-    const form = page.getByRole("form", { name: /^Decision: sign_1/ });
+    const form = page.getByRole("form", { name: /^Promise: sign_1/ });
     await form.getByLabel("Value").fill('"my answer"');
     const { items } = await harness.holdfast.admin.decisions();
     const id = items.find(({ awakeable }) => awakeable !== undefined)?.awakeable ?? "";
     assert.equal(await harness.holdfast.admin.settleAwakeable(id).resolve("theirs"), true);
     assert.equal(await harness.holdfast.admin.settleAwakeable(id).resolve("theirs"), false);
-    await page.getByText("This decision is no longer pending").waitFor();
+    await page.getByText("This promise is no longer pending").waitFor();
     assert.equal(await form.getByLabel("Value").inputValue(), '"my answer"');
   });
 });

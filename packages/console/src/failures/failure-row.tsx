@@ -1,15 +1,18 @@
 /** Shows one failure group: its count, message, location, first occurrence and actions. */
 import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
 import { inOneLine } from "@holdfast/protocol";
-import { linkTo, Name, shownCount, shownMoment, StateMark, type State } from "@holdfast/ui";
+import { Badge, linkTo, Name, shownCount, shownMoment, Sparkline, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { FAILED } from "../parts/invocation-state.ts";
 import { Moment } from "../parts/names.tsx";
 import { TagCounts } from "../parts/tags.tsx";
 import { TryAgain } from "./try-again.tsx";
 
 /** The length of a shortened deployment id. The CLI also accepts id prefixes. */
 const ID_LENGTH = "dp_".length + 6;
+/** The status of a group whose invocations are all being retried or are paused. */
+const IN_FLIGHT: State = { word: "In flight", mark: "warn" };
 
 type FailureRowProps = {
   readonly group: FailureGroupInfo;
@@ -21,14 +24,11 @@ type FailureRowProps = {
 export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX.Element {
   const { id, service, handler, where, message, count, open, repeated, since, newest, newWith } = group;
   const left = count - repeated;
-  const state: Pick<State, "mark" | "tone"> =
-    open === count ? { mark: "retry", tone: "retry" } : { mark: "fail", tone: "stop" };
   return (
     <li>
-      <b>{shownCount(count)}</b>
-      <StateMark {...state} />
-      <div class="what">
-        <a href={linkTo(["invocations"], { failureGroup: id })} title={inOneLine(message)}>
+      <Badge {...(open === count ? IN_FLIGHT : FAILED)} />
+      <div class="cause">
+        <a class="name" href={linkTo(["invocations"], { failureGroup: id })} title={inOneLine(message)}>
           <bdi>{message === "" ? "(no message)" : inOneLine(message)}</bdi>
         </a>
         <p>
@@ -48,7 +48,15 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
             </strong>
           )}
           <span>
-            First seen <Moment at={since} now={now} />, last seen <Moment at={newest} now={now} />
+            {/* Only the latest failure of an in-flight invocation is known, so `since` would be too late. */}
+            {open > 0 ? (
+              "Last seen "
+            ) : (
+              <>
+                First seen <Moment at={since} now={now} />, last seen{" "}
+              </>
+            )}
+            <Moment at={newest} now={now} />
           </span>
           {open > 0 && open < count && <span>{shownCount(open)} retrying or paused</span>}
           {repeated > 0 && <span>{shownCount(repeated)} restarted</span>}
@@ -59,44 +67,22 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
           </p>
         ))}
       </div>
-      <Parts group={group} report={report} />
+      <div class="occurrences">
+        <span>
+          <b>{shownCount(count)}</b> <small>{count === 1 ? "invocation" : "invocations"}</small>
+        </span>
+        {/* The parts show when each invocation last failed, which says little while all of them are being retried. */}
+        {open < count && (
+          <Sparkline counts={group.parts} failures={group.parts} marker={deploymentShare(group, report)} />
+        )}
+      </div>
       <TryAgain filter={{ failureGroup: id }} count={left} onDone={onDone} />
     </li>
   );
 }
 
-const WIDTH = 4;
-const HEIGHT = 28;
-
-/** A 24-bar histogram of failures over time. A line marks the deployment that introduced the failure. */
-function Parts({
-  group: { parts, newWith },
-  report,
-}: {
-  readonly group: FailureGroupInfo;
-  readonly report: FailureReport;
-}): JSX.Element {
+/** Returns the position of the deployment that introduced the failure, as a share of the report's time range. */
+function deploymentShare({ newWith }: FailureGroupInfo, report: FailureReport): number | undefined {
   const [after, until] = [Date.parse(report.after), Date.parse(report.until)];
-  const most = Math.max(...parts);
-  const length = parts.length * WIDTH;
-  const deployed =
-    newWith === undefined ? undefined : ((Date.parse(newWith.at) - after) / (until - after)) * length;
-  return (
-    <svg viewBox={`0 0 ${length} ${HEIGHT}`} class="parts" aria-hidden="true">
-      {parts.map((count, index) => {
-        const height = count === 0 ? 1 : Math.max(3, (count / most) * HEIGHT);
-        return (
-          <rect
-            key={index}
-            class={count === 0 ? "none" : undefined}
-            x={index * WIDTH}
-            y={HEIGHT - height}
-            width={WIDTH - 1}
-            height={height}
-          />
-        );
-      })}
-      {deployed !== undefined && deployed >= 0 && <path d={`M${deployed.toFixed(1)} 0v${HEIGHT}`} />}
-    </svg>
-  );
+  return newWith && (Date.parse(newWith.at) - after) / (until - after);
 }

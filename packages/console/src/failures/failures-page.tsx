@@ -1,36 +1,41 @@
 /** Lists failures grouped by cause. Groups that started with the latest deployment come first. */
 import { counted, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
-import { parseDuration } from "@holdfast/protocol";
-import { linkTo, queryText, shownCount, shownMoment, StateMark } from "@holdfast/ui";
+import {
+  EmptyState,
+  lengthOf,
+  linkTo,
+  Name,
+  queryOf,
+  queryText,
+  refreshMsOf,
+  shownCount,
+  shownMoment,
+  StateMark,
+  timeRangeOf,
+  TimeRangePicker,
+  ZoomBar,
+  type TimeRange,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
+import type { Subject } from "../history/traffic-charts.tsx";
 import { FailureRow } from "./failure-row.tsx";
 
-const PATH = ["failures"];
 const EVERY_MS = 3_000;
-const TIMES = [
-  { within: "1h", name: "Last hour" },
-  { within: "24h", name: "Last 24 hours" },
-  { within: "7d", name: "Last 7 days" },
-] as const;
-const DEFAULT = TIMES[1];
 
 export function FailuresPage({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
   const { admin } = useSession();
-  const time = TIMES.find(({ within }) => within === query["within"]) ?? DEFAULT;
-  const { service } = query;
-  const ago = parseDuration(time.within) ?? 0;
+  // Links from earlier versions use "within" for the range.
+  const range = timeRangeOf({ last: query["within"] ?? "", ...query }, "24h");
+  const { service, handler } = query;
+  const subject = service === undefined ? {} : handler === undefined ? { service } : { service, handler };
   const answer = useAnswer(
-    () =>
-      admin.invocations.failures({
-        after: new Date(Date.now() - ago),
-        ...(service === undefined ? {} : { service }),
-      }),
-    [time.within, service],
-    EVERY_MS,
+    () => admin.invocations.failures({ ...subject, ...timesOf(range) }),
+    [JSON.stringify([subject, range])],
+    "last" in range ? EVERY_MS : refreshMsOf(range),
   );
   const { value, at = 0, askAgain } = answer;
   if (value === undefined)
@@ -41,18 +46,27 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
     .filter(({ newWith }) => newWith !== undefined)
     .toSorted((a, b) => deployedAt(b) - deployedAt(a));
   const others = items.filter(({ newWith }) => newWith === undefined);
-  const words = [...(service === undefined ? [] : [service]), "--after", time.within];
+  const until = "to" in range ? value.until : undefined;
+  const address = service === undefined ? [] : [Object.values(subject).join("/")];
   return (
     <Page
       title="Failures"
-      heading={headingOf(value, begun, at)}
+      summary={summaryOf(value, begun, at)}
+      actions={<TimeRangePicker range={range} />}
       same={{
-        cli: ["invocations", "failures", ...words],
-        path: `/invocations/failures${queryText({ service, after: value.after })}`,
-        sql: statementFor(time.within, service),
+        // The command has no option for the end of a range.
+        cli: "last" in range ? ["invocations", "failures", ...address, "--after", range.last] : undefined,
+        path: `/invocations/failures${queryText({ ...subject, after: value.after, until })}`,
+        sql: statementFor(value, subject),
       }}
     >
-      <Times chosen={time.within} service={service} />
+      <ZoomBar range={range} />
+      {service !== undefined && (
+        <p class="lead">
+          Only failures of <Name>{Object.values(subject).join("/")}</Name> are shown.{" "}
+          <a href={linkTo(["failures"], queryOf(range))}>Show all services</a>
+        </p>
+      )}
       <Limits report={value} now={at} />
       <Groups title="New since a deployment" groups={begun} report={value} now={at} onDone={askAgain} />
       <Groups
@@ -63,42 +77,28 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
         onDone={askAgain}
       />
       {items.length === 0 && (
-        <p class="empty">
-          <a href={linkTo(["invocations"], { result: "failure" })}>View all failed invocations</a>
-        </p>
+        <EmptyState icon="check" title="No invocation had its latest failure in this time range">
+          An invocation that failed again later, has since succeeded, or is no longer retained is not listed.
+          Select a longer range, or{" "}
+          <a href={linkTo(["invocations"], { result: "failure" })}>view all failed invocations</a>.
+        </EmptyState>
       )}
     </Page>
   );
 }
 
-function Times({
-  chosen,
-  service,
-}: {
-  readonly chosen: string;
-  readonly service: string | undefined;
-}): JSX.Element {
-  return (
-    <ul class="views" aria-label="Time range">
-      {TIMES.map(({ within, name }) => (
-        <li key={within}>
-          <a
-            href={linkTo(PATH, { service, within: within === DEFAULT.within ? undefined : within })}
-            aria-current={within === chosen ? "true" : undefined}
-          >
-            {name}
-          </a>
-        </li>
-      ))}
-    </ul>
-  );
+function timesOf(range: TimeRange): { readonly after: Date; readonly until?: Date } {
+  if ("last" in range) return { after: new Date(Date.now() - lengthOf(range)) };
+  return { after: new Date(range.from), until: new Date(range.to) };
 }
 
-function statementFor(within: string, service: string | undefined): string {
-  const only = service === undefined ? "" : ` AND target_service_name = '${service.replaceAll("'", "''")}'`;
+function statementFor({ after, until }: FailureReport, subject: Subject): string {
+  const only = Object.entries(subject).map(
+    ([name, value]) => ` AND target_${name}_name = '${value.replaceAll("'", "''")}'`,
+  );
   return (
     "SELECT failure_group, target_service_name, target_handler_name, count(*) AS invocations FROM sys_invocation " +
-    `WHERE failure_group IS NOT NULL AND modified_at > ago('${within}')${only} GROUP BY 1, 2, 3 ORDER BY invocations DESC`
+    `WHERE failure_group IS NOT NULL AND modified_at > '${after}' AND modified_at <= '${until}'${only.join("")} GROUP BY 1, 2, 3 ORDER BY invocations DESC`
   );
 }
 
@@ -107,10 +107,10 @@ function deployedAt({ newWith }: FailureGroupInfo): number {
 }
 
 /**
- * Returns the heading, which states how many failure groups a deployment introduced. `begun` holds the groups that started
+ * Returns the summary, which states how many failure groups a deployment introduced. `begun` holds the groups that started
  * with a deployment, newest first.
  */
-function headingOf(
+function summaryOf(
   { items, lastDeployment }: FailureReport,
   begun: readonly FailureGroupInfo[],
   now: number,
@@ -118,13 +118,12 @@ function headingOf(
   if (items.length === 0) return "No failures in this time range";
   const all = counted(items.length, "failure group", "failure groups");
   if (lastDeployment === undefined) return all;
-  const last = begun[0]?.newWith ?? lastDeployment;
-  const when = shownMoment(Date.parse(last.at), now);
-  const which =
-    last.id === lastDeployment.id ? `the latest deployment (${when})` : `an earlier deployment (${when})`;
-  const count = begun.filter(({ newWith }) => newWith?.id === last.id).length;
-  if (count === 0) return `${all}, none new since ${which}`;
-  return `${shownCount(count)} of ${all} started with ${which}`;
+  const last = begun[0]?.newWith;
+  if (last === undefined)
+    return `${all}, none new since the latest deployment (${shownMoment(Date.parse(lastDeployment.at), now)})`;
+  const groups = begun.filter(({ newWith }) => newWith?.id === last.id);
+  const services = [...new Set(groups.map(({ service }) => service))].join(", ");
+  return `${shownCount(groups.length)} of ${all} began after ${services} was deployed (${shownMoment(Date.parse(last.at), now)})`;
 }
 
 /** Explains which failures the counts do not include. */
@@ -143,8 +142,8 @@ function Limits({
         `There are too many failures to count. Completed invocations are included only if they failed after ${shownMoment(Date.parse(completeSince), now)}. `}
       {isOld === true && (
         <>
-          <StateMark mark="fail" tone="stop" /> The server cannot write to its store, so the most recent
-          failures are missing.
+          <StateMark mark="fail" /> The server cannot write to its store, so the most recent failures are
+          missing.
         </>
       )}
     </p>
@@ -164,7 +163,7 @@ function Groups({ title, groups, report, now, onDone }: GroupsProps): JSX.Elemen
   return (
     <>
       <h2>{title}</h2>
-      <ul class="failures">
+      <ul class="lines failures">
         {groups.map((group) => (
           <FailureRow key={group.id} group={group} report={report} now={now} onDone={onDone} />
         ))}

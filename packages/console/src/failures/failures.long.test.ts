@@ -6,7 +6,7 @@ import { service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -53,20 +53,20 @@ describe("the failures page", IN_BROWSER, () => {
     await until(async () => (await failed()) === CALLS + 2, "the new failures");
   });
 
-  test("shows which failures started with the latest deployment", async () => {
+  test("shows which failures began with a deployment", async () => {
     const page = await harness.open("/failures");
-    await heading(page, /^1 of 2 failure groups started with the latest deployment/);
+    await summary(page, /^1 of 2 failure groups began after billing was deployed/);
     const groups = page.getByRole("list").filter({ has: page.getByText(/^New since/) });
     await groups.getByText("card of order").waitFor();
     assert.equal(await groups.getByText("has no address").count(), 0);
     await page.getByRole("link", { name: /card of order/ }).click();
-    await heading(page, `${CALLS} invocations`);
+    await summary(page, `${CALLS} invocations`);
   });
 
   test("still shows them after a later deployment of another service", async () => {
     await harness.deploy([service("stock", { count: async () => 0 })]);
     const page = await harness.open("/failures");
-    await heading(page, /^1 of 2 failure groups started with an earlier deployment/);
+    await summary(page, /^1 of 2 failure groups began after billing was deployed/);
     await page.getByRole("heading", { name: "New since a deployment" }).waitFor();
   });
 

@@ -9,6 +9,7 @@ import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
 import { useMay, useSession } from "../frame/session.ts";
+import { countedFilter } from "../parts/counted-filter.ts";
 
 const LOOK_MS = 300;
 
@@ -45,7 +46,8 @@ export function TryAgain({ filter, count, onDone }: TryAgainProps): JSX.Element 
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setSaid(`${shownCount(done)} of ${shownCount(total)}…`);
-      setSaid(outcomeOf(await runEach(admin, tryAgain(filter), { onProgress })));
+      const requests = tryAgain(countedFilter(filter, plan?.[0]));
+      setSaid(outcomeOf(await runEach(admin, requests, { onProgress })));
     } catch (error) {
       setSaid(errorText(error));
     } finally {

@@ -77,7 +77,7 @@ export function useValueForm(schema: unknown, label: string): ValueForm {
         />
         <Elsewhere problems={problems} field={shownField} />
         {field.kind !== "json" && field.kind !== "choice" && (
-          <button type="button" class="quiet" onClick={switchForm}>
+          <button type="button" class="plain quiet" onClick={switchForm}>
             {json === undefined ? "Edit as JSON" : "Edit as form"}
           </button>
         )}

@@ -7,7 +7,7 @@ import { freePort } from "@holdfast/testkit";
 import type { Page } from "playwright-core";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, hurried } from "../../../ui/src/testing/tabs.ts";
+import { hurried, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKEN } from "../testing/console-harness.ts";
 import { sampleServices } from "../testing/sample-services.ts";
 
@@ -36,16 +36,16 @@ describe("live changes", IN_BROWSER, () => {
     await harness.send(["shop", "a", "open"]);
     await harness.send(["shop", "a", "sell"]);
     await pass(page, 10);
-    await page.getByRole("link", { name: /^1 waiting for a key/ }).waitFor();
+    await page.getByRole("link", { name: "1 Queued for key" }).waitFor();
     await page.close();
   });
 
   test("an invocation's page updates until the invocation completes", async () => {
     const id = await harness.send(["deploy", "live@1", "run"], "shop");
     const page = await harness.open(`/invocations/${id}`);
-    await heading(page, /^Waiting for promise/);
+    await summary(page, /^Waiting for promise/);
     await harness.holdfast.admin.settlePromise("deploy", "live@1", "approval").resolve({ ok: true });
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
   });
 
   test("a lost connection is shown and then restored", async () => {
@@ -84,7 +84,7 @@ describe("live changes", IN_BROWSER, () => {
     const page = await harness.openApart("/", ["**/changes*"]);
     await page.clock.install();
     await page.reload();
-    await page.getByRole("link", { name: /^1 waiting for a key/ }).waitFor();
+    await page.getByRole("link", { name: "1 Queued for key" }).waitFor();
     await harness.holdfast.admin.invocations.bulk({ action: "kill", filter: { service: "shop" } });
     await harness.reaches("shop", "sell", ({ status }) => status === "completed");
     await pass(page, 10);

@@ -1,9 +1,8 @@
-/** The page layout. The heading summarizes the page's data, and the footer shows the equivalent CLI command or API request. */
+/** A page of the console, with the CLI command and the API request that return the same data. */
 import { shellWord } from "@holdfast/protocol";
-import { ADDRESS, errorText, linkTo, Sheet } from "@holdfast/ui";
-import type { ComponentChildren, JSX } from "preact";
+import { ADDRESS, errorText, linkTo, Sentence, Sheet, type PageCommand, type SheetProps } from "@holdfast/ui";
+import type { JSX } from "preact";
 
-import { SameOutside } from "./same-outside.tsx";
 import { useSession } from "./session.ts";
 import type { Answer } from "./use-answer.ts";
 
@@ -21,28 +20,20 @@ type Same = {
   readonly sql?: string | undefined;
 };
 
-type PageProps = {
-  /** The title of the browser window or tab. */
-  readonly title: string;
-  readonly heading: ComponentChildren;
+type PageProps = Omit<SheetProps, "heading" | "commands"> & {
+  /** Defaults to the title. */
+  readonly heading?: SheetProps["heading"];
   readonly same?: Same;
-  readonly children?: ComponentChildren;
 };
 
-export function Page({ title, heading, same, children }: PageProps): JSX.Element {
-  return (
-    <Sheet title={`${title} · Holdfast`} heading={heading}>
-      {children}
-      {same !== undefined && <SameAs {...same} />}
-    </Sheet>
-  );
+export function Page({ title, heading = title, same, ...rest }: PageProps): JSX.Element {
+  const { hasToken } = useSession();
+  const commands = same === undefined ? [] : commandsOf(same, hasToken);
+  return <Sheet title={`${title} · Holdfast`} heading={heading} commands={commands} {...rest} />;
 }
 
-type UnansweredWords = {
-  readonly title: string;
-  /** The heading while loading. Defaults to the title. */
-  readonly heading?: string;
-  /** The heading after an error. */
+type UnansweredWords = Pick<PageProps, "title" | "heading" | "crumbs"> & {
+  /** The sentence that precedes an error. */
   readonly failed: string;
   /** The text shown while loading is slow. Defaults to "Loading…". */
   readonly slow?: string;
@@ -53,32 +44,29 @@ type UnansweredWords = {
  * same DOM element when the data arrives.
  */
 export function unanswered({ error, isSlow }: Answer<unknown>, words: UnansweredWords): JSX.Element {
-  const { title, heading = title, failed, slow = "Loading…" } = words;
+  const { failed, slow = "Loading…", ...page } = words;
   return (
-    <Page title={title} heading={error === undefined ? heading : failed}>
-      <p class="lead">{error === undefined ? isSlow && slow : errorText(error)}</p>
+    <Page {...page} summary={error === undefined ? isSlow && slow : `${failed}.`}>
+      {error !== undefined && (
+        <p class="notice stop sentence">
+          <Sentence>{errorText(error)}</Sentence>
+        </p>
+      )}
     </Page>
   );
 }
 
-function SameAs({ cli, path, body, sql }: Same): JSX.Element {
-  const { hasToken } = useSession();
+function commandsOf({ cli, path, body, sql }: Same, hasToken: boolean): readonly PageCommand[] {
   const address = ADDRESS === CLI_ADDRESS ? [] : ["--admin-url", ADDRESS];
+  const holdfast = (words: readonly string[]): string =>
+    ["holdfast", ...words, ...address].map(shellWord).join(" ");
   const token = hasToken ? ' --header "authorization: Bearer $HOLDFAST_TOKEN"' : "";
   const posted = body === undefined ? "" : ` --json ${shellWord(JSON.stringify(body))}`;
-  const commands = {
-    CLI: cli === undefined ? undefined : holdfast([...cli, ...address]),
-    SQL: sql === undefined ? undefined : holdfast(["sql", sql, ...address]),
-    curl: `curl${token} ${shellWord(`${ADDRESS}${path}`)}${posted}`,
-  };
-  return (
-    <SameOutside
-      commands={commands}
-      beside={(way) => (way === "SQL" ? <a href={linkTo(["sql"], { q: sql })}>Open</a> : undefined)}
-    />
-  );
-}
-
-function holdfast(words: readonly string[]): string {
-  return ["holdfast", ...words].map(shellWord).join(" ");
+  return [
+    ...(cli === undefined ? [] : [{ name: "CLI", command: holdfast(cli) }]),
+    ...(sql === undefined
+      ? []
+      : [{ name: "SQL", command: holdfast(["sql", sql]), href: linkTo(["sql"], { q: sql }) }]),
+    { name: "curl", command: `curl${token} ${shellWord(`${ADDRESS}${path}`)}${posted}` },
+  ];
 }

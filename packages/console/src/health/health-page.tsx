@@ -1,15 +1,25 @@
 /** The server's health page: log and checkpoint, disk and memory, versions, and non-default settings. */
 import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo } from "@holdfast/client";
 import { incidentCountsText, shownBytes, shownLine, shownSetting } from "@holdfast/protocol";
-import { linkTo, Name, shownCount } from "@holdfast/ui";
+import {
+  Facts,
+  linkTo,
+  Name,
+  Section,
+  shownCount,
+  timeRangeOf,
+  TimeRangePicker,
+  ZoomBar,
+  type Fact,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { DiskHistory } from "../history/history-plots.tsx";
-import { BarWithLegend } from "../parts/bar.tsx";
-import { Facts, type Fact } from "../parts/facts.tsx";
+import { DiskChart } from "../history/level-charts.tsx";
+import { BarWithLegend, type BarPart } from "../parts/bar.tsx";
 import { Moment } from "../parts/names.tsx";
 import { Servers } from "./servers.tsx";
 
@@ -37,7 +47,7 @@ async function askForAll(admin: AdminClient): Promise<Known> {
   return { health, version, changed, cluster: isShared ? await admin.cluster() : undefined };
 }
 
-export function HealthPage(): JSX.Element {
+export function HealthPage({ query }: { readonly query: Place["query"] }): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => askForAll(admin), [], EVERY_MS);
   const { value, at = 0, askAgain } = answer;
@@ -45,18 +55,17 @@ export function HealthPage(): JSX.Element {
     return unanswered(answer, { title: "Health", failed: "Could not load server health" });
   const { health, version, changed, cluster } = value;
   return (
-    <Page title="Health" heading={headingOf(health)} same={{ cli: ["health"], path: "/health" }}>
+    <Page title="Health" summary={summaryOf(health)} same={{ cli: ["health"], path: "/health" }}>
       <Facts facts={healthFacts(health, cluster?.servers[0]?.name, at)} />
       {cluster !== undefined && <Servers cluster={cluster} now={at} onDone={askAgain} />}
-      {health.disk !== undefined && <Disk disk={health.disk} />}
-      <DiskHistory />
+      {health.disk !== undefined && <Disk disk={health.disk} query={query} />}
       <h2>Versions</h2>
       <Facts facts={versionFacts(version)} />
       <h2>
         Changed settings <span>{changed.length}</span>
       </h2>
       {changed.length === 0 ? (
-        <p class="empty">All settings have their default values.</p>
+        <p class="card soft">All settings have their default values.</p>
       ) : (
         <Settings changed={changed} />
       )}
@@ -64,8 +73,8 @@ export function HealthPage(): JSX.Element {
   );
 }
 
-/** Returns the heading. It only counts the problems, because the frame lists them above the heading on every page. */
-function headingOf({ status, problems, incidents }: HealthInfo): string {
+/** Returns the summary. It only counts the problems, because the frame lists them above the heading on every page. */
+function summaryOf({ status, problems, incidents }: HealthInfo): string {
   if (status !== "ok") return `The server is ${status}`;
   const open = incidentCountsText(incidents);
   if (problems.length === 0)
@@ -107,20 +116,23 @@ function healthFacts(health: HealthInfo, leader: string | undefined, now: number
   ];
 }
 
-function Disk({ disk }: { readonly disk: NonNullable<HealthInfo["disk"]> }): JSX.Element {
-  const { usedBytes, logBytes, freeBytes } = disk;
-  const parts = [
-    { title: "Log", fill: "code", amount: logBytes },
-    { title: "Checkpoint and other data", fill: "call", amount: Math.max(0, usedBytes - logBytes) },
-    { title: "Free", fill: "sleep", amount: freeBytes },
+type DiskProps = { readonly disk: NonNullable<HealthInfo["disk"]>; readonly query: Place["query"] };
+
+function Disk({ disk: { usedBytes, logBytes, freeBytes }, query }: DiskProps): JSX.Element {
+  const range = timeRangeOf(query, "7d");
+  const parts: readonly BarPart[] = [
+    { title: "Log", fill: "run", amount: logBytes },
+    { title: "Checkpoint and other data", fill: "ask", amount: Math.max(0, usedBytes - logBytes) },
+    { title: "Free", fill: "rest", amount: freeBytes },
   ];
   return (
-    <>
-      <h2>
-        Disk <span>Holdfast data and free space</span>
-      </h2>
-      <BarWithLegend parts={parts} shown={shownBytes} />
-    </>
+    <Section title="Disk" actions={<TimeRangePicker range={range} presets={["24h", "7d", "30d"]} />}>
+      <div class="card disk-use">
+        <BarWithLegend parts={parts} shown={shownBytes} />
+      </div>
+      <ZoomBar range={range} />
+      <DiskChart range={range} freeBytes={freeBytes} />
+    </Section>
   );
 }
 

@@ -30,8 +30,7 @@ export function Servers({ cluster, now, onDone }: ServersProps): JSX.Element {
       </ul>
       {servers.length === 1 ? (
         <p class="lead">
-          <StateMark mark="fail" tone="stop" /> There are no followers, so no server can take over if this one
-          fails.
+          <StateMark mark="fail" /> There are no followers, so no server can take over if this one fails.
         </p>
       ) : (
         <HandOver leading={servers[0]?.name ?? ""} onDone={onDone} />
@@ -54,7 +53,7 @@ function Server({
         <Name>{name}</Name>
       </strong>
       <span>
-        {isLeading && <StateMark mark="run" tone="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
+        {isLeading && <StateMark mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
         <Moment at={since} now={now} />
       </span>
       <span>{!isLeading && (behind === 0 ? "Up to date" : `${shownCount(behind)} entries behind`)}</span>

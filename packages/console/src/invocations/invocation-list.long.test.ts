@@ -8,7 +8,7 @@ import type { Page } from "playwright-core";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -49,7 +49,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("selected rows are paused and resumed without confirmation, and other rows are unchanged", async () => {
     const page = await harness.open("/invocations?reason=retry");
-    await heading(page, "6 invocations");
+    await summary(page, "6 invocations");
     await choose(page, 0);
     await choose(page, 2);
     const bar = page.getByRole("region", { name: "Selection" });
@@ -57,7 +57,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     assert.equal(await bar.getByRole("button", { name: "Resume", exact: true }).count(), 0);
     await press(bar, "Pause");
     await page.getByText("2 paused.").waitFor();
-    await heading(page, "4 invocations");
+    await summary(page, "4 invocations");
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
   });
 
@@ -79,7 +79,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("all matching invocations are retried once the cause is fixed", async () => {
     const page = await harness.open("/invocations?reason=retry&service=bank");
-    await heading(page, "6 invocations");
+    await summary(page, "6 invocations");
     await choose(page, 0);
     isMended = true;
     await press(page, "Select all 6");
@@ -91,7 +91,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("keyboard shortcuts move, select, open and find, and can be turned off", async () => {
     const page = await harness.open("/invocations?service=bank");
-    await heading(page, "7 invocations");
+    await summary(page, "7 invocations");
     await page.getByRole("row", { name: /bank/ }).nth(1).waitFor();
     for (const key of ["j", "j", "x", "k", "x"]) await page.keyboard.press(key);
     await page.getByText("2 selected").waitFor();
@@ -113,7 +113,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("a list is sorted by a text column and saved as a named view in the browser", async () => {
     const page = await harness.open("/invocations");
-    await heading(page, "8 invocations");
+    await summary(page, "8 invocations");
     await press(page, "Target");
     const services = (): Promise<string[]> => page.locator("tbody .of bdi:first-of-type").allTextContents();
     await until(async () => (await services()).at(-1) === "deploy", "the list by service");
@@ -121,11 +121,11 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.getByLabel("View name").fill(`by <b>service</b>`);
     await page.keyboard.press("Enter");
     await page.getByRole("link", { name: "Delayed" }).click();
-    await heading(page, "1 invocation");
+    await summary(page, "1 invocation");
     await page.getByRole("row", { name: /Scheduled bank\/later Starts in/ }).waitFor();
     await page.reload();
     await page.getByRole("link", { name: "by <b>service</b>" }).click();
-    await heading(page, "8 invocations");
+    await summary(page, "8 invocations");
     assert.equal(
       await page.getByRole("columnheader", { name: "Target" }).getAttribute("aria-sort"),
       "ascending",
@@ -136,7 +136,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
 
   test("delayed calls are rescheduled and cancelled from the list", async () => {
     const page = await harness.open("/invocations?reason=scheduled");
-    await heading(page, "1 invocation");
+    await summary(page, "1 invocation");
     await choose(page, 0);
     await press(page, "Reschedule…");
     const question = page.getByRole("dialog", { name: "Reschedule 1 invocation?" });
@@ -165,5 +165,26 @@ describe("many invocations in the console", IN_BROWSER, () => {
         .click();
       await page.getByRole("dialog").getByRole("button").first().waitFor();
     });
+  });
+
+  test("a confirmed action skips the invocations that were created after it was counted", async () => {
+    const { invocations } = harness.holdfast.admin;
+    const counted = await harness.send(["deploy", "counted-1", "run"]);
+    await harness.send(["deploy", "counted-2", "run"]);
+    const { createdAt } = await invocations.get(counted);
+    const after = new Date(Date.parse(createdAt) - 1).toISOString();
+    const page = await harness.open(`/invocations?service=deploy&createdAfter=${after}`);
+    await page
+      .getByRole("checkbox", { name: /^Select deploy/ })
+      .first()
+      .check();
+    await press(page, "Select all 2");
+    await press(page, "Kill…");
+    await page.getByRole("button", { name: "Kill 2" }).waitFor();
+    const late = await harness.send(["deploy", "late", "run"]);
+    await press(page, "Kill 2");
+    await page.getByText("2 killed.").waitFor();
+    await page.getByRole("region", { name: "Selection" }).waitFor({ state: "detached" });
+    assert.notEqual((await invocations.get(late)).status, "completed");
   });
 });

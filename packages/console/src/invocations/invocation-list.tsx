@@ -3,20 +3,31 @@ import type { InvocationSummary, Page as ListPage } from "@holdfast/client";
 import {
   INVOCATION_SORTS,
   counted,
+  inOneLine,
   parseTagFilter,
+  shortText,
   shownLine,
   tagColumns,
   tagOf,
   usualDirection,
   type InvocationSort,
 } from "@holdfast/protocol";
-import { errorText, goTo, linkTo, shownDuration, shownMoment, StateMark } from "@holdfast/ui";
-import type { JSX } from "preact";
+import {
+  Badge,
+  EmptyState,
+  errorText,
+  goTo,
+  linkTo,
+  Sentence,
+  shownDuration,
+  shownMoment,
+} from "@holdfast/ui";
+import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { Page } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
-import { useAnswer } from "../frame/use-answer.ts";
+import { useAnswer, type Answer } from "../frame/use-answer.ts";
 import { useBulk } from "../parts/bulk.tsx";
 import { stateOf } from "../parts/invocation-state.ts";
 import { Moment, shortIds, Target } from "../parts/names.tsx";
@@ -102,22 +113,29 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
   // the query.
   useEffect(() => setSelection(NONE), [asked]);
   const bulk = useBulk(refresh);
+  // The server has accepted an action on the selection.
+  useEffect(() => {
+    if (bulk.jobId !== undefined) setSelection(NONE);
+  }, [bulk.jobId]);
   const status = ONLY_STATUS[sort];
 
   return (
     <Page
       title="Invocations"
-      heading={headingOf(total, isCounting)}
+      summary={summaryOf(total, isCounting)}
+      actions={<Refresh page={page} onRefresh={refresh} />}
       same={{ cli: cliWords(list), path: apiPath(list, Date.now()), sql: sqlOf(list) }}
     >
       <Views list={list} />
-      <FilterBar
-        filters={filters}
-        services={services.map(({ name }) => name)}
-        onChange={(changed) => show({ filters: changed })}
-      />
-      <SortBy list={list} onSort={show} />
-      <ByTag names={tagColumns(page.value?.items ?? [])} filters={filters} />
+      <Tools>
+        <FilterBar
+          filters={filters}
+          services={services.map(({ name }) => name)}
+          onChange={(changed) => show({ filters: changed })}
+        />
+        <SortBy list={list} onSort={show} />
+        <ByTag names={tagColumns(page.value?.items ?? [])} filters={filters} />
+      </Tools>
       {page.error !== undefined && <Problem text={errorText(page.error)} />}
       {page.value !== undefined && page.value.items.length > 0 && (
         <Table
@@ -146,56 +164,82 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         next={
           nextCursor === undefined ? undefined : linkTo(PATH, writeListQuery({ ...list, cursor: nextCursor }))
         }
-        at={page.at}
-        isSlow={page.isSlow}
-        onRefresh={refresh}
       />
       <ListKeys />
     </Page>
   );
 }
 
-type PageLinksProps = {
-  readonly first: string | undefined;
-  readonly next: string | undefined;
-  readonly at: number | undefined;
-  readonly isSlow: boolean;
-  readonly onRefresh: () => void;
-};
+type PageLinksProps = { readonly first: string | undefined; readonly next: string | undefined };
 
-function PageLinks({ first, next, at, isSlow, onRefresh }: PageLinksProps): JSX.Element {
+function PageLinks({ first, next }: PageLinksProps): JSX.Element {
   return (
     <p class="pages">
-      {first !== undefined && <a href={first}>First page</a>}
-      {next !== undefined && <a href={next}>Next page</a>}
-      {at !== undefined && (
-        <span>
-          As of {shownMoment(at, at)} <button onClick={onRefresh}>Refresh</button>
-        </span>
+      {first !== undefined && (
+        <a class="button" href={first}>
+          First page
+        </a>
       )}
-      <span role="status">{isSlow && "Loading…"}</span>
+      {next !== undefined && (
+        <a class="button" href={next}>
+          Next page
+        </a>
+      )}
     </p>
   );
 }
 
-function headingOf(total: number | undefined, isSlow: boolean): string {
-  if (total === undefined) return isSlow ? "Counting invocations…" : "Invocations";
+function Refresh({
+  page: { at, isSlow },
+  onRefresh,
+}: {
+  readonly page: Answer<unknown>;
+  readonly onRefresh: () => void;
+}): JSX.Element {
+  return (
+    <>
+      <button onClick={onRefresh}>Refresh</button>
+      <small role="status">{isSlow ? "Loading…" : at !== undefined && `As of ${shownMoment(at, at)}`}</small>
+    </>
+  );
+}
+
+type ToolsProps = { readonly children: ComponentChildren };
+
+/** The filters and the sort order. On a phone, a button shows and hides them. */
+function Tools({ children }: ToolsProps): JSX.Element {
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <div class={isOpen ? "list-tools open" : "list-tools"}>
+      <button aria-expanded={isOpen} onClick={() => setIsOpen(!isOpen)}>
+        Filter and sort
+      </button>
+      {children}
+    </div>
+  );
+}
+
+function summaryOf(total: number | undefined, isSlow: boolean): string {
+  if (total === undefined) return isSlow ? "Counting invocations…" : "Loading…";
   return counted(total, "invocation");
 }
 
 function Empty({ filters, isLater }: { readonly filters: Filters; readonly isLater: boolean }): JSX.Element {
-  if (isLater) return <p class="empty">This page no longer has any invocations.</p>;
-  if (Object.keys(filters).length > 0) {
+  if (isLater || Object.keys(filters).length > 0) {
     return (
-      <p class="empty">
-        No invocations match these filters. <a href={linkTo(PATH)}>Clear filters</a>
-      </p>
+      <EmptyState
+        icon="search"
+        title={isLater ? "This page no longer has any invocations" : "No invocations match these filters"}
+      >
+        Completed invocations are listed only while they are retained.{" "}
+        <a href={linkTo(PATH)}>Clear filters</a>
+      </EmptyState>
     );
   }
   return (
-    <p class="empty">
-      No invocations yet. Run <code>holdfast help call</code> to learn how to start one.
-    </p>
+    <EmptyState icon="activity" title="No invocations yet" command="holdfast call SERVICE/HANDLER">
+      Call a handler from the <a href={linkTo(["services"])}>page of its service</a>, or from a terminal.
+    </EmptyState>
   );
 }
 
@@ -223,7 +267,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
   );
   return (
     // Set the ARIA roles explicitly, because overriding `display` for the list layout removes the implicit table roles.
-    <table class="list" role="table" aria-label="Invocations">
+    <table class="list invocation-table" role="table" aria-label="Invocations">
       <thead role="rowgroup">
         <tr role="row">
           <th role="columnheader" class="choice">
@@ -239,7 +283,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
               }
             />
           </th>
-          {heading("reason", "Reason")}
+          {heading("reason", "Status")}
           {heading("service", "Target")}
           {tags.map((name) => (
             <th key={name} role="columnheader">
@@ -249,7 +293,9 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
           <th role="columnheader">Details</th>
           {heading("duration", "Duration")}
           {heading("created", "Created")}
-          <th role="columnheader">ID</th>
+          <th role="columnheader" class="optional">
+            ID
+          </th>
         </tr>
       </thead>
       <tbody role="rowgroup">
@@ -352,17 +398,17 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
         />
       </td>
       <td role="cell" class="state">
-        <StateMark {...state} /> {state.word}
+        <Badge {...state} />
       </td>
       <td role="cell" class="of">
-        <a href={linkTo([...PATH, id])}>
+        <a class="name" href={linkTo([...PATH, id])}>
           <Target of={summary} />
         </a>
       </td>
       {tags.map((name) => {
         const value = tagOf(summary.tags, name);
         return (
-          <td key={name} role="cell" class="tag" data-name={name}>
+          <td key={name} role="cell" class="tag" data-label={name}>
             {value !== undefined && (
               <TagLink
                 name={name}
@@ -374,8 +420,13 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
           </td>
         );
       })}
-      <td role="cell" class="why" title={note}>
-        <bdi>{note}</bdi>
+      <td role="cell" class="why wide" title={note}>
+        {/* The column is narrow, and the error matters more than the number of attempts. */}
+        <Sentence>
+          {summary.reason?.kind === "retry" && summary.lastFailure !== undefined
+            ? inOneLine(shortText(summary.lastFailure.message, 500))
+            : note}
+        </Sentence>
       </td>
       <td role="cell" class="number long">
         {shownDuration(ended - Date.parse(createdAt))}
@@ -383,7 +434,7 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
       <td role="cell" class="number created">
         <Moment at={createdAt} now={now} />
       </td>
-      <td role="cell" class="id">
+      <td role="cell" class="id optional">
         <code>{shortId}</code>
       </td>
     </tr>

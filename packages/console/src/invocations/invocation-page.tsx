@@ -2,7 +2,18 @@
 
 import type { InvocationDetail } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
-import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
+import {
+  CopyButton,
+  Facts,
+  linkTo,
+  Name,
+  Sentence,
+  shownCount,
+  shownDuration,
+  Tabs,
+  type Fact,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -13,14 +24,15 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Blockers, SlotHolders } from "../objects/blockers.tsx";
-import { Facts, type Fact } from "../parts/facts.tsx";
 import { FailureText } from "../parts/failure-text.tsx";
 import { stateOf } from "../parts/invocation-state.ts";
-import { Moment, Target } from "../parts/names.tsx";
+import { Moment, ShortId, Target } from "../parts/names.tsx";
 import { sentenceOf } from "../parts/sentence.ts";
 import { TagLink } from "../parts/tags.tsx";
 import { Actions } from "./actions.tsx";
-import { Journal } from "./journal.tsx";
+import { CallTree } from "./call-tree.tsx";
+import { isFailingStep } from "./journal-rows.ts";
+import { Executions, Journal } from "./journal.tsx";
 import { RunAgain, type Restart } from "./run-again.tsx";
 import { StartTime } from "./start-time.tsx";
 import { TimeSpent } from "./time-spent.tsx";
@@ -29,7 +41,11 @@ import { TimeSpent } from "./time-spent.tsx";
 const EVERY_MS = 400;
 const AUDIT_ENTRIES_SHOWN = 10;
 
-export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
+const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
+
+type InvocationPageProps = { readonly id: string; readonly query: Place["query"] };
+
+export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element {
   const { admin } = useSession();
   const [restart, setRestart] = useState<Restart>();
   const answer = useAnswer(() => admin.invocations.get(id), [id], EVERY_MS, id);
@@ -38,50 +54,74 @@ export function InvocationPage({ id }: { readonly id: string }): JSX.Element {
     return unanswered(answer, {
       title: id,
       heading: "Invocation",
+      crumbs: CRUMBS,
       failed: "Could not load the invocation",
     });
-  const state = stateOf(value);
   const path = `/invocations/${value.id}`;
   return (
     <Page
       title={value.target}
-      heading={
-        <>
-          <StateMark {...state} /> <bdi>{headingOf(value)}</bdi>
-        </>
-      }
+      crumbs={[...CRUMBS, { name: value.service, href: linkTo(["invocations"], { service: value.service }) }]}
+      heading={<Target of={value} />}
+      state={stateOf(value)}
+      summary={<Sentence>{summaryOf(value)}</Sentence>}
       same={{
         cli: ["invocations", "describe", value.id],
         path,
         sql: `SELECT "index", entry_type, name, completed, appended_at FROM sys_journal WHERE id = '${value.id}' ORDER BY "index"`,
       }}
     >
-      <p class="crumb">
-        <Target of={value} /> <code>{value.id}</code>{" "}
-        <a href={linkTo(["invocations", value.id, "compare"])}>Compare…</a>
-      </p>
       <Actions detail={value} onDone={askAgain} onRestart={setRestart} />
       {restart !== undefined && (
         <RunAgain detail={value} asked={restart} onClose={() => setRestart(undefined)} />
       )}
       {value.status === "scheduled" && <StartTime detail={value} onDone={askAgain} />}
       <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={askAgain} />
-      {value.hasPromises === true && <PromisesAhead detail={value} onDone={askAgain} />}
+      <Failure detail={value} />
       {value.blockedBy !== undefined && <Blockers by={value.blockedBy} />}
       {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
       <Facts facts={factsOf(value, at)} />
-      <Failure detail={value} />
+      <History detail={value} now={at} showsTree={query["view"] === "tree"} onRestart={setRestart} />
+      {value.hasPromises === true && <PromisesAhead detail={value} onDone={askAgain} />}
       <WhoDidWhat detail={value} now={at} />
-      <TimeSpent detail={value} now={at} />
-      <h2>
-        Journal <span>{counted(value.journalEntries, "entry", "entries")}</span>
-      </h2>
-      <Journal detail={value} now={at} onRestart={setRestart} />
     </Page>
   );
 }
 
-function headingOf(detail: InvocationDetail): string {
+type HistoryProps = {
+  readonly detail: InvocationDetail;
+  readonly now: number;
+  readonly showsTree: boolean;
+  readonly onRestart: (restart: Restart) => void;
+};
+
+/** Shows the invocation's own journal, or the call tree that it belongs to. */
+function History({ detail, now, showsTree, onRestart }: HistoryProps): JSX.Element {
+  const path = ["invocations", detail.id];
+  const tabs = [
+    { name: "Journal", href: linkTo(path), isCurrent: !showsTree },
+    { name: "Call tree", href: linkTo(path, { view: "tree" }), isCurrent: showsTree },
+  ];
+  return (
+    <>
+      <Tabs label="Views" tabs={tabs}>
+        <a class="soft" href={linkTo([...path, "compare"])}>
+          Compare…
+        </a>
+      </Tabs>
+      {showsTree ? (
+        <CallTree id={detail.id} />
+      ) : (
+        <>
+          <TimeSpent detail={detail} now={now} />
+          <Journal detail={detail} now={now} onRestart={onRestart} />
+        </>
+      )}
+    </>
+  );
+}
+
+function summaryOf(detail: InvocationDetail): string {
   const { status, result, createdAt, completedAt } = detail;
   const sentence = sentenceOf(detail);
   if (status === "completed") {
@@ -92,18 +132,17 @@ function headingOf(detail: InvocationDetail): string {
 }
 
 /** Shows the final failure with its stack trace, or the latest failure while the invocation is in flight. */
-function Failure({
-  detail: { failure, lastFailure, status },
-}: {
-  readonly detail: InvocationDetail;
-}): JSX.Element | null {
+function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element | null {
+  const { failure, lastFailure, status, journal } = detail;
   const shown = failure ?? (status === "completed" ? undefined : lastFailure);
   if (shown === undefined) return null;
+  const step = journal.findLast((entry) => isFailingStep(entry, detail));
   return (
-    <>
+    <section class={failure === undefined ? "notice retry" : "notice stop"}>
       <h2>{failure === undefined ? "Last failure" : "Failure"}</h2>
       <FailureText failure={shown} />
-    </>
+      {step?.executions !== undefined && <Executions step={step} />}
+    </section>
   );
 }
 
@@ -136,6 +175,12 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
   const time = (at: string | undefined): JSX.Element | undefined =>
     at === undefined ? undefined : <Moment at={at} now={now} />;
   return [
+    [
+      "ID",
+      <span class="copied">
+        <ShortId id={detail.id} /> <CopyButton text={detail.id} />
+      </span>,
+    ],
     ...Object.entries(detail.tags ?? {}).map(([name, value]): Fact => [
       name,
       <TagLink key={name} name={name} value={value} />,
@@ -164,7 +209,7 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         </a>
       ),
     ],
-    ["Deployment", deployment === undefined ? undefined : <code>{deployment}</code>],
+    ["Deployment", deployment === undefined ? undefined : <ShortId id={deployment} />],
     ["Scope", named(detail.scope)],
     ["Limit key", named(detail.limitKey)],
     [
@@ -196,7 +241,7 @@ function Called({
 function Link({ id }: { readonly id: string }): JSX.Element {
   return (
     <a href={linkTo(["invocations", id])}>
-      <code>{id}</code>
+      <ShortId id={id} />
     </a>
   );
 }

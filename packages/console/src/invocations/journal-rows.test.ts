@@ -21,8 +21,8 @@ test("the journal marks failed entries", () => {
   assert.deepEqual(
     rows.map(({ what, name, hasFailed = false, fill }) => [name ?? what, hasFailed, fill]),
     [
-      ["input", false, "code"],
-      ["build", false, "code"],
+      ["input", false, "done"],
+      ["build", false, "done"],
       ["migrate", true, "stop"],
       ["result", true, "stop"],
     ],
@@ -41,4 +41,23 @@ test("a command without a result ends when the invocation completes", () => {
     [undefined, undefined],
     [Date.parse(at) + 2_000, true],
   ]);
+});
+
+test("a step that has failed never has the color of success", () => {
+  const fillOf = (step, detail = {}) =>
+    journalRows({ events: [], ...detail }, [{ index: 1, type: "Run", at, attempt: 1, ...step }])[0].fill;
+  const [open, failedHere] = [
+    { completed: false, executions: 1 },
+    { lastFailure: { relatedEntry: { entryIndex: 1 } } },
+  ];
+  assert.equal(fillOf(open), "run");
+  assert.equal(fillOf(open, { lastFailure: { relatedEntry: { entryIndex: 0 } } }), "run");
+  assert.equal(fillOf(open, failedHere), "retry");
+  assert.equal(fillOf({ ...open, stepFailures: 1 }), "retry");
+  assert.equal(fillOf({ ...open, executions: 6 }), "retry");
+  assert.equal(fillOf({ ...open, executions: 6 }, { completedAt: at }), "stop");
+  assert.equal(fillOf(open, { completedAt: at }), "rest");
+  assert.equal(fillOf({ completed: true, executions: 7 }), "recovered");
+  assert.equal(fillOf({ completed: true, executions: 1, executionsUnknown: 1 }), "recovered");
+  assert.equal(fillOf({ completed: true, executions: 1 }), "done");
 });

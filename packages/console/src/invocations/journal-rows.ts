@@ -4,9 +4,7 @@
  */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import type { InvocationEvent, WaitInfo } from "@holdfast/protocol";
-
-/** The fill style of the row's bar. */
-export type Fill = "code" | "retry" | "call" | "sleep" | "ask" | "queue" | "stop";
+import type { Fill } from "@holdfast/ui";
 
 export type JournalRow = {
   readonly key: string;
@@ -32,9 +30,9 @@ export type JournalRow = {
 };
 
 const WORDS: Readonly<Record<string, readonly [what: string, fill: Fill]>> = {
-  Input: ["input", "code"],
-  Output: ["result", "code"],
-  Run: ["step", "code"],
+  Input: ["input", "done"],
+  Output: ["result", "done"],
+  Run: ["step", "done"],
   Sleep: ["sleep", "sleep"],
   Call: ["call", "call"],
   OneWayCall: ["send", "call"],
@@ -86,8 +84,12 @@ export function journalRows(
     attempt = Math.max(attempt, entry.attempt);
     rows.push({
       ...entryRow(entry),
+      ...(entry.type === "Run" ? { fill: stepFill(entry, detail) } : {}),
       ...(entry.completed === false && detail.completedAt !== undefined
-        ? { wasLeft: true, to: Date.parse(detail.completedAt) }
+        ? {
+            wasLeft: true,
+            to: Date.parse(detail.completedAt),
+          }
         : {}),
       ...(outcome === undefined ? {} : { outcome }),
       ...((outcome?.failure ?? entry.failure) === undefined ? {} : { hasFailed: true, fill: "stop" }),
@@ -100,7 +102,7 @@ export function journalRows(
 
 function entryRow(entry: JournalEntryInfo): JournalRow {
   const { index, type, name, detail, at, completed, completedAt } = entry;
-  const [what, fill] = WORDS[type] ?? [wordsOf(type), "code"];
+  const [what, fill] = WORDS[type] ?? [wordsOf(type), "done"];
   const from = Date.parse(at);
   const shown = name ?? (WORDS[type] === undefined ? detail : undefined);
   return {
@@ -113,6 +115,23 @@ function entryRow(entry: JournalEntryInfo): JournalRow {
     to: completed === false ? undefined : completedAt === undefined ? from : Date.parse(completedAt),
     command: entry,
   };
+}
+
+/** Returns true if a step has no result yet and has failed at least once, under its own retry policy or the handler's. */
+export function isFailingStep(entry: JournalEntryInfo, { lastFailure }: InvocationDetail): boolean {
+  const { type, index, completed, stepFailures = 0, executions = 0 } = entry;
+  if (type !== "Run" || completed !== false) return false;
+  return stepFailures > 0 || executions > 1 || lastFailure?.relatedEntry?.entryIndex === index;
+}
+
+/** Only a step that succeeded on its first execution has the color of success. */
+function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): Fill {
+  const { completed, stepFailures = 0, executions = 0, executionsUnknown = 0 } = entry;
+  if (completed !== false)
+    return stepFailures > 0 || executions + executionsUnknown > 1 ? "recovered" : "done";
+  const isFailing = isFailingStep(entry, detail);
+  if (detail.completedAt !== undefined) return isFailing ? "stop" : "rest";
+  return isFailing ? "retry" : "run";
 }
 
 function eventRow(event: InvocationEvent, place: number): JournalRow {

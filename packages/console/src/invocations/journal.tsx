@@ -1,7 +1,18 @@
 /** Shows an invocation's journal as a timeline. Callees expand in place, on the same time scale. */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
 import { attemptsOf, counted, executedTimes, shownLine } from "@holdfast/protocol";
-import { CopyButton, errorText, linkTo, Name, shownCount, shownDuration } from "@holdfast/ui";
+import {
+  CopyButton,
+  EmptyState,
+  errorText,
+  linkTo,
+  Name,
+  shownCount,
+  shownDuration,
+  Timeline,
+  Track,
+  type Scale,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -13,21 +24,6 @@ import { EntryValue } from "./entry-value.tsx";
 import { journalRows, type JournalRow } from "./journal-rows.ts";
 import type { Restart } from "./run-again.tsx";
 import { useEntries } from "./use-entries.ts";
-
-/** The time range of the timeline, in epoch milliseconds. */
-export type Scale = { readonly from: number; readonly to: number };
-
-const TICKS_MAX = 5;
-const LABELLED = 0.88;
-const PERCENT = 100;
-/** Round tick intervals: 1, 2, 5, 10 … ms, then seconds, minutes, hours and days. */
-const TICK_SIZES = [
-  [1, [1, 2, 5, 10, 20, 50, 100, 200, 500]],
-  [1_000, [1, 2, 5, 10, 15, 30]],
-  [60_000, [1, 2, 5, 10, 15, 30]],
-  [3_600_000, [1, 2, 6, 12]],
-  [86_400_000, [1, 2, 7, 14, 30, 90, 365, 3_650]],
-].flatMap(([unit, counts]) => (counts as number[]).map((count) => count * (unit as number)));
 
 type JournalProps = {
   readonly detail: InvocationDetail;
@@ -44,18 +40,24 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
   const { journalEntries, journalKept, completedAt, createdAt } = detail;
   const from = Date.parse(createdAt);
   const scale = { from, to: Math.max(from + 1, completedAt === undefined ? now : Date.parse(completedAt)) };
-  if (!journalKept) return <p class="empty">The journal is no longer retained.</p>;
+  if (!journalKept)
+    return (
+      <EmptyState icon="clock" title="The journal is no longer retained">
+        To keep journals longer, increase the handler's <code>journalRetention</code> option.
+      </EmptyState>
+    );
   return (
     <>
-      <Axis scale={scale} />
-      <Attempts detail={detail} scale={scale} now={now} />
-      <Rows
-        detail={detail}
-        entries={entries}
-        scale={scale}
-        now={now}
-        {...(detail.status === "completed" && mayAct ? { onRestart } : {})}
-      />
+      <Timeline scale={scale}>
+        <Attempts detail={detail} scale={scale} now={now} />
+        <Rows
+          detail={detail}
+          entries={entries}
+          scale={scale}
+          now={now}
+          {...(detail.status === "completed" && mayAct ? { onRestart } : {})}
+        />
+      </Timeline>
       {entries.length < journalEntries && (
         <p class="pages">
           <span>
@@ -69,29 +71,6 @@ export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
   );
 }
 
-function tickOf({ from, to }: Scale): number {
-  return TICK_SIZES.find((size) => (to - from) / size <= TICKS_MAX) ?? to - from;
-}
-
-function Axis({ scale }: { readonly scale: Scale }): JSX.Element {
-  const tick = tickOf(scale);
-  const length = scale.to - scale.from;
-  // There is no room for a label at the very end of the axis.
-  const count = Math.floor((length * LABELLED) / tick) + 1;
-  return (
-    <div class="axis" aria-hidden="true">
-      <span class="track">
-        {Array.from({ length: count }, (_, index) => (
-          <span key={index} style={{ left: `${((index * tick) / length) * PERCENT}%` }}>
-            {index === 0 ? "0" : shownDuration(index * tick)}
-          </span>
-        ))}
-      </span>
-      <span class="took">duration</span>
-    </div>
-  );
-}
-
 type AttemptsProps = { readonly detail: InvocationDetail; readonly scale: Scale; readonly now: number };
 
 /** Shows when the attempts ran, on the journal's time scale. */
@@ -101,13 +80,11 @@ function Attempts({ detail, scale, now }: AttemptsProps): JSX.Element | null {
   const worked = attempts.reduce((sum, { from, to = now }) => sum + to - from, 0);
   return (
     <div class="line attempts">
-      <span class="index" />
-      <span class="what">{counted(detail.attempt, "attempt")}</span>
-      <span class="track" aria-hidden="true">
-        {attempts.map(({ from, to }) => (
-          <i key={from} class="f-attempt" style={placeOn(scale, from, to ?? now)} />
-        ))}
+      <span class="what">
+        <span class="index" />
+        {counted(detail.attempt, "attempt")}
       </span>
+      <Track scale={scale} spans={attempts.map(({ from, to = now }) => ({ from, to, fill: "attempt" }))} />
       <span class="took">{shownDuration(worked)}</span>
     </div>
   );
@@ -124,7 +101,7 @@ type RowsProps = {
 
 function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element {
   return (
-    <ol class="journal" style={{ "--tick": `${(tickOf(scale) / (scale.to - scale.from)) * PERCENT}%` }}>
+    <ol class="journal">
       {journalRows(detail, entries).map((row) => (
         <li key={row.key}>
           <Row id={detail.id} row={row} scale={scale} now={now} {...rest} />
@@ -148,19 +125,20 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
   const { index, what, name, hasFailed, from, to, attempt, command } = row;
   const failures = command?.stepFailures;
   const isRepeated =
-    command?.completed === true && (command.executions ?? 0) + (command.executionsUnknown ?? 0) > 1;
+    (command?.executions ?? 0) + (command?.executionsUnknown ?? 0) > 1 &&
+    (command?.completed === true || failures === undefined);
   const line = (
     <>
-      <span class="index">{index}</span>
       <span class="what">
+        <span class="index">{index}</span>
         {what} {name !== undefined && <code title={shownLine(name)}>{<Name>{name}</Name>}</code>}
         {failures !== undefined && failures > 0 && <em class="retry">failed {counted(failures, "time")}</em>}
-        {isRepeated && <em class="retry">executed {executedTimes(command)}</em>}
+        {isRepeated && command !== undefined && <em class="retry">executed {executedTimes(command)}</em>}
         {hasFailed === true && <em class="stop">failed</em>}
         {row.wasLeft === true && <em>no result</em>}
         {attempt !== undefined && <em>attempt {attempt}</em>}
       </span>
-      <Bar row={row} scale={scale} now={now} />
+      <Track scale={scale} spans={[row]} />
       <span class="took">
         {to === undefined ? `${shownDuration(now - from)} so far` : to > from && shownDuration(to - from)}
       </span>
@@ -173,21 +151,6 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
       {isOpen && <Inside row={row} scale={scale} now={now} {...rest} />}
     </details>
   );
-}
-
-function Bar({ row, scale, now }: Omit<RowProps, "id">): JSX.Element {
-  const { fill, from, to } = row;
-  return (
-    <span class="track" aria-hidden="true">
-      <i class={`f-${fill} ${to === undefined ? "open" : ""}`} style={placeOn(scale, from, to ?? now)} />
-    </span>
-  );
-}
-
-function placeOn(scale: Scale, from: number, to: number): { readonly left: string; readonly width: string } {
-  const length = scale.to - scale.from;
-  const place = (time: number): number => Math.min(1, Math.max(0, (time - scale.from) / length)) * PERCENT;
-  return { left: `${place(from)}%`, width: `${place(to) - place(from)}%` };
 }
 
 /** The contents of an expanded row. */
@@ -227,7 +190,7 @@ function Inside({ id, row, scale, now, onRestart }: RowProps): JSX.Element {
   );
 }
 
-function Executions({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
+export function Executions({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
   const { idempotencyKey, executionsUnknown } = step;
   return (
     <p class="executions">

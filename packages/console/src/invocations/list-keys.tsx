@@ -44,7 +44,7 @@ export function ListKeys(): JSX.Element {
           </span>
         </>
       )}
-      <button class="link" onClick={change}>
+      <button class="plain" onClick={change}>
         {isOn ? "Disable keyboard shortcuts" : "Enable keyboard shortcuts"}
       </button>
     </p>

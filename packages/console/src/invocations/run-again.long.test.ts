@@ -5,7 +5,7 @@ import { before, describe, test } from "node:test";
 import { service, TerminalError, workflow, type Servable } from "@holdfast/sdk";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -72,7 +72,7 @@ describe("restarts in the console", IN_BROWSER, () => {
     broken.delete("migrate");
     const page = await harness.open(`/invocations/${released}`);
     await press(page, "Restart from failed step");
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
     assert.deepEqual(Object.fromEntries(executed), {
       build: 1,
       migrate: 2,
@@ -84,7 +84,7 @@ describe("restarts in the console", IN_BROWSER, () => {
 
     await page.getByRole("link", { name: "Compare…" }).click();
     await page.getByRole("link", { name: /^Original run/ }).click();
-    await heading(page, /^First difference: step migrate \(failed in the first run\)/);
+    await summary(page, /^First difference: step migrate \(failed in the first run\)/);
     assert.equal(await page.locator(".compared li").count(), 3);
     await page.getByRole("link", { name: "Show all steps" }).click();
     await page.getByText("step build").waitFor();
@@ -109,7 +109,7 @@ describe("restarts in the console", IN_BROWSER, () => {
     await dialog.getByText("Invalid JSON").waitFor();
     await dialog.getByLabel("Result").fill('"paid in cash"');
     await press(dialog, "Restart");
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
     await page.getByText("step charge").click();
     await page.getByText('"paid in cash"', { exact: true }).waitFor();
     assert.equal(executed.get("charge"), 1);
@@ -122,7 +122,7 @@ describe("restarts in the console", IN_BROWSER, () => {
     await press(page, "Restart from here…");
     await page.getByRole("dialog", { name: "Restart from step reserve?" }).waitFor();
     await press(page, "Restart");
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
     assert.deepEqual([executed.get("reserve"), executed.get("charge")], [2, 2]);
   });
 

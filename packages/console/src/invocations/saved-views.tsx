@@ -46,7 +46,7 @@ export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
           <li key={`own ${view.name}`}>
             <ViewLink view={view} shown={shown} />
             <button
-              class="link"
+              class="plain"
               aria-label={`Delete view: ${view.name}`}
               onClick={() => keep(own.filter((each) => each !== view))}
             >
@@ -62,7 +62,7 @@ export function Views({ list }: { readonly list: ListQuery }): JSX.Element {
         </form>
       )}
       {!isKept && !isNaming && (
-        <button class="link" onClick={() => setIsNaming(true)}>
+        <button class="plain" onClick={() => setIsNaming(true)}>
           Save this view…
         </button>
       )}

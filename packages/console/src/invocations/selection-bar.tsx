@@ -36,11 +36,11 @@ export function SelectionBar(props: SelectionBarProps): JSX.Element | null {
           selected
         </b>{" "}
         {!isAll && total !== undefined && total > selection.size && (
-          <button class="link" onClick={() => onChange("all")}>
+          <button class="plain" onClick={() => onChange("all")}>
             Select all {shownCount(total)}
           </button>
         )}{" "}
-        <button class="link" onClick={() => onChange(new Set())}>
+        <button class="plain" onClick={() => onChange(new Set())}>
           Clear
         </button>
       </span>

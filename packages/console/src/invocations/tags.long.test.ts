@@ -6,7 +6,7 @@ import { handler, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -89,7 +89,7 @@ describe("tags and edits in the console", IN_BROWSER, () => {
     await press(dialog, "Preview");
     await dialog.getByText('$.zip: "bad" → "10115"').waitFor();
     await press(dialog, "Restart");
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
     assert.deepEqual([shipped.at(-1), charged.length], ["bob 10115", 6]);
   });
 });

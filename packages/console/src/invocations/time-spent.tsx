@@ -1,14 +1,14 @@
 /** A stacked bar that breaks down an invocation's total duration. */
 import type { InvocationDetail } from "@holdfast/client";
 import { TIME_WORDS, TIMED_ENTRIES_MAX, capitalized, timeSpent, type TimeKind } from "@holdfast/protocol";
-import { shownDuration } from "@holdfast/ui";
+import { shownDuration, type Fill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { BarWithLegend } from "../parts/bar.tsx";
 import { useEntries } from "./use-entries.ts";
 
-const FILLS: Readonly<Record<TimeKind, string>> = {
-  steps: "code",
+const FILLS: Readonly<Record<TimeKind, Fill>> = {
+  steps: "run",
   retry: "retry",
   queue: "queue",
   call: "call",
@@ -33,11 +33,11 @@ export function TimeSpent({ detail, now }: TimeSpentProps): JSX.Element | null {
     amount: ms,
   }));
   return (
-    <>
+    <section class="card time-spent">
       <h2>
         Time breakdown <span>{shownDuration(totalMs)} total</span>
       </h2>
       <BarWithLegend parts={bar} shown={shownDuration} />
-    </>
+    </section>
   );
 }

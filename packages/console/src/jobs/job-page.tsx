@@ -1,7 +1,7 @@
 /** The job details page. Shows the job's progress, who started it, and each rejected invocation. */
 import type { BulkProgress } from "@holdfast/client";
 import { tagTexts } from "@holdfast/protocol";
-import { errorText, linkTo, Name, shownCount } from "@holdfast/ui";
+import { errorText, Facts, linkTo, Name, shownCount, type Fact } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -9,27 +9,33 @@ import { Page, unanswered } from "../frame/page.tsx";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { BarWithLegend } from "../parts/bar.tsx";
-import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment } from "../parts/names.tsx";
-import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
+import { jobHeading, jobParts, jobSentence, jobState, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 1_000;
+const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];
 
 export function JobPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
   const { value: job, at = 0, askAgain } = answer;
-  if (job === undefined) return unanswered(answer, { title: "Job", failed: "Could not load the job" });
+  if (job === undefined)
+    return unanswered(answer, {
+      title: "Bulk action",
+      crumbs: CRUMBS,
+      failed: "Could not load the bulk action",
+    });
   return (
     <Page
       title={jobHeading(job)}
-      heading={jobHeading(job)}
+      crumbs={CRUMBS}
+      state={jobState(job)}
+      summary={<span role="status">{jobSentence(job)}</span>}
       same={{ cli: ["jobs", "describe", job.id], path: `/invocations/bulk/${job.id}` }}
     >
-      <p class="lead" role="status">
-        {jobSentence(job)}
-      </p>
-      <BarWithLegend parts={jobParts(job)} whole={{ title: "Total", amount: job.matched }} />
+      <div class="card">
+        <BarWithLegend parts={jobParts(job)} whole={{ title: "Total", amount: job.matched }} />
+      </div>
       {!job.finished && <Stop job={job} onDone={askAgain} />}
       <Facts facts={factsOf(job, at)} />
       <Refused job={job} />
@@ -59,9 +65,9 @@ function Stop({
   return (
     <p class="actions">
       <button class="final" disabled={job.stopped !== undefined} onClick={() => void stop()}>
-        Stop job
+        Stop
       </button>
-      <span>Stopping the job does not undo the changes that it has made.</span>
+      <span>Stopping the bulk action does not undo the changes that it has made.</span>
       <span role="alert">{problem}</span>
     </p>
   );

@@ -1,7 +1,7 @@
 /** Formats a job's action and progress as text. */
 import type { BulkProgress } from "@holdfast/client";
 import { actionInfo, counted } from "@holdfast/protocol";
-import { shownCount } from "@holdfast/ui";
+import { shownCount, type State } from "@holdfast/ui";
 
 import type { BarPart } from "../parts/bar.tsx";
 
@@ -10,10 +10,16 @@ export function jobHeading({ action, matched }: BulkProgress): string {
   return `${actionInfo(action).title} ${counted(matched, "invocation")}`;
 }
 
-export function jobSentence({ finished, stopped, failedCount }: BulkProgress): string {
-  if (!finished) return stopped === undefined ? "Running" : "Stopping";
-  if (stopped !== undefined) return `Ended early: ${stopped}`;
-  return failedCount === 0 ? "Completed" : `Completed, ${shownCount(failedCount)} rejected`;
+export function jobSentence({ finished, stopped, failedCount, done, matched }: BulkProgress): string {
+  const progress = `Applied to ${shownCount(done)} of ${counted(matched, "invocation")}${failedCount === 0 ? "" : `, ${shownCount(failedCount)} rejected`}`;
+  if (stopped === undefined) return progress;
+  return finished ? `${progress}. Ended early: ${stopped}` : `${progress}. Stopping`;
+}
+
+export function jobState({ finished, stopped, failedCount }: BulkProgress): State {
+  if (!finished) return { word: "Running", mark: "run" };
+  if (stopped !== undefined) return { word: "Stopped", mark: "stopped" };
+  return failedCount === 0 ? { word: "Completed", mark: "done" } : { word: "Incomplete", mark: "warn" };
 }
 
 export function whoOrdered({ by }: BulkProgress): string {
@@ -30,8 +36,8 @@ export function jobParts({
   finished,
 }: BulkProgress): readonly BarPart[] {
   const rest = Math.max(0, matched - done - failedCount - leftOutCount);
-  return [
-    { title: "Succeeded", fill: "code", amount: done },
+  const parts: readonly BarPart[] = [
+    { title: "Succeeded", fill: "done", amount: done },
     { title: "Rejected", fill: "stop", amount: failedCount },
     {
       title:
@@ -41,6 +47,7 @@ export function jobParts({
       fill: "call",
       amount: leftOutCount,
     },
-    { title: finished ? "Not processed" : "Remaining", fill: "sleep", amount: rest },
-  ].filter(({ amount }) => amount > 0);
+    { title: finished ? "Not processed" : "Remaining", fill: "rest", amount: rest },
+  ];
+  return parts.filter(({ amount }) => amount > 0);
 }

@@ -2,7 +2,7 @@
 
 import type { BulkProgress } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
-import { errorText, linkTo, Name } from "@holdfast/ui";
+import { Badge, EmptyState, errorText, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
@@ -10,7 +10,7 @@ import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
 import { Bar } from "../parts/bar.tsx";
 import { Moment } from "../parts/names.tsx";
-import { jobHeading, jobParts, jobSentence, whoOrdered } from "./job-words.ts";
+import { jobHeading, jobParts, jobSentence, jobState, whoOrdered } from "./job-words.ts";
 
 const EVERY_MS = 2_000;
 
@@ -19,14 +19,18 @@ export function JobsPage(): JSX.Element {
   const { value, error, at = 0, isSlow } = useAnswer(() => admin.invocations.bulkActions(), [], EVERY_MS);
   const jobs = value?.filter(({ dryRun }) => !dryRun);
   return (
-    <Page title="Jobs" heading={headingOf(jobs)} same={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}>
+    <Page
+      title="Bulk actions"
+      summary={summaryOf(jobs)}
+      same={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}
+    >
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {jobs === undefined && error === undefined && <p class="lead">{isSlow && "Loading…"}</p>}
       {jobs?.length === 0 && (
-        <p class="empty">
-          Each bulk action on invocations runs as a job.{" "}
-          <a href={linkTo(["invocations"])}>View invocations</a>
-        </p>
+        <EmptyState icon="checklist" title="No bulk actions yet">
+          To retry, cancel or move many invocations together, select them in the{" "}
+          <a href={linkTo(["invocations"])}>list of invocations</a>.
+        </EmptyState>
       )}
       {jobs !== undefined && jobs.length > 0 && (
         <ul class="lines jobs">
@@ -39,21 +43,25 @@ export function JobsPage(): JSX.Element {
   );
 }
 
-function headingOf(jobs: readonly BulkProgress[] | undefined): string {
-  if (jobs === undefined) return "Jobs";
+function summaryOf(jobs: readonly BulkProgress[] | undefined): string | undefined {
+  if (jobs === undefined) return undefined;
   const running = jobs.filter(({ finished }) => !finished).length;
-  if (running > 0) return counted(running, "job is running", "jobs are running");
-  return jobs.length === 0 ? "No jobs yet" : "No jobs are running";
+  return running > 0
+    ? counted(running, "bulk action is running", "bulk actions are running")
+    : "No bulk actions are running";
 }
 
 function Job({ job, now }: { readonly job: BulkProgress; readonly now: number }): JSX.Element {
   const { id, startedAt, reason } = job;
   return (
     <li>
-      <a href={linkTo(["jobs", id])}>{jobHeading(job)}</a>
+      <Badge {...jobState(job)} />{" "}
+      <a class="name" href={linkTo(["jobs", id])}>
+        {jobHeading(job)}
+      </a>
       <Bar parts={jobParts(job)} />
       <span class="more">
-        {jobSentence(job)}; <Name>{whoOrdered(job)}</Name>, <Moment at={startedAt} now={now} />
+        {jobSentence(job)} · <Name>{whoOrdered(job)}</Name>, <Moment at={startedAt} now={now} />
         {reason !== undefined && (
           <>
             : <Name>{reason}</Name>

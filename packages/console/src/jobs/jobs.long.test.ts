@@ -6,7 +6,7 @@ import { connect } from "@holdfast/client";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness, TOKENS } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 
@@ -35,15 +35,15 @@ describe("jobs and the audit log", IN_BROWSER, () => {
 
   test("a job shows its counts, its reason, and a line for each rejected invocation", async () => {
     const page = await harness.open("/jobs");
-    await heading(page, "No jobs are running");
+    await summary(page, "No bulk actions are running");
     await page.getByRole("link", { name: "Kill 2 invocations" }).click();
     await heading(page, "Kill 2 invocations");
-    await page.getByText("Completed, 1 rejected").waitFor();
+    await page.getByText("Applied to 1 of 2 invocations, 1 rejected").waitFor();
     await page.getByText("otto", { exact: true }).waitFor();
     assert.equal(await page.locator("img").count(), 0);
     const { id } = await harness.find("bank", "add");
     await page.getByRole("link", { name: id }).click();
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
   });
 
   test("a reason entered in a dialog appears in the audit log with the operator's name", async () => {
@@ -55,13 +55,13 @@ describe("jobs and the audit log", IN_BROWSER, () => {
     await press(page, "Restart");
     await harness.reaches("bank", "add", ({ restartedFrom }) => restartedFrom === id);
     await page.getByRole("link", { name: "Audit log" }).click();
-    await heading(page, /changes$/);
+    await summary(page, /changes$/);
     await page.getByLabel("Target, ID or reason").fill("bank was closed");
     await page.keyboard.press("Enter");
-    await heading(page, "1 change");
+    await summary(page, "1 change");
     const [entry] = await page.locator(".audit li").allInnerTexts();
     assert.match(entry ?? "", /otto restarted bank\/add/);
     await page.getByRole("link", { name: "bank/add" }).click();
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
   });
 });

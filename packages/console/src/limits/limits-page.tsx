@@ -1,7 +1,7 @@
 /** Lists the concurrency and rate limit rules, with the number of running and waiting invocations under each. */
 import type { LimitRuleUse } from "@holdfast/client";
 import { counted, ruleText } from "@holdfast/protocol";
-import { linkTo, shownCount, StateMark } from "@holdfast/ui";
+import { EmptyState, linkTo, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -35,14 +35,33 @@ export function LimitsPage(): JSX.Element {
   return (
     <Page
       title="Limits"
-      heading={headingOf(value)}
+      summary={summaryOf(value)}
+      actions={
+        mayAct && (
+          <>
+            <button onClick={() => setEdited(NEW_PAUSE)}>Pause calls…</button>
+            <button class="main" onClick={() => setEdited(NEW_RULE)}>
+              Add a rule…
+            </button>
+          </>
+        )
+      }
       same={{
         cli: ["rules", "list"],
         path: "/limits/rules",
         sql: "SELECT pattern, limits, description, disabled FROM sys_rules",
       }}
     >
-      <Lead isWaiting={value.some(({ waiting }) => waiting > 0)} />
+      {edited === NEW_RULE && <RuleForm onDone={done} onLeave={() => setEdited(undefined)} />}
+      {edited === NEW_PAUSE && <PauseForm onDone={done} onLeave={() => setEdited(undefined)} />}
+      <p class="lead" role="status">
+        {said}
+      </p>
+      {value.length === 0 && edited === undefined && (
+        <EmptyState icon="gauge" title="Calls run without a limit">
+          Add a rule to limit the concurrency or the rate of a service, a handler or a tenant.
+        </EmptyState>
+      )}
       <ul class="lines rules">
         {value.map((rule) => (
           <li key={rule.pattern}>
@@ -54,22 +73,12 @@ export function LimitsPage(): JSX.Element {
           </li>
         ))}
       </ul>
-      {edited === NEW_RULE ? (
-        <RuleForm onDone={done} onLeave={() => setEdited(undefined)} />
-      ) : edited === NEW_PAUSE ? (
-        <PauseForm onDone={done} onLeave={() => setEdited(undefined)} />
-      ) : (
-        <div class="actions">
-          {mayAct && <button onClick={() => setEdited(NEW_RULE)}>Add a rule…</button>}
-          {mayAct && <button onClick={() => setEdited(NEW_PAUSE)}>Pause calls…</button>}
-          <span role="status">{said}</span>
-        </div>
-      )}
+      <Lead isWaiting={value.some(({ waiting }) => waiting > 0)} />
     </Page>
   );
 }
 
-function headingOf(rules: readonly LimitRuleUse[]): string {
+function summaryOf(rules: readonly LimitRuleUse[]): string {
   if (rules.length === 0) return "No limit rules";
   // Use the maximum instead of the sum, because an invocation counts under the rules of its scope and of each part of its
   // limit key.

@@ -6,7 +6,7 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -21,7 +21,7 @@ describe("limits in the console", IN_BROWSER, () => {
   test("a rule is set, and the page counts the invocations that wait for it", async () => {
     const { limitRules, services } = harness.holdfast.admin;
     const page = await harness.open("/limits");
-    await heading(page, "No limit rules");
+    await summary(page, "No limit rules");
     await press(page, "Add a rule…");
     const form = page.getByRole("form", { name: "Add a rule" });
     await form.getByLabel("Scope").fill("not a scope");
@@ -36,7 +36,7 @@ describe("limits in the console", IN_BROWSER, () => {
     await press(form, "Save");
     await page.getByText("Saved rule tenant-1.").waitFor();
     for (let each = 0; each < 3; each++) await services.send("builds", "build", { scope: "tenant-1" });
-    await heading(page, "2 invocations are waiting under rule tenant-1");
+    await summary(page, "2 invocations are waiting under rule tenant-1");
     assert.equal((await limitRules.list())[0]?.concurrency, 1);
   });
 
@@ -51,10 +51,10 @@ describe("limits in the console", IN_BROWSER, () => {
     await form.getByText("The rule was changed after you opened it, and is now: 2 concurrent").waitFor();
     await press(form, "Save");
     await until(async () => (await limitRules.list())[0]?.concurrency === 3, "the change");
-    await heading(page, "No invocations are waiting for a limit");
+    await summary(page, "No invocations are waiting for a limit");
     await press(page, "Edit rule tenant-1");
     await press(page, "Remove rule");
-    await heading(page, "No limit rules");
+    await summary(page, "No limit rules");
   });
 
   test("a rate limit survives pausing and resuming its service, and every page shows the pause", async () => {

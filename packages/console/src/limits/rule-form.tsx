@@ -47,6 +47,7 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
       aria-label={first === undefined ? "Add a rule" : `Edit rule ${shownPattern(first.pattern)}`}
       onSubmit={submit}
     >
+      {first === undefined && <h2>Add a rule</h2>}
       <Fields rule={first} />
       <div class="actions">
         <button class="main" disabled={isBusy}>
@@ -67,20 +68,35 @@ export function RuleForm({ rule: first, onDone, onLeave }: RuleFormProps): JSX.E
 }
 
 const NUMBERS = ["concurrency", "burst", "weight", "priority"];
-const FIELDS = [
-  ["concurrency", "Concurrency", "0 pauses calls"],
-  ["rate", "Rate", "100/1s, 5/m"],
-  ["burst", "Burst", "simultaneous starts"],
-  ["weight", "Weight", "starts per round"],
-  ["priority", "Call priority", "-10 to 10"],
-  ["expireAfter", "Calls expire after", "5m"],
-  ["debounce", "Debounce", "5s, handlers only"],
-  ["debounceMax", "Maximum debounce", "1m"],
+const LIMITS = [
+  ["concurrency", "Concurrency", "No limit; 0 pauses calls"],
+  ["rate", "Rate", "For example, 100/1s or 5/m"],
 ] as const;
+const ADVANCED = [
+  ["burst", "Burst", "Simultaneous starts"],
+  ["weight", "Weight", "Starts per round"],
+  ["priority", "Call priority", "From -10 to 10"],
+  ["expireAfter", "Calls expire after", "For example, 5m"],
+  ["debounce", "Debounce (handlers only)", "For example, 5s"],
+  ["debounceMax", "Maximum debounce", "For example, 1m"],
+] as const;
+const FIELDS = [...LIMITS, ...ADVANCED];
 
 function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Element {
   const isPaused = rule?.afterPause !== undefined;
   const limits = isPaused ? rule.afterPause : rule;
+  const inputOf = ([name, label, placeholder]: (typeof FIELDS)[number]): JSX.Element => (
+    <label key={name}>
+      {label}
+      <input
+        name={name}
+        placeholder={placeholder}
+        spellcheck={false}
+        autocomplete="off"
+        defaultValue={limits?.[name]}
+      />
+    </label>
+  );
   return (
     <>
       {rule === undefined ? (
@@ -91,37 +107,46 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
         </h3>
       )}
       <div class="rule-fields">
-        {FIELDS.map(([name, label, hint]) => (
-          <label key={name}>
-            {label} <span>{hint}</span>
-            <input name={name} spellcheck={false} autocomplete="off" defaultValue={limits?.[name]} />
-          </label>
-        ))}
+        {LIMITS.map(inputOf)}
         <label>
-          Singleton <span>handlers only</span>
-          <select name="singleton">
-            <option value="">off</option>
-            <option value="drop" selected={limits?.singleton === "drop"}>
-              drop new calls
-            </option>
-            <option value="replace" selected={limits?.singleton === "replace"}>
-              replace the running call
-            </option>
-          </select>
+          Description
+          <input name="description" autocomplete="off" defaultValue={isPaused ? "" : rule?.description} />
         </label>
       </div>
-      <label>
-        Description <span>optional</span>
-        <input name="description" autocomplete="off" defaultValue={isPaused ? "" : rule?.description} />
-      </label>
-      <label class="check">
-        <input type="checkbox" name="unlimited" value="yes" defaultChecked={limits?.unlimited} /> Do not
-        inherit limits from less specific rules (implied if all fields are empty)
-      </label>
-      <label class="check">
-        <input type="checkbox" name="disabled" value="yes" defaultChecked={rule?.disabled} /> Disable this
-        rule
-      </label>
+      <details
+        class="advanced"
+        open={[
+          ...ADVANCED.map(([name]) => limits?.[name]),
+          limits?.singleton,
+          limits?.unlimited,
+          rule?.disabled,
+        ].some(Boolean)}
+      >
+        <summary>Advanced options</summary>
+        <div class="rule-fields">
+          {ADVANCED.map(inputOf)}
+          <label>
+            Singleton (handlers only)
+            <select name="singleton">
+              <option value="">off</option>
+              <option value="drop" selected={limits?.singleton === "drop"}>
+                drop new calls
+              </option>
+              <option value="replace" selected={limits?.singleton === "replace"}>
+                replace the running call
+              </option>
+            </select>
+          </label>
+        </div>
+        <label class="check">
+          <input type="checkbox" name="unlimited" value="yes" defaultChecked={limits?.unlimited} /> Do not
+          inherit limits from less specific rules (implied if all fields are empty)
+        </label>
+        <label class="check">
+          <input type="checkbox" name="disabled" value="yes" defaultChecked={rule?.disabled} /> Disable this
+          rule
+        </label>
+      </details>
     </>
   );
 }

@@ -7,12 +7,22 @@ export function NameFields(): JSX.Element {
   return (
     <div class="rule-fields rule-names">
       <label>
-        Scope <span>tenant-1 or tenant-1/builds; * matches any</span>
-        <input name="pattern" spellcheck={false} autocomplete="off" />
+        Scope
+        <input
+          placeholder="For example, tenant-1 or *"
+          name="pattern"
+          spellcheck={false}
+          autocomplete="off"
+        />
       </label>
       <label>
-        Or handler (all callers) <span>mail/*, mail/send, cart/ada/*</span>
-        <input name="handler" spellcheck={false} autocomplete="off" />
+        Or handler (all callers)
+        <input
+          placeholder="For example, mail/* or mail/send"
+          name="handler"
+          spellcheck={false}
+          autocomplete="off"
+        />
       </label>
     </div>
   );

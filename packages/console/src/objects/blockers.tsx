@@ -3,7 +3,7 @@
  * is shown as a cycle.
  */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
-import { linkTo, StateMark } from "@holdfast/ui";
+import { Badge, linkTo, Sentence } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { stateOf } from "../parts/invocation-state.ts";
@@ -18,7 +18,7 @@ export function Blockers({ by: { chain, circleFrom } }: { readonly by: BlockedBy
         Blocking chain{" "}
         {isDeadlock && <span>deadlock: cancel or kill one invocation in the cycle to resolve it</span>}
       </h2>
-      <ol class="blockers">
+      <ol class="lines blockers">
         {chain.map(({ invocation }, index) => (
           <li key={invocation.id} class={isDeadlock && index >= circleFrom ? "ring" : undefined}>
             <Blocker invocation={invocation} />
@@ -34,7 +34,7 @@ export function SlotHolders({ holders }: { readonly holders: readonly Invocation
   return (
     <>
       <h2>Concurrency slot holders</h2>
-      <ul class="blockers">
+      <ul class="lines blockers">
         {holders.map((invocation) => (
           <li key={invocation.id}>
             <Blocker invocation={invocation} />
@@ -48,12 +48,12 @@ export function SlotHolders({ holders }: { readonly holders: readonly Invocation
 function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JSX.Element {
   return (
     <>
-      <StateMark {...stateOf(invocation)} />
-      <a href={linkTo(["invocations", invocation.id])}>
+      <Badge {...stateOf(invocation)} />
+      <a class="name" href={linkTo(["invocations", invocation.id])}>
         <Target of={invocation} />
       </a>
-      <span>
-        <bdi>{sentenceOf(invocation) || "Running"}</bdi>
+      <span class="more sentence">
+        <Sentence>{sentenceOf(invocation)}</Sentence>
       </span>
     </>
   );

@@ -3,67 +3,97 @@
  * queue, and the state.
  */
 import type { InvocationSummary, KeyQueue } from "@holdfast/client";
-import { counted, shownLine } from "@holdfast/protocol";
-import { linkTo, Name, shownCount, shownDuration, StateMark } from "@holdfast/ui";
+import { counted } from "@holdfast/protocol";
+import {
+  linkTo,
+  Name,
+  Section,
+  Sentence,
+  shownCount,
+  shownDuration,
+  timeRangeOf,
+  TimeRangePicker,
+  ZoomBar,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { QueueHistory } from "../history/history-plots.tsx";
-import { waitState } from "../parts/invocation-state.ts";
+import { QueueChart } from "../history/level-charts.tsx";
 import { Moment } from "../parts/names.tsx";
 import { Blockers } from "./blockers.tsx";
 import { ObjectState, type ObjectAddress } from "./object-state.tsx";
 
 const EVERY_MS = 2_000;
+const QUEUE_SHOWN = 10;
 
-export function ObjectPage(address: ObjectAddress): JSX.Element {
+export function ObjectPage({
+  query,
+  ...address
+}: ObjectAddress & { readonly query: Place["query"] }): JSX.Element {
   const { service, name, scope } = address;
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
   const answer = useAnswer(() => admin.state.queue(service, name, inScope), [service, name, scope], EVERY_MS);
   const { value, at = 0 } = answer;
   const title = `${service}/${name}`;
-  if (value === undefined)
-    return unanswered(answer, { title, heading: "Object", failed: "Could not load the key" });
+  const page = {
+    title,
+    heading: <Name>{title}</Name>,
+    crumbs: [
+      { name: "Objects", href: linkTo(["objects"]) },
+      { name: service, href: linkTo(["objects"], { service }) },
+    ],
+  };
+  const range = timeRangeOf(query, "7d");
+  if (value === undefined) return unanswered(answer, { ...page, failed: "Could not load the key" });
   const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return (
     <Page
-      title={title}
-      heading={headingOf(value, at)}
+      {...page}
+      state={
+        value.blockedBy === undefined ? { word: "Unlocked", mark: "idle" } : { word: "Locked", mark: "queue" }
+      }
+      summary={summaryOf(value, at)}
+      actions={
+        <a class="button" href={linkTo(["invocations"], { service, key: name, scope })}>
+          View invocations
+        </a>
+      }
       same={{
         cli: ["state", "queue", title, ...(scope === undefined ? [] : ["--scope", scope])],
         path: scope === undefined ? path : `${path}?scope=${encodeURIComponent(scope)}`,
         sql: `SELECT sequence_number, id, created_at FROM sys_inbox WHERE service_name = ${sqlText(service)} AND service_key = ${sqlText(name)} ORDER BY sequence_number`,
       }}
     >
-      <p class="crumb">
-        <span class="target" dir="ltr">
-          <a href={linkTo(["objects"], { service })}>
-            <Name>{service}</Name>
-          </a>
-          <i>/</i>
-          <Name>{name}</Name>
-        </span>
-        {scope !== undefined && (
-          <span>
-            in scope <Name>{scope}</Name>
-          </span>
-        )}
-        <a href={linkTo(["invocations"], { service, key: name, scope })}>View invocations</a>
-      </p>
+      {scope !== undefined && (
+        <p class="lead">
+          This key belongs to the scope <Name>{scope}</Name>.
+        </p>
+      )}
       {value.blockedBy !== undefined && (
         <>
-          <p class="lead">
-            <bdi>{shownLine(value.blockedBy.text)}</bdi>
+          <p class="notice sentence">
+            <Sentence>{value.blockedBy.text}</Sentence>
           </p>
           <Blockers by={value.blockedBy} />
         </>
       )}
-      <QueueHistory service={service} name={name} scope={scope} />
-      <Queue value={value} now={at} />
       <ObjectState {...address} newest={value.version} />
+      <Section
+        title="Queue history"
+        actions={<TimeRangePicker range={range} presets={["1h", "6h", "24h", "7d", "30d"]} />}
+      >
+        <ZoomBar range={range} />
+        <QueueChart service={service} name={name} scope={scope} range={range} />
+      </Section>
+      <Queue
+        value={value}
+        now={at}
+        all={linkTo(["invocations"], { service, key: name, scope, status: "queued", order: "asc" })}
+      />
     </Page>
   );
 }
@@ -72,7 +102,7 @@ function sqlText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
-function headingOf({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
+function summaryOf({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
   const holder = blockedBy?.chain[0]?.invocation;
   if (holder === undefined) return <>This key is not locked</>;
   const waits = queued === 0 ? "" : `, with ${counted(queued, "invocation")} waiting`;
@@ -85,27 +115,36 @@ function headingOf({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
   );
 }
 
-function Queue({ value: { queue, queued }, now }: { readonly value: KeyQueue; readonly now: number }) {
+type QueueProps = {
+  readonly value: KeyQueue;
+  readonly now: number;
+  /** The link to the whole queue. */
+  readonly all: string;
+};
+
+function Queue({ value: { queue, queued }, now, all }: QueueProps): JSX.Element | null {
   if (queued === 0) return null;
   return (
     <>
       <h2>
         Queue <span>{shownCount(queued)}, in execution order</span>
       </h2>
-      <ol class="lines">
-        {queue.map((waiting) => (
+      <ol class="lines queue">
+        {queue.slice(0, QUEUE_SHOWN).map((waiting) => (
           <li key={waiting.id}>
-            <StateMark {...waitState("key")} />{" "}
-            <a href={linkTo(["invocations", waiting.id])}>
+            <a class="name" href={linkTo(["invocations", waiting.id])}>
               <Name>{waiting.handler}</Name>
             </a>{" "}
             <span class="more">
-              <Caller of={waiting} /> at <Moment at={waiting.createdAt} now={now} />,{" "}
-              <code>{waiting.id}</code>
+              <Caller of={waiting} /> at <Moment at={waiting.createdAt} now={now} />
             </span>
           </li>
         ))}
-        {queue.length < queued && <li>and {shownCount(queued - queue.length)} more</li>}
+        {queued > QUEUE_SHOWN && (
+          <li>
+            <a href={all}>View all {shownCount(queued)} queued invocations</a>
+          </li>
+        )}
       </ol>
     </>
   );

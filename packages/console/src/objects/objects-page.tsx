@@ -3,6 +3,7 @@
 import type { ObjectInfo } from "@holdfast/client";
 import { counted } from "@holdfast/protocol";
 import {
+  EmptyState,
   errorText,
   linkTo,
   Name,
@@ -33,12 +34,7 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
     ...(service === undefined ? {} : { service }),
     ...(prefix === undefined ? {} : { prefix }),
   };
-  const {
-    value,
-    error,
-    at = 0,
-    isSlow,
-  } = useAnswer(() => admin.state.objects(wanted), [service, prefix], EVERY_MS);
+  const { value, error, at = 0 } = useAnswer(() => admin.state.objects(wanted), [service, prefix], EVERY_MS);
   const services = useAnswer(() => admin.services.list(), []);
   const words = [
     ...(service === undefined ? [] : [service]),
@@ -47,7 +43,7 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
   return (
     <Page
       title="Objects"
-      heading={headingOf(value?.items)}
+      summary={value === undefined ? "Loading…" : summaryOf(value.items)}
       same={{
         cli: ["state", "list", ...words],
         path: `/objects${queryText(wanted)}`,
@@ -61,22 +57,23 @@ export function ObjectsPage({ query }: { readonly query: Place["query"] }): JSX.
       {error !== undefined && <Problem text={errorText(error)} />}
       {value !== undefined && value.items.length > 0 && <Keys items={value.items} now={at} />}
       {value?.items.length === 0 && (
-        <p class="empty">
+        <EmptyState
+          icon="box"
+          title={`No keys ${prefix === undefined ? "" : "with this prefix "}have state or are locked`}
+        >
           {prefix === undefined
-            ? "No keys have state or are locked."
-            : "No keys with this prefix have state or are locked."}
-        </p>
+            ? "A key appears here when a handler of a virtual object runs or stores state for it."
+            : "Enter a shorter prefix, or select another service."}
+        </EmptyState>
       )}
       <p class="pages">
         {value?.hasMore === true && "Not all keys are shown. Enter a key prefix to narrow the list."}
-        <span role="status">{isSlow && value === undefined && "Loading…"}</span>
       </p>
     </Page>
   );
 }
 
-function headingOf(items: readonly ObjectInfo[] | undefined): string {
-  if (items === undefined) return "Objects";
+function summaryOf(items: readonly ObjectInfo[]): string {
   const waited = items.filter(({ queued }) => queued > 0);
   const [longest] = waited;
   if (longest === undefined) return "No invocations are waiting for a key";
@@ -103,7 +100,7 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
     return () => clearTimeout(timer);
   }, [typed]);
   return (
-    <form class="finder" role="search" onSubmit={(event) => event.preventDefault()}>
+    <form class="filters finder" role="search" onSubmit={(event) => event.preventDefault()}>
       <label>
         Key prefix
         <input
@@ -130,7 +127,7 @@ function Finder({ query: { service = "", prefix = "" }, services }: FinderProps)
 function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly now: number }): JSX.Element {
   return (
     // Set the ARIA roles explicitly, because overriding `display` for the list layout removes the implicit table roles.
-    <table class="list" role="table" aria-label="Keys">
+    <table class="list key-table" role="table" aria-label="Keys">
       <thead role="rowgroup">
         <tr role="row">
           <th role="columnheader">Key</th>
@@ -138,7 +135,7 @@ function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly 
           <th role="columnheader" class="number">
             Waiting
           </th>
-          <th role="columnheader" class="number">
+          <th role="columnheader" class="number optional">
             State entries
           </th>
         </tr>
@@ -157,7 +154,7 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
   return (
     <tr role="row">
       <td role="cell" class="of">
-        <a href={linkTo([...PATH, service, key], { scope })}>
+        <a class="name" href={linkTo([...PATH, service, key], { scope })}>
           <span class="target" dir="ltr">
             <Name>{service}</Name>
             <i>/</i>
@@ -171,9 +168,9 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
           </>
         )}
       </td>
-      <td role="cell" class="why">
+      <td role="cell" class="why wide">
         {heldBy === undefined || lockedBy === undefined ? (
-          "Not locked"
+          <span class="soft">Not locked</span>
         ) : (
           <>
             <StateMark {...waitState("key")} />{" "}
@@ -184,10 +181,10 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
           </>
         )}
       </td>
-      <td role="cell" class="number long">
+      <td role="cell" class="number long" data-label="Waiting">
         {queued === 0 ? "" : shownCount(queued)}
       </td>
-      <td role="cell" class="number created">
+      <td role="cell" class="number optional">
         {shownCount(entries)}
       </td>
     </tr>

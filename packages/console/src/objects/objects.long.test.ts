@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import * as restate from "@restatedev/restate-sdk";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { failedCommands } from "../testing/same-outside.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
@@ -83,14 +83,14 @@ describe("objects in the console", IN_BROWSER, () => {
 
   test("a new user can get from the overview to the invocation that holds a key", async () => {
     const page = await harness.open("/");
-    await page.getByRole("link", { name: "View lock holders" }).click();
-    await heading(page, /keys have a queue; 2 invocations are waiting in the longest/);
+    await page.getByRole("link", { name: "Lock holders" }).click();
+    await summary(page, /keys have a queue; 2 invocations are waiting in the longest/);
     await page.getByLabel("Key prefix").fill("ad");
-    await heading(page, "2 invocations are waiting for a key");
+    await summary(page, "2 invocations are waiting for a key");
     await page.getByRole("link", { name: "cart/ada" }).click();
-    await heading(page, /^Locked by pay for .*, with 2 invocations waiting$/);
+    await summary(page, /^Locked by pay for .*, with 2 invocations waiting$/);
     await page
-      .getByText(/`cart\/ada` is held by cart\/ada\/pay, which is waiting for bank\/charge: step/)
+      .getByText(/cart\/ada is held by cart\/ada\/pay, which is waiting for bank\/charge: step/)
       .waitFor();
     const { blockedBy } = await harness.holdfast.admin.state.queue("cart", "ada");
     assert.equal(
@@ -109,7 +109,7 @@ describe("objects in the console", IN_BROWSER, () => {
     await page.getByRole("heading", { name: "Blocking chain" }).waitFor();
     assert.deepEqual(await page.locator(".blockers a").allInnerTexts(), ["cart/ada/pay", "bank/charge"]);
     await page.getByRole("link", { name: "ada", exact: true }).click();
-    await heading(page, /^Locked by pay/);
+    await summary(page, /^Locked by pay/);
   });
 
   test("a deadlock is shown as a cycle, and killing one invocation resolves it", async () => {
@@ -120,7 +120,7 @@ describe("objects in the console", IN_BROWSER, () => {
     assert.equal(await page.locator(".blockers .ring").count(), await page.locator(".blockers li").count());
     const { blockedBy } = await harness.holdfast.admin.state.queue("ring", "a");
     await harness.holdfast.admin.invocations.kill(blockedBy?.chain.at(-1)?.invocation.id ?? "");
-    await heading(page, "This key is not locked");
+    await summary(page, "This key is not locked");
   });
 
   test("an entry is saved with the version that was read, and a conflict shows both values", async () => {

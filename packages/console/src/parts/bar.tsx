@@ -1,9 +1,9 @@
 /** A stacked bar whose parts add up to a total, and its legend. */
-import { shownCount } from "@holdfast/ui";
+import { shownCount, type Fill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-/** One segment of a bar. `fill` is one of the fills in `bar.css`. */
-export type BarPart = { readonly title: string; readonly fill: string; readonly amount: number };
+/** One segment of a bar. */
+export type BarPart = { readonly title: string; readonly fill: Fill; readonly amount: number };
 
 export function Bar({ parts }: { readonly parts: readonly BarPart[] }): JSX.Element {
   return (

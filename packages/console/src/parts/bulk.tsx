@@ -10,6 +10,7 @@ import { useRef, useState } from "preact/hooks";
 
 import { useMay, useSession, withReason } from "../frame/session.ts";
 import { requestFor, type BulkOffer } from "./bulk-offers.ts";
+import { countedFilter } from "./counted-filter.ts";
 import { EditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
 
 const REFUSALS_SHOWN = 10;
@@ -29,6 +30,8 @@ export type Bulk = {
   /** Starts an action. If `isAsked` is true, first shows the count and waits for confirmation. */
   readonly begin: (offer: BulkOffer, filter: InvocationFilter, isAsked: boolean) => void;
   readonly isBusy: boolean;
+  /** The id of the current action, once the server has accepted it. */
+  readonly jobId: string | undefined;
   /** True if the token's role allows bulk actions. */
   readonly isAllowed: boolean;
   /** The confirmation dialog, the progress and the result. */
@@ -38,6 +41,7 @@ export type Bulk = {
 export function useBulk(onDone: () => void): Bulk {
   const { admin } = useSession();
   const [job, setJob] = useState<Job>();
+  const [isBusy, setIsBusy] = useState(false);
   const dialog = useRef<HTMLDialogElement>(null);
   const isAllowed = useMay("operator");
   const follow = async (request: BulkRequest, see: See, reason = ""): Promise<void> => {
@@ -48,9 +52,12 @@ export function useBulk(onDone: () => void): Bulk {
       setJob((last) => last && { ...last, problem: errorText(error) });
     }
   };
-  const run = async ({ offer, request }: Job, reason?: string): Promise<void> => {
+  const run = async ({ offer, request: asked, plan }: Job, reason?: string): Promise<void> => {
+    const request = { ...asked, filter: countedFilter(asked.filter, plan) };
     dialog.current?.close();
+    setIsBusy(true);
     await follow(request, (progress) => setJob({ offer, request, progress }), reason);
+    setIsBusy(false);
     onDone();
   };
   const ask = (offer: BulkOffer, request: BulkRequest): void => {
@@ -72,11 +79,11 @@ export function useBulk(onDone: () => void): Bulk {
     setJob(undefined);
   };
   const { progress, plan, problem } = job ?? {};
-  const isRunning = progress !== undefined && !progress.finished && problem === undefined;
   return {
     begin,
-    isBusy: isRunning,
+    isBusy,
     isAllowed,
+    jobId: progress?.id,
     shown: (
       <>
         <dialog ref={dialog} aria-labelledby="bulk-question">
@@ -92,11 +99,7 @@ export function useBulk(onDone: () => void): Bulk {
           )}
         </dialog>
         {job !== undefined && progress !== undefined && (
-          <Progress
-            offer={job.offer}
-            progress={progress}
-            onStop={isRunning ? () => void admin.invocations.stopBulk(progress.id) : undefined}
-          />
+          <Progress offer={job.offer} progress={progress} hasProblem={problem !== undefined} />
         )}
         <p class="problem" role="alert">
           {dialog.current?.open === true ? undefined : problem}
@@ -224,14 +227,16 @@ function titleOf({ toDo }: BulkOffer, count: number | undefined): string {
 type ProgressProps = {
   readonly offer: BulkOffer;
   readonly progress: BulkProgress;
-  readonly onStop: (() => void) | undefined;
+  readonly hasProblem: boolean;
 };
 
-function Progress({ offer, progress, onStop }: ProgressProps): JSX.Element {
+function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
+  const { admin } = useSession();
+  const onStop = (): void => void admin.invocations.stopBulk(progress.id);
   const { matched, done, failedCount, leftOutCount, finished, stopped } = progress;
   return (
     <div class="bulk-progress">
-      {onStop !== undefined && (
+      {!finished && !hasProblem && (
         <p>
           <progress
             max={Math.max(1, matched)}

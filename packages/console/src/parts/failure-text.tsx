@@ -9,7 +9,7 @@ export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX
   return (
     <div class="failure">
       <p>
-        <StateMark mark="fail" tone="stop" />
+        <StateMark mark="fail" />
         <span>
           <bdi>{shownLines(message)}</bdi> <code>{errorCode ?? String(code)}</code>
         </span>

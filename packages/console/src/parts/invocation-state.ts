@@ -3,24 +3,28 @@ import type { InvocationSummary } from "@holdfast/client";
 import type { WaitReason } from "@holdfast/protocol";
 import type { State } from "@holdfast/ui";
 
-export const RUNS: State = { word: "Running", mark: "run", tone: "run" };
+export const RUNS: State = { word: "Running", mark: "run" };
 const BY_REASON: Readonly<Record<WaitReason, State>> = {
-  decision: { word: "Decision", mark: "ask", tone: "ask" },
-  paused: { word: "Paused", mark: "pause", tone: "stop" },
-  "no-process": { word: "Unavailable", mark: "off", tone: "stop" },
-  retry: { word: "Retrying", mark: "retry", tone: "retry" },
-  key: { word: "Key lock", mark: "queue", tone: "calm" },
-  limit: { word: "Limit", mark: "queue", tone: "calm" },
-  timer: { word: "Timer", mark: "wait", tone: "calm" },
-  call: { word: "Call", mark: "call", tone: "calm" },
-  signal: { word: "Signal", mark: "wait", tone: "calm" },
-  scheduled: { word: "Scheduled", mark: "wait", tone: "calm" },
+  decision: { word: "Awaiting promise", mark: "ask" },
+  paused: { word: "Paused", mark: "pause" },
+  "no-process": { word: "Unavailable", mark: "off" },
+  retry: { word: "Retrying", mark: "retry" },
+  key: { word: "Queued for key", mark: "queue" },
+  limit: { word: "Queued by limit", mark: "queue" },
+  timer: { word: "Sleeping", mark: "wait" },
+  call: { word: "Awaiting call", mark: "call" },
+  signal: { word: "Awaiting signal", mark: "wait" },
+  scheduled: { word: "Scheduled", mark: "wait" },
   running: RUNS,
 };
-export const DONE: State = { word: "Succeeded", mark: "done", tone: "calm" };
-export const FAILED: State = { word: "Failed", mark: "fail", tone: "stop" };
+export const DONE: State = { word: "Succeeded", mark: "done" };
+export const FAILED: State = { word: "Failed", mark: "fail" };
 
-export function stateOf({ status, result, reason }: InvocationSummary): State {
+export function stateOf({
+  status,
+  result,
+  reason,
+}: Pick<InvocationSummary, "status" | "result" | "reason">): State {
   if (status === "completed") return result === "failure" ? FAILED : DONE;
   return reason === undefined ? RUNS : waitState(reason.kind);
 }

@@ -49,3 +49,12 @@ export function Moment({ at, now }: { readonly at: string; readonly now: number 
     </time>
   );
 }
+
+/** Shows an id on one line. CSS truncates it, so selecting the text still copies the whole id. */
+export function ShortId({ id }: { readonly id: string }): JSX.Element {
+  return (
+    <code class="short-id" title={id}>
+      {id}
+    </code>
+  );
+}

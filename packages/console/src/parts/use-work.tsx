@@ -2,8 +2,7 @@
  * Tracks the progress and the error of an async action that a button starts. Callers use the result to disable their buttons
  * and to show the error.
  */
-import { shownLine } from "@holdfast/protocol";
-import { errorText, StateMark } from "@holdfast/ui";
+import { errorText, Sentence, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -42,7 +41,7 @@ export function Problem({ text }: { readonly text: string | undefined }): JSX.El
     <p class="problem" role="alert">
       {text !== undefined && (
         <>
-          <StateMark mark="fail" tone="stop" /> <bdi>{shownLine(text)}</bdi>
+          <StateMark mark="fail" /> <Sentence>{text}</Sentence>
         </>
       )}
     </p>

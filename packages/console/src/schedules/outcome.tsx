@@ -1,22 +1,34 @@
-/** Shows the outcome of an occurrence as an icon and text. */
+/** Shows the outcome of an occurrence as a badge, with the reason if it did not run. */
 import type { ScheduleTime } from "@holdfast/client";
-import { scheduleOutcomeText } from "@holdfast/protocol";
-import { Name, StateMark, type State } from "@holdfast/ui";
+import { counted } from "@holdfast/protocol";
+import { Badge, Name, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { DONE, FAILED, RUNS, waitState } from "../parts/invocation-state.ts";
+import { DONE, FAILED, RUNS } from "../parts/invocation-state.ts";
 
 export function Outcome({ time }: { readonly time: ScheduleTime }): JSX.Element {
+  const { count, countIsMinimum, reason } = time;
   return (
     <span>
-      <StateMark {...markOf(time)} /> <Name>{scheduleOutcomeText(time)}</Name>
+      <Badge {...stateOf(time)} />{" "}
+      <Name>
+        {[
+          count === undefined
+            ? undefined
+            : `${countIsMinimum ? "at least " : ""}${counted(count, "occurrence")}`,
+          reason,
+        ]
+          .filter(Boolean)
+          .join(": ")}
+      </Name>
     </span>
   );
 }
 
-function markOf({ outcome, result }: ScheduleTime): Pick<State, "mark" | "tone"> {
-  if (outcome === "missed" || result === "failed") return FAILED;
-  if (outcome === "skipped" || result === "cancelled") return { mark: "off", tone: "calm" };
-  if (outcome === "waiting") return waitState("key");
-  return result === undefined ? RUNS : DONE;
+function stateOf({ outcome, result }: ScheduleTime): State {
+  if (outcome === "missed") return { word: "Missed", mark: "fail" };
+  if (outcome === "skipped") return { word: "Skipped", mark: "cancelled" };
+  if (outcome === "waiting") return { word: "Waiting", mark: "queue" };
+  if (result === "cancelled") return { word: "Cancelled", mark: "cancelled" };
+  return result === undefined ? RUNS : result === "failed" ? FAILED : DONE;
 }

@@ -11,20 +11,23 @@ import { Problem, useWork } from "../parts/use-work.tsx";
 import { NextTimes } from "./next-times.tsx";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
-/** The string options, each with its label and a hint. */
-const FIELDS = [
-  ["cron", "Cron expression", "0 2 * * MON-FRI"],
-  ["zone", "Time zone", "Europe/Berlin; defaults to UTC"],
-  ["every", "Or interval", "15m"],
-  ["key", "Key", "for an object"],
-  ["scope", "Scope", "such as a customer"],
-  ["limitKey", "Limit key", "within the scope"],
-  ["start", "Start", "2030-01-31T08:00Z"],
-  ["end", "End", "2030-12-31"],
-  ["jitter", "Jitter", "5m"],
-  ["catchUp", "Catch-up window", "6h; defaults to the latest occurrence"],
-  ["description", "Description", "optional"],
-] as const;
+type Field = readonly [name: string, label: string, placeholder: string];
+
+const TIMING: readonly Field[] = [
+  ["cron", "Cron expression", "For example, 0 2 * * MON-FRI"],
+  ["zone", "Time zone", "UTC"],
+  ["every", "Interval, instead of cron", "For example, 15m"],
+];
+const ADVANCED: readonly Field[] = [
+  ["key", "Key", "Required for an object"],
+  ["scope", "Scope", "For example, a customer"],
+  ["limitKey", "Limit key", "Within the scope"],
+  ["start", "Start", "For example, 2030-01-31T08:00Z"],
+  ["end", "End", "For example, 2030-12-31"],
+  ["jitter", "Jitter", "For example, 5m"],
+  ["catchUp", "Catch-up window", "Only the latest occurrence"],
+  ["description", "Description", ""],
+];
 
 export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX.Element {
   const { admin } = useSession();
@@ -44,6 +47,7 @@ export function ScheduleForm({ onLeave }: { readonly onLeave: () => void }): JSX
   });
   return (
     <form class="panel" aria-label="Add a schedule" onSubmit={submit}>
+      <h2>Add a schedule</h2>
       <Fields />
       <div class="actions">
         <button class="main" disabled={isBusy}>
@@ -72,49 +76,67 @@ function Fields(): JSX.Element {
   const { admin } = useSession();
   const { value: services = [] } = useAnswer(() => admin.services.list(), []);
   return (
-    <div class="schedule-fields">
-      <label>
-        Name <span>report.acme</span>
-        <input name="name" required spellcheck={false} autocomplete="off" />
-      </label>
-      <label>
-        Handler
-        <select name="handler" required>
-          {services.flatMap(({ name, handlers }) =>
-            handlers.map((handler) => (
-              <option key={`${name}/${handler.name}`}>{`${name}/${handler.name}`}</option>
-            )),
-          )}
-        </select>
-      </label>
-      <label>
-        Input <span>as JSON</span>
-        <input name="input" spellcheck={false} autocomplete="off" />
-      </label>
-      {FIELDS.map(([name, label, hint]) => (
-        <label key={name}>
-          {label} <span>{hint}</span>
-          <input name={name} spellcheck={false} autocomplete="off" />
+    <>
+      <div class="schedule-fields">
+        <label>
+          Name
+          <input
+            placeholder="For example, nightly-report"
+            name="name"
+            required
+            spellcheck={false}
+            autocomplete="off"
+          />
         </label>
-      ))}
-      <label>
-        Overlap policy
-        <select name="overlap">
-          {OVERLAPS.map((overlap) => (
-            <option key={overlap}>{overlap}</option>
-          ))}
-        </select>
-      </label>
-      <label class="check">
-        <input type="checkbox" name="pauseOnFailure" value="yes" /> Pause the schedule when a run fails
-      </label>
-    </div>
+        <label>
+          Handler
+          <select name="handler" required>
+            {services.flatMap(({ name, handlers }) =>
+              handlers.map((handler) => (
+                <option key={`${name}/${handler.name}`}>{`${name}/${handler.name}`}</option>
+              )),
+            )}
+          </select>
+        </label>
+        <label>
+          Input <span>as JSON</span>
+          <input name="input" spellcheck={false} autocomplete="off" />
+        </label>
+        {TIMING.map(inputOfField)}
+      </div>
+      <details class="advanced">
+        <summary>Advanced options</summary>
+        <div class="schedule-fields">
+          {ADVANCED.map(inputOfField)}
+          <label>
+            Overlap policy
+            <select name="overlap">
+              {OVERLAPS.map((overlap) => (
+                <option key={overlap}>{overlap}</option>
+              ))}
+            </select>
+          </label>
+          <label class="check">
+            <input type="checkbox" name="pauseOnFailure" value="yes" /> Pause the schedule when a run fails
+          </label>
+        </div>
+      </details>
+    </>
+  );
+}
+
+function inputOfField([name, label, placeholder]: Field): JSX.Element {
+  return (
+    <label key={name}>
+      {label}
+      <input name={name} placeholder={placeholder} spellcheck={false} autocomplete="off" />
+    </label>
   );
 }
 
 /** Reads the options from the form. The server validates them. */
 function optionsIn(event: SubmitEvent): ScheduleOptions {
-  const texts = [...FIELDS.map(([name]) => name), "overlap"].map(
+  const texts = [...[...TIMING, ...ADVANCED].map(([name]) => name), "overlap"].map(
     (name) => [name, fieldOf(event, name)] as const,
   );
   return {

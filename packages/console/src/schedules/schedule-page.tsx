@@ -1,22 +1,22 @@
 /** The schedule details page. Shows the settings, the next occurrences, and the outcomes of past occurrences. */
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
-import { linkTo, Name, shownCount } from "@holdfast/ui";
+import { Facts, linkTo, Name, shownCount, type Fact } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { useMay, useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { Facts, type Fact } from "../parts/facts.tsx";
 import { Moment } from "../parts/names.tsx";
 import { NextTimes } from "./next-times.tsx";
 import { Outcome } from "./outcome.tsx";
 import { ScheduleActions } from "./schedule-actions.tsx";
+import { SCHEDULE_STATES } from "./schedule-state.ts";
 import { ScheduleWarnings } from "./schedule-warnings.tsx";
 
 const EVERY_MS = 1_000;
 const INPUT_SHOWN = 300;
-const STATES = { active: "is active", paused: "is paused", ended: "has ended" } as const;
+const CRUMBS = [{ name: "Schedules", href: linkTo(["schedules"]) }];
 
 export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
   const { admin } = useSession();
@@ -24,16 +24,19 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
   const mayAct = useMay("operator");
   const { value: info, at = 0, askAgain } = answer;
   if (info === undefined)
-    return unanswered(answer, { title: "Schedule", failed: "Could not load the schedule" });
+    return unanswered(answer, { title: "Schedule", crumbs: CRUMBS, failed: "Could not load the schedule" });
   const { ran, skipped, missed } = info.counts;
   return (
     <Page
       title={name}
-      heading={<Name>{`${name} ${STATES[info.status]}`}</Name>}
+      crumbs={CRUMBS}
+      heading={<Name>{name}</Name>}
+      state={SCHEDULE_STATES[info.status]}
+      summary={<Summary info={info} now={at} />}
       same={{ cli: ["schedules", "describe", name], path: `/schedules/${encodeURIComponent(name)}` }}
     >
       {info.reason !== undefined && (
-        <p class="lead">
+        <p class="notice retry">
           Reason: <Name>{info.reason}</Name>
         </p>
       )}
@@ -45,12 +48,33 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
         Outcomes{" "}
         <span>{`${shownCount(ran)} ran, ${shownCount(skipped)} skipped, ${shownCount(missed)} missed`}</span>
       </h2>
+      {info.times.length === 0 && <p class="card soft">The schedule has had no occurrences yet.</p>}
       <ul class="lines">
         {info.times.map((time, index) => (
           <Time key={index} time={time} now={at} />
         ))}
       </ul>
     </Page>
+  );
+}
+
+function Summary({ info, now }: { readonly info: ScheduleInfo; readonly now: number }): JSX.Element {
+  const {
+    every,
+    meaning = scheduleTimingText(info),
+    status,
+    next: [next],
+  } = info;
+  return (
+    <>
+      <Name>{every === undefined ? meaning : `Every ${every}`}</Name>.
+      {status === "active" && next !== undefined && (
+        <>
+          {" "}
+          Next run: <Moment at={next} now={now} />.
+        </>
+      )}
+    </>
   );
 }
 
@@ -62,7 +86,6 @@ function factsOf(info: ScheduleInfo, seesInput: boolean): readonly Fact[] {
     ["Description", info.description],
     ["Target", scheduleTargetText(info)],
     ["Timing", scheduleTimingText(info)],
-    ["Runs", info.meaning],
     ["Input", input !== undefined && input.length > INPUT_SHOWN ? `${input.slice(0, INPUT_SHOWN)}…` : input],
     ["Scope", info.scope],
     ["Limit key", info.limitKey],

@@ -10,7 +10,7 @@ export function ScheduleWarnings({
     <>
       {warnings.map((text) => (
         <p key={text} role="note">
-          <StateMark mark="ask" tone="ask" /> <b>Warning:</b> <bdi>{text}</bdi>
+          <StateMark mark="warn" /> <b>Warning:</b> <bdi>{text}</bdi>
         </p>
       ))}
     </>

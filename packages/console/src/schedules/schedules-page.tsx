@@ -1,7 +1,17 @@
 /** Lists all schedules, each with its next occurrence and last outcome. */
 import type { ScheduleInfo } from "@holdfast/client";
 import { scheduleStatusText, scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
-import { fieldOf, goTo, linkTo, Name, queryText, shownCount, StateMark, type Place } from "@holdfast/ui";
+import {
+  Badge,
+  EmptyState,
+  fieldOf,
+  goTo,
+  linkTo,
+  Name,
+  queryText,
+  shownCount,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -11,6 +21,7 @@ import { useAnswer } from "../frame/use-answer.ts";
 import { Moment } from "../parts/names.tsx";
 import { Outcome } from "./outcome.tsx";
 import { ScheduleForm } from "./schedule-form.tsx";
+import { SCHEDULE_STATES } from "./schedule-state.ts";
 
 const EVERY_MS = 2_000;
 
@@ -32,7 +43,15 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
   return (
     <Page
       title="Schedules"
-      heading={headingOf(page.items, isPart, page.nextCursor !== undefined)}
+      summary={summaryOf(page.items, isPart, page.nextCursor !== undefined)}
+      actions={
+        mayAct &&
+        !isAdding && (
+          <button class="main" onClick={() => setIsAdding(true)}>
+            Add a schedule…
+          </button>
+        )
+      }
       same={{
         cli: [
           "schedules",
@@ -43,13 +62,15 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
         path: `/schedules${queryText({ prefix, missed, cursor })}`,
       }}
     >
-      <p class="lead">
-        A schedule calls a handler at regular times. Times are shown in your browser's time zone.
-      </p>
-      {isAdding ? (
-        <ScheduleForm onLeave={() => setIsAdding(false)} />
-      ) : (
-        <Search query={query} onAdd={mayAct ? () => setIsAdding(true) : undefined} />
+      {isAdding ? <ScheduleForm onLeave={() => setIsAdding(false)} /> : <Search query={query} />}
+      {page.items.length === 0 && !isAdding && (
+        <EmptyState icon="calendar" title={isPart ? "No schedules match this search" : "No schedules yet"}>
+          {isPart ? (
+            <a href={linkTo(["schedules"])}>Clear the search</a>
+          ) : (
+            "A schedule calls a handler at regular times. Add one here, or declare it in your code."
+          )}
+        </EmptyState>
       )}
       <ul class="lines schedules">
         {page.items.map((info) => (
@@ -65,7 +86,7 @@ export function SchedulesPage({ query }: { readonly query: Place["query"] }): JS
   );
 }
 
-function headingOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boolean): string {
+function summaryOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boolean): string {
   if (items.length === 0) return isPart ? "No matching schedules" : "No schedules";
   const missed = items.filter(({ times: [last] }) => last?.outcome === "missed").length;
   const paused = items.filter(({ status }) => status === "paused").length;
@@ -76,13 +97,7 @@ function headingOf(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boo
   ].join(", ");
 }
 
-function Search({
-  query,
-  onAdd,
-}: {
-  readonly query: Place["query"];
-  readonly onAdd: (() => void) | undefined;
-}): JSX.Element {
+function Search({ query }: { readonly query: Place["query"] }): JSX.Element {
   const search = (event: SubmitEvent): void => {
     event.preventDefault();
     goTo(["schedules"], {
@@ -91,7 +106,7 @@ function Search({
     });
   };
   return (
-    <form class="actions schedule-search" role="search" onSubmit={search}>
+    <form class="filters" role="search" onSubmit={search}>
       <input
         name="prefix"
         aria-label="Name prefix"
@@ -104,11 +119,6 @@ function Search({
         Has missed occurrences
       </label>
       <button>Search</button>
-      {onAdd !== undefined && (
-        <button type="button" onClick={onAdd}>
-          Add a schedule…
-        </button>
-      )}
     </form>
   );
 }
@@ -123,7 +133,8 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
   return (
     <li>
       <div class="schedule">
-        <a href={linkTo(["schedules", name])}>
+        <Badge {...SCHEDULE_STATES[status]} />
+        <a class="name" href={linkTo(["schedules", name])}>
           <Name>{name}</Name>
         </a>
         <code>
@@ -135,7 +146,6 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
           </span>
         ) : (
           <span>
-            {status === "paused" && <StateMark mark="pause" tone="stop" />}{" "}
             <Name>{scheduleStatusText(info)}</Name>
           </span>
         )}

@@ -6,7 +6,7 @@ import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
@@ -20,7 +20,7 @@ describe("schedules in the console", IN_BROWSER, () => {
   test("a schedule is created, run, paused, backfilled and deleted", async () => {
     const { schedules } = harness.holdfast.admin;
     const page = await harness.open("/schedules");
-    await heading(page, "1 schedule");
+    await summary(page, "1 schedule");
     await press(page, "Add a schedule…");
     await page.getByLabel("Name").fill("yearly");
     await page.getByLabel("Cron expression").fill("0 25 1 7 *");
@@ -36,11 +36,12 @@ describe("schedules in the console", IN_BROWSER, () => {
     await page.getByRole("heading", { name: "Next occurrences" }).waitFor();
     assert.equal((await schedules.list()).items.length, 1);
     await press(page, "Create");
-    await heading(page, "yearly is active");
+    await heading(page, "yearly");
+    await page.getByText("Active", { exact: true }).waitFor();
     assert.deepEqual((await schedules.get("yearly")).input, { full: true });
 
     await press(page, "Run now");
-    await page.getByText("ran, succeeded").waitFor();
+    await page.getByText("Succeeded").waitFor();
     await press(page, "Pause…");
     await page.getByLabel(/^Reason/).fill("moving");
     await press(page, "Pause schedule");
@@ -56,7 +57,7 @@ describe("schedules in the console", IN_BROWSER, () => {
 
     await press(page, "Delete…");
     await press(page, "Delete schedule");
-    await heading(page, "1 schedule");
+    await summary(page, "1 schedule");
   });
 
   test("every page is legible, works with a screen reader and fits the window", async () => {

@@ -55,7 +55,7 @@ export function Changes({ trial: { changes, objections, open } }: { readonly tri
       )}
       {objections.map((text) => (
         <p key={text} class="problem">
-          <StateMark mark="fail" tone="stop" /> <bdi>{text}</bdi>
+          <StateMark mark="fail" /> <bdi>{text}</bdi>
         </p>
       ))}
     </>

@@ -1,6 +1,6 @@
 /** Lists the invocations and schedules that a replay check did not find compatible. */
 import { checkSentence, scheduleSentence, type CheckGroup, type CheckReport } from "@holdfast/protocol";
-import { linkTo, Name, shownCount, StateMark } from "@holdfast/ui";
+import { linkTo, Name, Sentence, shownCount, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const GROUPS_SHOWN = 20;
@@ -27,11 +27,11 @@ export function ScheduleFindings({
       {findings.slice(0, GROUPS_SHOWN).map((finding) => (
         <li key={finding.name}>
           <span>
-            {finding.kind === "stops" && <StateMark mark="fail" tone="stop" />}{" "}
-            <bdi>{scheduleSentence(finding)}</bdi>
+            {finding.kind === "stops" && <StateMark mark="fail" />}{" "}
+            <Sentence>{scheduleSentence(finding)}</Sentence>
           </span>
           <span class="more">
-            <bdi>{finding.edit}</bdi>
+            <Sentence>{finding.edit ?? ""}</Sentence>
           </span>
         </li>
       ))}
@@ -47,7 +47,7 @@ function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
   return (
     <li>
       <span>
-        {kind === "stops" && <StateMark mark="fail" tone="stop" />} <bdi>{checkSentence(group)}</bdi>
+        {kind === "stops" && <StateMark mark="fail" />} <Sentence>{checkSentence(group)}</Sentence>
       </span>
       <span class="more">
         <Name>{`${service}/${handler}`}</Name>:{" "}
@@ -75,7 +75,7 @@ function Group({ group }: { readonly group: CheckGroup }): JSX.Element {
       ))}
       {edit !== undefined && (
         <span class="more">
-          <bdi>{edit}</bdi>
+          <Sentence>{edit}</Sentence>
         </span>
       )}
     </li>

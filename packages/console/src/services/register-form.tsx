@@ -21,7 +21,7 @@ export function RegisterForm({ onDone }: { readonly onDone: () => void }): JSX.E
     return <Registration onDone={close} onLeave={() => setIsOpen(false)} />;
   }
   return (
-    <div class="actions">
+    <div class="filters">
       <button onClick={() => setIsOpen(true)}>Register a deployment…</button>
       <span role="status">{said}</span>
     </div>

@@ -2,8 +2,8 @@
  * Shows the release history of a service, with the health of each release and a rollback button for those that are still
  * registered.
  */
-import type { ReleaseCause, ReleaseHealth, ReleaseInfo } from "@holdfast/protocol";
-import { Name, shownMoment, StateMark, type State } from "@holdfast/ui";
+import { capitalized, type ReleaseCause, type ReleaseHealth, type ReleaseInfo } from "@holdfast/protocol";
+import { Badge, Name, Section, shownMoment, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useSession } from "../frame/session.ts";
@@ -14,11 +14,11 @@ const EVERY_MS = 5_000;
 /** The number of releases shown. Older releases are collapsed. */
 const SHOWN = 5;
 
-const MARKS: Readonly<Record<ReleaseHealth, Pick<State, "mark" | "tone">>> = {
-  healthy: { mark: "done", tone: "calm" },
-  failing: { mark: "fail", tone: "stop" },
-  "rolled-back": { mark: "fail", tone: "calm" },
-  unproven: { mark: "ask", tone: "calm" },
+const STATES: Readonly<Record<ReleaseHealth, State>> = {
+  healthy: { word: "Healthy", mark: "done" },
+  failing: { word: "Failing", mark: "fail" },
+  "rolled-back": { word: "Rolled back", mark: "cancelled" },
+  unproven: { word: "Unproven", mark: "note" },
 };
 
 const CAUSES: Readonly<Record<ReleaseCause, string>> = {
@@ -42,16 +42,15 @@ export function ReleaseList({ service }: { readonly service: string }): JSX.Elem
     return <ReleaseLine key={release.id} service={service} release={release} events={events} />;
   });
   return (
-    <section aria-label="Releases">
-      <h2>Releases</h2>
-      <ul class="lines">{lines.slice(0, SHOWN)}</ul>
+    <Section title="Releases">
+      <ul class="lines deployments">{lines.slice(0, SHOWN)}</ul>
       {lines.length > SHOWN && (
-        <details>
+        <details class="older">
           <summary>{lines.length - SHOWN} older</summary>
-          <ul class="lines">{lines.slice(SHOWN)}</ul>
+          <ul class="lines deployments">{lines.slice(SHOWN)}</ul>
         </details>
       )}
-    </section>
+    </Section>
   );
 }
 
@@ -65,7 +64,14 @@ function ReleaseLine({ service, release, events }: LineProps): JSX.Element {
   const { id, name, status, health, healthReason, deployment, url } = release;
   return (
     <li>
-      <StateMark {...MARKS[health]} /> <Name>{name}</Name> ({status}) is {health}: {healthReason}.
+      <Badge {...STATES[health]} />
+      <span>
+        <b>
+          <Name>{name}</Name>
+        </b>{" "}
+        <span class="soft">{status}</span>
+      </span>
+      <span class="more">{capitalized(healthReason)}.</span>
       <span class="more">
         {events.join(" ")} <code>{deployment}</code>
       </span>

@@ -5,13 +5,24 @@
 import type { RollBack } from "@holdfast/client";
 import {
   confirmedFrom,
+  counted,
   rollBackCautions,
   rollBackFailures,
   rollBackSentences,
   shownLine,
   uncheckable,
 } from "@holdfast/protocol";
-import { errorText, fieldOf, REASON_FIELD, ReasonField, shownCount, StateMark } from "@holdfast/ui";
+import {
+  Badge,
+  errorText,
+  fieldOf,
+  Icon,
+  Name,
+  REASON_FIELD,
+  ReasonField,
+  Sentence,
+  shownCount,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -64,8 +75,9 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
         )}
         {plan !== undefined && plan.failed.count > 0 && (
           <p>
-            <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi> You can restart failed invocations after the
-            rollback.
+            <bdi>{shownLine(rollBackFailures(plan) ?? "")}</bdi>
+            <br />
+            You can restart failed invocations after the rollback.
           </p>
         )}
       </div>
@@ -94,19 +106,43 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
 }
 
 function Told({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
+  const { releases, services, to, going, staying } = rollBack;
+  const stay = staying.reduce((sum, { count }) => sum + count, 0);
+  const cautions = rollBackCautions(rollBack);
   return (
     <>
-      {rollBackSentences(rollBack, Date.now()).map((sentence) => (
-        <p key={sentence}>
-          <bdi>{shownLine(sentence)}</bdi>
-        </p>
-      ))}
-      {rollBack.staying.length > 0 && <CheckGroups groups={rollBack.staying} />}
-      {rollBackCautions(rollBack).map((caution) => (
-        <p key={caution}>
-          <StateMark mark="fail" tone="stop" /> <bdi>{shownLine(caution)}</bdi>
-        </p>
-      ))}
+      <p class="switch">
+        {services[0]?.wasBack !== true && (
+          <>
+            <Name>{releases?.from.name ?? services[0]?.from ?? ""}</Name> <Icon name="arrow" />{" "}
+            <span class="unseen">to</span>
+          </>
+        )}
+        <b>
+          <Name>{releases?.to.name ?? to.id}</Name>
+        </b>
+        {going.count > 0 && (
+          <Badge mark="done" word={counted(going.count, "invocation moves", "invocations move")} />
+        )}
+        {stay > 0 && <Badge mark="warn" word={counted(stay, "stays", "stay")} />}
+      </p>
+      <ul class="effects sentence">
+        {rollBackSentences(rollBack, Date.now()).map((sentence) => (
+          <li key={sentence}>
+            <Sentence>{sentence}</Sentence>
+          </li>
+        ))}
+      </ul>
+      {staying.length > 0 && <CheckGroups groups={staying} />}
+      {cautions.length > 0 && (
+        <div class="notice retry">
+          {cautions.map((caution) => (
+            <p key={caution}>
+              <Sentence>{caution}</Sentence>
+            </p>
+          ))}
+        </div>
+      )}
     </>
   );
 }

@@ -1,4 +1,4 @@
-/** The service details page. Shows each handler with its effective options and a form to call it. */
+/** The service details page. Shows its status, incidents, metrics and releases, and each handler with a form to call it. */
 import {
   counted,
   formatDuration,
@@ -7,34 +7,72 @@ import {
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
-import { linkTo, Name } from "@holdfast/ui";
+import {
+  Facts,
+  goTo,
+  linkTo,
+  Name,
+  Section,
+  timeRangeOf,
+  TimeRangePicker,
+  type Fact,
+  type Place,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { ServiceHistory } from "../history/history-plots.tsx";
-import { Facts, type Fact } from "../parts/facts.tsx";
+import { StepCharts } from "../history/step-charts.tsx";
+import { SelectedRange, TrafficCharts } from "../history/traffic-charts.tsx";
+import { IncidentRows } from "../incidents/incident-rows.tsx";
+import { useIncidents } from "../incidents/use-incidents.ts";
 import { CallForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
+import { useServiceStates } from "./service-state.ts";
 import { PauseButton, RollBackButton } from "./ways-out.tsx";
 
 const EVERY_MS = 5_000;
 
-export function ServicePage({ name }: { readonly name: string }): JSX.Element {
+const CRUMBS = [{ name: "Services", href: linkTo(["services"]) }];
+
+type ServicePageProps = { readonly name: string; readonly query: Place["query"] };
+
+export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => admin.services.get(name), [name], EVERY_MS);
+  const { value: report } = useIncidents();
+  const stateOf = useServiceStates(report?.open, name);
   const { value } = answer;
   if (value === undefined)
-    return unanswered(answer, { title: name, heading: "Service", failed: "Could not load the service" });
-  const { kind, handlers, documentation, deployment, revision } = value;
+    return unanswered(answer, {
+      title: name,
+      heading: <Name>{name}</Name>,
+      crumbs: CRUMBS,
+      failed: "Could not load the service",
+    });
+  const { kind, handlers, documentation } = value;
+  const incidents = report?.open.filter(({ service }) => service === name) ?? [];
   return (
     <Page
       title={name}
-      heading={
+      crumbs={CRUMBS}
+      heading={<Name>{name}</Name>}
+      state={stateOf(value)}
+      summary={descriptionOf(value)}
+      actions={
         <>
-          Service <Name>{name}</Name>
+          <a class="button" href={linkTo(["invocations"], { service: name })}>
+            View invocations
+          </a>
+          {kind !== "service" && (
+            <a class="button" href={linkTo(["objects"], { service: name })}>
+              View keys
+            </a>
+          )}
+          <PauseButton handler={name}>Pause service…</PauseButton>
+          {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
         </>
       }
       same={{
@@ -43,29 +81,66 @@ export function ServicePage({ name }: { readonly name: string }): JSX.Element {
         sql: `SELECT * FROM sys_service WHERE name = '${name}'`,
       }}
     >
-      <p class="crumb">
-        <span>
-          {kind}, revision {revision} on <code>{deployment}</code>
-        </span>
-        <a href={linkTo(["invocations"], { service: name })}>View invocations</a>
-        {kind !== "service" && <a href={linkTo(["objects"], { service: name })}>View keys</a>}
-      </p>
       {documentation !== undefined && <p class="lead">{shownLine(documentation)}</p>}
-      <div class="actions">
-        <PauseButton handler={name}>Pause service…</PauseButton>
-        {value.deployments.length > 1 && <RollBackButton service={name}>Roll back…</RollBackButton>}
-      </div>
-      <ServiceHistory service={name} />
+      <IncidentRows label="Open incidents" incidents={incidents} />
+      <Metrics service={value} query={query} />
       <ReleaseList service={name} />
-      <h2>
-        Handlers <span>{handlers.length}</span>
-      </h2>
-      <ul class="lines handlers">
-        {handlers.map((handler) => (
-          <Handler key={handler.name} service={value} handler={handler} />
-        ))}
-      </ul>
+      <Section title="Handlers" note={handlers.length}>
+        <ul class="lines handlers">
+          {handlers.map((handler) => (
+            <Handler key={handler.name} service={value} handler={handler} />
+          ))}
+        </ul>
+      </Section>
     </Page>
+  );
+}
+
+function descriptionOf({ kind, revision, handlers, public: isPublic }: ServiceInfo): string {
+  return `${isPublic ? "Public" : "Private"} ${kind} with ${counted(handlers.length, "handler")}, revision ${revision}`;
+}
+
+type MetricsProps = { readonly service: ServiceInfo; readonly query: Place["query"] };
+
+/** Shows the charts of the service, or of the handler that the URL names. */
+function Metrics({ service: { name, handlers }, query }: MetricsProps): JSX.Element {
+  const range = timeRangeOf(query, "24h");
+  const handler = handlers.find((each) => each.name === query["handler"])?.name;
+  const subject = handler === undefined ? { service: name } : { service: name, handler };
+  const choice = handlers.length > 1 && (
+    <select
+      aria-label="Handler in the charts"
+      value={handler ?? ""}
+      onChange={({ currentTarget }) =>
+        goTo(["services", name], { ...query, handler: currentTarget.value || undefined })
+      }
+    >
+      <option value="">All handlers</option>
+      {handlers.map((each) => (
+        <option key={each.name}>{each.name}</option>
+      ))}
+    </select>
+  );
+  return (
+    <>
+      <Section
+        title="Metrics"
+        actions={
+          <>
+            {choice}
+            <TimeRangePicker range={range} />
+          </>
+        }
+      >
+        <SelectedRange subject={subject} range={range} />
+        <TrafficCharts subject={subject} range={range} />
+      </Section>
+      <StepCharts
+        subject={subject}
+        range={range}
+        namesHandler={handler === undefined && handlers.length > 1}
+      />
+    </>
   );
 }
 

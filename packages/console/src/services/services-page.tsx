@@ -2,18 +2,29 @@
 
 import type { AdminClient, DeploymentInfo, ServiceInfo } from "@holdfast/client";
 import { OPEN_STATUSES, counted } from "@holdfast/protocol";
-import { linkTo, Name, shownCount, StateMark, type State } from "@holdfast/ui";
+import {
+  Badge,
+  linkTo,
+  Name,
+  Section,
+  shownCount,
+  timeRangeOf,
+  TimeRangePicker,
+  type Place,
+  type State,
+} from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { Page, unanswered } from "../frame/page.tsx";
 import { useSession } from "../frame/session.ts";
 import { useAnswer } from "../frame/use-answer.ts";
-import { DONE, waitState } from "../parts/invocation-state.ts";
+import { useIncidents } from "../incidents/use-incidents.ts";
 import { Moment } from "../parts/names.tsx";
 import { DeploymentActions } from "./deployment-actions.tsx";
 import { SinceNames, Unserved } from "./open-work.tsx";
 import { RegisterForm } from "./register-form.tsx";
+import { NoServices, ServiceTable } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;
 
@@ -24,10 +35,12 @@ async function askForServed(admin: AdminClient): Promise<Served> {
   return { services, deployments };
 }
 
-export function ServicesPage(): JSX.Element {
+export function ServicesPage({ query }: { readonly query: Place["query"] }): JSX.Element {
   const { admin } = useSession();
   const answer = useAnswer(() => askForServed(admin), [], EVERY_MS);
   const { value, at = 0, askAgain } = answer;
+  const { value: report } = useIncidents();
+  const range = timeRangeOf(query, "1h");
   const [said, setSaid] = useState("");
   if (value === undefined)
     return unanswered(answer, { title: "Services", failed: "Could not load services" });
@@ -35,87 +48,65 @@ export function ServicesPage(): JSX.Element {
   return (
     <Page
       title="Services"
-      heading={headingOf(value)}
+      summary={summaryOf(value)}
+      actions={services.length > 0 && <TimeRangePicker range={range} />}
       same={{
         cli: ["deployments", "list"],
         path: "/deployments",
         sql: "SELECT id, endpoint, created_at, services FROM sys_deployment ORDER BY created_at DESC",
       }}
     >
-      <RegisterForm onDone={askAgain} />
-      <Unserved deployments={deployments.map(({ id }) => id).join()} />
-      {services.length === 0 && deployments.length === 0 ? (
-        <p class="empty">To add services, register a deployment: the address that serves your handlers.</p>
+      {services.length === 0 ? (
+        <NoServices />
       ) : (
-        <>
-          <h2>Services</h2>
-          <ul class="lines">
-            {services.map((service) => (
-              <Service key={service.name} service={service} />
-            ))}
-          </ul>
-          <h2>
-            Deployments <span>newest first</span>
-          </h2>
-          <p role="status">{said}</p>
-          <ul class="lines deployments">
-            {deployments.map((deployment) => (
-              <Deployment
-                key={deployment.id}
-                deployment={deployment}
-                replaced={deployment.services
-                  .map(({ name }) => name)
-                  .filter((name) =>
-                    services.some((each) => each.name === name && each.deployment !== deployment.id),
-                  )}
-                now={at}
-                onDone={(text) => {
-                  setSaid(text);
-                  askAgain();
-                }}
-              />
-            ))}
-          </ul>
-          <SinceNames />
-        </>
+        <ServiceTable services={services} incidents={report?.open} range={range} />
       )}
+      <Unserved deployments={deployments.map(({ id }) => id).join()} />
+      <Section title="Deployments" note="newest first">
+        <RegisterForm onDone={askAgain} />
+        <p role="status">{said}</p>
+        <ul class="lines deployments">
+          {deployments.map((deployment) => (
+            <Deployment
+              key={deployment.id}
+              deployment={deployment}
+              replaced={replacedIn(deployment, services)}
+              now={at}
+              onDone={(text) => {
+                setSaid(text);
+                askAgain();
+              }}
+            />
+          ))}
+        </ul>
+      </Section>
+      {deployments.length > 0 && <SinceNames />}
     </Page>
   );
 }
 
-function headingOf({ services, deployments }: Served): string {
+function summaryOf({ services, deployments }: Served): string {
   const away = deployments.filter(
     ({ reachability, activeInvocations }) => reachability.status === "unreachable" && activeInvocations > 0,
   ).length;
   if (away > 0)
     return `${counted(away, "deployment")} with in-flight invocations ${away === 1 ? "is" : "are"} unreachable`;
   if (services.length === 0) return "No services are registered";
-  return counted(services.length, "service");
+  return `${counted(services.length, "service")} on ${counted(deployments.length, "deployment")}`;
 }
 
-function Service({
-  service: { name, kind, handlers, public: isPublic },
-}: {
-  readonly service: ServiceInfo;
-}): JSX.Element {
-  return (
-    <li>
-      <a href={linkTo(["services", name])}>
-        <Name>{name}</Name>
-      </a>
-      <span class="more">
-        {kind}
-        {!isPublic && ", private"}: {handlers.map((handler) => handler.name).join(", ")}
-      </span>
-    </li>
-  );
+function replacedIn(deployment: DeploymentInfo, services: readonly ServiceInfo[]): readonly string[] {
+  return deployment.services
+    .map(({ name }) => name)
+    .filter((name) => services.some((each) => each.name === name && each.deployment !== deployment.id));
 }
 
-const STATES: Readonly<Record<DeploymentInfo["status"], string>> = {
-  active: "active (receives new calls)",
-  draining: "draining (finishing in-flight invocations)",
-  drained: "drained (no longer needed)",
+const STATES: Readonly<Record<DeploymentInfo["status"], State & { readonly meaning: string }>> = {
+  active: { word: "Active", mark: "run", meaning: "Receives new calls" },
+  draining: { word: "Draining", mark: "wait", meaning: "Finishing in-flight invocations" },
+  drained: { word: "Drained", mark: "stopped", meaning: "No longer needed" },
 };
+const UNREACHABLE: State = { word: "Unreachable", mark: "off" };
 
 type DeploymentProps = {
   readonly deployment: DeploymentInfo;
@@ -128,16 +119,23 @@ type DeploymentProps = {
 function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX.Element {
   const { id, url, services, sdk, runtime, createdAt, status, activeInvocations, reachability } = deployment;
   const isAway = reachability.status === "unreachable";
-  const state: State = isAway ? waitState("no-process") : DONE;
   return (
     <li>
-      <span>
-        <StateMark {...state} /> <code>{id}</code> {url === undefined ? "in-process" : <Name>{url}</Name>}
+      <Badge {...(isAway ? UNREACHABLE : STATES[status])} />
+      <b>
+        <Name>
+          {services.map(({ name }) => name).join(", ") +
+            (deployment.release === undefined ? "" : ` (${deployment.release})`)}
+        </Name>
+      </b>
+      <span class="more">
+        <Name>{url ?? "in-process"}</Name> · <code>{id}</code> · <Moment at={createdAt} now={now} /> ·{" "}
+        <Name>{`${sdk}, ${runtime}`}</Name>
       </span>
       <span class="more">
-        {STATES[status]}
-        {isAway && (
-          <b>, unreachable{reachability.lastError !== undefined && `: ${reachability.lastError}`}</b>
+        {STATES[status].meaning}
+        {isAway && reachability.lastError !== undefined && (
+          <b>, but is unreachable: {reachability.lastError}</b>
         )}
         {activeInvocations > 0 && (
           <>
@@ -147,9 +145,6 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
             </a>
           </>
         )}
-      </span>
-      <span class="more">
-        <Moment at={createdAt} now={now} />, {services.map(({ name }) => name).join(", ")}, {sdk}, {runtime}
       </span>
       {status === "draining" && <Drain id={id} open={activeInvocations} />}
       <DeploymentActions deployment={deployment} replaced={replaced} onDone={onDone} />
@@ -170,7 +165,7 @@ function Drain({ id, open }: { readonly id: string; readonly open: number }): JS
     <>
       <div class="whole" aria-hidden="true">
         {ended > 0 && <i class="f-call" style={{ flexGrow: ended }} />}
-        <i class="f-code" style={{ flexGrow: open }} />
+        <i class="f-run" style={{ flexGrow: open }} />
       </div>
       <p class="more">
         {shownCount(ended)} of {counted(ended + open, "invocation")} completed.

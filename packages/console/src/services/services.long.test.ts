@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { heading, press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 
@@ -134,9 +134,9 @@ describe("services in the console", IN_BROWSER, () => {
 
   test("a handler is called with the fields of its schema, and its result is shown", async () => {
     const page = await harness.open("/services/mail");
-    await heading(page, "Service mail");
+    await heading(page, "mail");
     await page.getByRole("heading", { name: "Handlers 4" }).waitFor();
-    await page.getByText("order", { exact: true }).click();
+    await page.locator("summary").getByText("order", { exact: true }).click();
     await page.getByText("Inactivity timeout").filter({ visible: true }).first().waitFor();
     const form = page.getByRole("form", { name: "Call order" });
     await form.getByLabel("item").fill(HOSTILE);
@@ -171,12 +171,12 @@ describe("services in the console", IN_BROWSER, () => {
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
     assert.equal(key, HOSTILE);
     await press(page, "Start now");
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
   });
 
   test("an input of nine million characters reaches the handler", async () => {
     const page = await harness.open("/services/mail");
-    await page.getByText("size", { exact: true }).click();
+    await page.locator("summary").getByText("size", { exact: true }).click();
     const form = page.getByRole("form", { name: "Call size" });
     await form.getByLabel("Input").evaluate((field: HTMLTextAreaElement, length) => {
       field.value = JSON.stringify("x".repeat(length));

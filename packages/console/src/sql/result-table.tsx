@@ -29,7 +29,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
   const isNumber = columns.map((_, index) => rows.every((row) => typeof (row[index] ?? 0) === "number"));
   const widths = columns.map((name, index) => {
     const lengths = rows.slice(0, MEASURED).map((row) => queryText(row[index] ?? null).length);
-    return Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, name.length, ...lengths)) + 3;
+    return Math.min(WIDTH_MAX, Math.max(WIDTH_MIN, name.length, ...lengths)) + 4;
   });
   return (
     // `tabIndex` makes the region scrollable by keyboard.

@@ -42,7 +42,7 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
   return (
     <Page
       title="SQL"
-      heading={headingOf(result.value, result.error, asked, result.isSlow)}
+      summary={summaryOf(result.value, result.error, asked, result.isSlow)}
       same={{ cli: ["sql", statement], path: "/query", body: { query: statement } }}
     >
       <div class="sql">
@@ -50,22 +50,22 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
         <Examples onChoose={run} />
         {result.error !== undefined && <Problem text={errorText(result.error)} />}
         {result.error === undefined && result.value !== undefined && <Found response={result.value} />}
-        <SchemaList schema={schema.value ?? []} />
+        <SchemaList schema={schema.value ?? []} error={schema.error} />
       </div>
     </Page>
   );
 }
 
-function headingOf(
+function summaryOf(
   value: QueryResponse | undefined,
   error: unknown,
   asked: string | undefined,
   isSlow: boolean,
 ): string {
-  if (asked === undefined) return "SQL query";
+  if (asked === undefined) return "Query invocations, journals and state with SELECT statements.";
   if (isSlow) return "Running query…";
   if (error !== undefined) return "Query failed";
-  if (value === undefined) return "SQL query";
+  if (value === undefined) return "Query invocations, journals and state with SELECT statements.";
   return counted(value.rows.length, "row");
 }
 
@@ -134,10 +134,11 @@ function Download({ name, type, of, make }: DownloadProps): JSX.Element {
   );
 }
 
-function SchemaList({ schema }: { readonly schema: Schema }): JSX.Element {
+function SchemaList({ schema, error }: { readonly schema: Schema; readonly error: unknown }): JSX.Element {
   return (
-    <section class="schema" aria-label="Available views">
+    <section class="card schema" aria-label="Available views">
       <h2>Views</h2>
+      {schema.length === 0 && <span class="soft">{error === undefined ? "Loading…" : errorText(error)}</span>}
       {schema.map(({ name, columns }) => (
         <details key={name}>
           <summary>

@@ -4,7 +4,7 @@ import { readFile } from "node:fs/promises";
 import { before, describe, test } from "node:test";
 
 import { IN_BROWSER } from "../../../ui/src/testing/browser.ts";
-import { heading, press } from "../../../ui/src/testing/tabs.ts";
+import { press, summary } from "../../../ui/src/testing/tabs.ts";
 import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE, sampleServices } from "../testing/sample-services.ts";
 
@@ -31,16 +31,16 @@ describe("the SQL and health pages", IN_BROWSER, () => {
     await page.getByRole("option", { name: "sys_invocation", exact: true }).waitFor();
     await page.keyboard.press("Enter");
     await page.keyboard.press("Control+Enter");
-    await heading(page, "1 row");
+    await summary(page, "1 row");
     const cells = page.getByRole("region", { name: "Result" }).getByRole("cell");
     assert.match((await cells.first().textContent()) ?? "", /^<img src=x/);
     await cells.last().getByRole("link").click();
-    await heading(page, /^Succeeded after/);
+    await summary(page, /^Succeeded after/);
   });
 
   test("a result with thousands of rows renders only some of them, and the download contains all", async () => {
     const page = await harness.open(`/sql?${new URLSearchParams({ q: MANY }).toString()}`);
-    await heading(page, "5,000 rows");
+    await summary(page, "5,000 rows");
     assert.ok((await page.getByRole("row").count()) < 200);
     const result = page.getByRole("region", { name: "Result" });
     await result.evaluate((box) => box.scrollTo(0, box.scrollHeight));
@@ -61,16 +61,16 @@ describe("the SQL and health pages", IN_BROWSER, () => {
     const page = await harness.open(
       `/sql?${new URLSearchParams({ q: "SELECT stats FROM sys_invocation" }).toString()}`,
     );
-    await heading(page, "Query failed");
+    await summary(page, "Query failed");
     await page.getByText(/column "stats" does not exist.*Did you mean "status"/).waitFor();
     await page.getByText("Examples").click();
     await press(page, "Handlers that are being retried, with their errors");
-    await heading(page, "0 rows");
+    await summary(page, "0 rows");
   });
 
   test("the health page shows the server's log, disk, versions and changed settings", async () => {
     const page = await harness.open("/health");
-    await heading(page, "The server is healthy");
+    await summary(page, "The server is healthy");
     for (const text of ["Checkpoint and other data", "Durable log position", /^admin\.token = /])
       await page.getByText(text).first().waitFor();
   });

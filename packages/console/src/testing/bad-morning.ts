@@ -3,8 +3,6 @@
  * ago. One customer's calls are blocked by a pending approval. Two wallets are deadlocked. An import hangs and blocks the
  * next one. One order fails on every attempt, a shelf has a wrong count, and reminders are routed to a process that no
  * longer exists.
- *
- *   node packages/console/src/testing/bad-morning.ts    prints the console's address, and runs until it is interrupted
  */
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -27,9 +25,13 @@ const wallets = restate.object({
 });
 
 /** Starts the scenario. Disposing of `opened` stops everything. */
-export async function badMorning(opened: AsyncDisposableStack, settings: EngineOptions["settings"] = {}) {
+export async function badMorning(
+  opened: AsyncDisposableStack,
+  settings: EngineOptions["settings"] = {},
+  isBusy = false,
+) {
   const data = opened.use(new TemporaryDirectory()).path;
-  const week = await writeWeek(opened, data);
+  const week = await writeWeek(opened, data, isBusy);
   const server = opened.use(await EngineProcess.start({ data, settings }));
   const { ingressUrl: url, adminUrl } = server;
   const holdfast = connect({ url, adminUrl });
@@ -52,14 +54,4 @@ async function serveWallets(opened: AsyncDisposableStack): Promise<string> {
   await new Promise<void>((listening) => void server.listen(0, "127.0.0.1", listening));
   opened.defer(() => void server.close());
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-if (import.meta.main) {
-  await using opened = new AsyncDisposableStack();
-  console.log("Living through a week…");
-  const { server } = await badMorning(opened);
-  console.log(
-    `It is a bad morning at ${server.adminUrl}\nexport HOLDFAST_ADMIN_URL=${server.adminUrl} HOLDFAST_INGRESS_URL=${server.ingressUrl}`,
-  );
-  await new Promise((end) => process.once("SIGINT", end).once("SIGTERM", end));
 }

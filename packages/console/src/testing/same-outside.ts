@@ -1,9 +1,9 @@
-/** Runs the commands shown at the bottom of console pages, as if a user had copied them into a shell. */
+/** Runs the commands that console pages offer, as if a user had copied them into a shell. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-import { heading } from "../../../ui/src/testing/tabs.ts";
+import { heading, press } from "../../../ui/src/testing/tabs.ts";
 import { TOKEN, type ConsoleHarness } from "./console-harness.ts";
 
 const PROGRAM = join(import.meta.dirname, "../../../cli/bin/holdfast.mjs");
@@ -18,12 +18,14 @@ export async function failedCommands(
   const failed: string[] = [];
   const page = await harness.open("/");
   for (const path of paths) {
+    // Leave the page first, so that the commands are closed even if only the query differs.
+    await page.goto("about:blank");
     await page.goto(`${harness.server.adminUrl}/#${path}`);
     await heading(page);
-    const line = page.getByRole("region", { name: "Equivalent command" });
+    await press(page, "CLI");
+    const commands = page.getByRole("region", { name: "Equivalent commands" });
     for (const way of ["CLI", "SQL", "curl"]) {
-      await line.getByRole("button", { name: way }).click();
-      const command = await line.locator("code").innerText();
+      const command = await commands.getByRole("group", { name: way }).locator("code").innerText();
       await promisify(execFile)("bash", ["-c", SHELL + command], { env: environment }).catch((error: Error) =>
         failed.push(`${path}: ${error.message}`),
       );

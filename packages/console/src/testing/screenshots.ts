@@ -1,37 +1,22 @@
-/** Regenerates the screenshots in docs/operations/console from the "bad morning" scenario. */
+/** Regenerates the screenshots in docs/operations/console from the demo shop. */
 import { join } from "node:path";
 
-import { launch } from "../../../ui/src/testing/browser.ts";
-import { openTab } from "../../../ui/src/testing/tabs.ts";
-import { badMorning } from "./bad-morning.ts";
+import { until } from "@holdfast/testkit";
 
-const DIRECTORY = join(import.meta.dirname, "../../../../docs/operations/console");
+import { saveScreenshots } from "../../../ui/src/testing/screenshots.ts";
+import { demoShop } from "./demo-shop.ts";
 
 await using opened = new AsyncDisposableStack();
-const { server, holdfast } = await badMorning(opened);
-await using browser = await launch();
-const { items } = await holdfast.admin.invocations.list({
-  service: "billing",
-  status: ["backing-off"],
-});
+const { server, holdfast } = await demoShop(opened);
+const { admin } = holdfast;
+const waiting = async () =>
+  (await admin.invocations.list({ service: "rollout", reason: ["decision"] })).items[0];
+await until(async () => (await waiting()) !== undefined, "the rollout's approval");
+const [incident] = (await admin.incidents()).open;
 
-const shots = [
-  { name: "overview", path: "", awaited: "article", height: 760 },
-  { name: "invocation", path: `invocations/${items[0]?.id}`, awaited: "main h2", height: 900 },
-  { name: "failures", path: "failures", awaited: "main bdi", height: 560, colorScheme: "dark" as const },
-  { name: "object", path: "objects/accounts/ada", awaited: "main li", height: 620 },
-  { name: "plots", path: "services/billing", awaited: "[aria-label=History] svg", height: 1_400 },
-];
-for (const { name, path, awaited, height, colorScheme = "light" } of shots) {
-  const page = await openTab({
-    browser,
-    complaints: [],
-    look: { viewport: { width: 1_080, height }, colorScheme },
-  });
-  await page.goto(`${server.adminUrl}/#/${path}`);
-  await page.locator(awaited).first().waitFor();
-  // Use a fixed delay, because no single element indicates that the page's remaining requests have finished.
-  await page.waitForTimeout(2_000);
-  const subject = name === "plots" ? page.getByRole("region", { name: "History" }) : page;
-  await subject.screenshot({ path: join(DIRECTORY, `${name}.png`) });
-}
+await saveScreenshots(server.adminUrl, join(import.meta.dirname, "../../../../docs/operations/console"), [
+  { name: "call-tree", path: `invocations/${(await waiting()).id}?view=tree`, height: 1_060 },
+  { name: "overview", path: "?last=6h", height: 1_040 },
+  { name: "incident", path: `incidents/${incident.id}`, height: 980 },
+  { name: "service", path: "services/billing", height: 780, colorScheme: "dark" },
+]);

@@ -46,7 +46,8 @@ export class Visitor {
   async goTo(name: string): Promise<void> {
     const pages = this.page.getByRole("navigation");
     if (!(await pages.getByRole("link", { name }).isVisible())) await this.button("More", pages);
-    await this.link(name, pages);
+    // The name of a link ends with its count.
+    await this.link(new RegExp(`^${name}\\b`), pages);
   }
 
   /** Replaces the contents of the field. */

@@ -6,7 +6,7 @@ export const REASON_FIELD = "why";
 export function ReasonField({ isRequired = false }: { readonly isRequired?: boolean }): JSX.Element {
   return (
     <label class="why-field">
-      Reason <span>{!isRequired && "optional, "}saved in the audit log</span>
+      Reason <span>{isRequired ? "required, " : "optional, "}saved in the audit log</span>
       <input name={REASON_FIELD} required={isRequired} autocomplete="off" />
     </label>
   );

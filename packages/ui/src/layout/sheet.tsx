@@ -1,22 +1,96 @@
-/** A page's heading and content. The heading summarizes the most important information on the page. */
+/** A page: its heading and status, a sentence that explains the status, its actions and its content. */
 import type { ComponentChildren, JSX } from "preact";
-import { useEffect } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 
-type SheetProps = {
-  /** The document title, shown in the window and tab. */
+import { CommandLine } from "../components/command-line.tsx";
+import { Icon } from "../components/icon.tsx";
+import { Name } from "../components/name.tsx";
+import { Badge, type State } from "../components/state-mark.tsx";
+
+export type Crumb = { readonly name: string; readonly href: string };
+
+/** A command that returns the same data as a page. */
+export type PageCommand = {
+  /** The label, such as "CLI" or "curl". */
+  readonly name: string;
+  readonly command: string;
+  /** A link to a page that runs the command. */
+  readonly href?: string;
+};
+
+export type SheetProps = {
+  /** The title of the browser window or tab. */
   readonly title: string;
+  /** The name of what the page shows. */
   readonly heading: ComponentChildren;
+  /** Links to the pages above this one, outermost first. */
+  readonly crumbs?: readonly Crumb[];
+  readonly state?: State | undefined;
+  /** One sentence with the most important information on the page. */
+  readonly summary?: ComponentChildren;
+  readonly actions?: ComponentChildren;
+  readonly commands?: readonly PageCommand[];
   readonly children?: ComponentChildren;
 };
 
-export function Sheet({ title, heading, children }: SheetProps): JSX.Element {
+export function Sheet(props: SheetProps): JSX.Element {
+  const { title, heading, crumbs = [], state, summary, actions, commands = [], children } = props;
+  const [showsCommands, setShowsCommands] = useState(false);
   useEffect(() => {
     document.title = title;
   }, [title]);
   return (
     <>
-      <h1 tabIndex={-1}>{heading}</h1>
+      <div class="page-head">
+        {crumbs.length > 0 && (
+          <ol class="crumbs" aria-label="Breadcrumbs">
+            {crumbs.map(({ name, href }) => (
+              <li key={href}>
+                <a href={href}>
+                  <Name>{name}</Name>
+                </a>
+                <Icon name="collapsed" />
+              </li>
+            ))}
+          </ol>
+        )}
+        <div class="page-name">
+          <h1 tabIndex={-1}>{heading}</h1>
+          {state !== undefined && <Badge {...state} />}
+        </div>
+        {summary !== undefined && <p class="summary">{summary}</p>}
+        <div class="page-actions">{actions}</div>
+        {commands.length > 0 && (
+          <button
+            class="plain show-commands"
+            aria-expanded={showsCommands}
+            onClick={() => setShowsCommands(!showsCommands)}
+          >
+            <Icon name="terminal" /> CLI
+          </button>
+        )}
+      </div>
+      {showsCommands && <Commands commands={commands} />}
       {children}
     </>
+  );
+}
+
+function Commands({ commands }: { readonly commands: readonly PageCommand[] }): JSX.Element {
+  return (
+    <section class="commands" aria-label="Equivalent commands">
+      {commands.map(({ name, command, href }) => (
+        <div key={name} role="group" aria-label={name}>
+          {href === undefined ? (
+            <span>{name}</span>
+          ) : (
+            <a href={href} title="Open in the editor">
+              {name}
+            </a>
+          )}
+          <CommandLine command={command} />
+        </div>
+      ))}
+    </section>
   );
 }

@@ -1,30 +1,30 @@
-/** The layout around every page: the product name, the global status and the navigation. */
+/** The layout around every page: the product name, the search box, the global status and the navigation. */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
+import { Icon, type IconName } from "../components/icon.tsx";
+import { SearchBox, type Search } from "../search/search-box.tsx";
+import { Navigation, type NavigationEntry } from "./navigation.tsx";
 import { linkTo, type Place } from "./place.ts";
-import { ThemeButton } from "./theme-button.tsx";
-
-type Entry = {
-  readonly name: string;
-  /** The first path segment of the page's links, or "" for the root page. */
-  readonly section: string;
-};
+import { ThemeButton } from "./theme.tsx";
 
 type ShellProps = {
   /** The product name. */
   readonly name: string;
+  readonly logo: IconName;
   readonly place: Place;
   /** The pages, in navigation order. */
-  readonly pages: readonly Entry[];
-  /** Shown in the header, after the name. */
+  readonly pages: readonly NavigationEntry[];
+  readonly search: Search;
+  /** Shown in the header, after the search box. */
   readonly status?: ComponentChildren;
   /** Shown at the end of the header. */
   readonly account?: ComponentChildren;
   readonly children: ComponentChildren;
 };
 
-export function Shell({ name, place, pages, status, account, children }: ShellProps): JSX.Element {
+export function Shell(props: ShellProps): JSX.Element {
+  const { name, logo, place, pages, search, status, account, children } = props;
   // After a navigation, scroll to the top and focus the heading so that screen readers announce it.
   const page = place.path.join("/");
   const [first] = useState(page);
@@ -35,38 +35,21 @@ export function Shell({ name, place, pages, status, account, children }: ShellPr
   }, [page]);
   return (
     <>
-      <button class="skip" onClick={() => document.querySelector("h1")?.focus()}>
-        Skip to content
-      </button>
       <header>
-        <b>{name}</b>
+        <button class="skip" onClick={() => document.querySelector("h1")?.focus()}>
+          Skip to content
+        </button>
+        <a class="brand" href={linkTo([])} aria-label={`${name} home`}>
+          <Icon name={logo} />
+          <b>{name}</b>
+        </a>
+        <SearchBox search={search} pages={pages} />
         <span class="health">{status}</span>
-        <span class="gap" />
-        {account}
         <ThemeButton />
+        {account}
       </header>
-      <Navigation pages={pages} section={place.path[0] ?? ""} />
+      <Navigation entries={pages} section={place.path[0] ?? ""} />
       <main>{children}</main>
     </>
-  );
-}
-
-type NavigationProps = { readonly pages: readonly Entry[]; readonly section: string };
-
-/** The navigation bar. On a phone, only a few pages fit and the rest appear under "More". */
-function Navigation({ pages, section }: NavigationProps): JSX.Element {
-  const [isOpen, setIsOpen] = useState(false);
-  useEffect(() => setIsOpen(false), [section]);
-  return (
-    <nav aria-label="Pages" class={isOpen ? "open" : undefined}>
-      {pages.map(({ name, section: own }) => (
-        <a key={name} href={linkTo([own])} aria-current={section === own ? "page" : undefined}>
-          {name}
-        </a>
-      ))}
-      <button aria-expanded={isOpen} onClick={() => setIsOpen(!isOpen)}>
-        More
-      </button>
-    </nav>
   );
 }

@@ -3,10 +3,12 @@ import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { fieldOf } from "../components/form-field.ts";
+import { Icon, type IconName } from "../components/icon.tsx";
 import { StateMark } from "../components/state-mark.tsx";
 import { errorText } from "../text/error-text.ts";
 
 type SignInProps = {
+  readonly logo: IconName;
   readonly heading: string;
   readonly label: string;
   /** Explains where to get the token. */
@@ -16,7 +18,7 @@ type SignInProps = {
   readonly onToken: (token: string) => void;
 };
 
-export function SignIn({ heading, label, children, check, onToken }: SignInProps): JSX.Element {
+export function SignIn({ logo, heading, label, children, check, onToken }: SignInProps): JSX.Element {
   const [problem, setProblem] = useState<string>();
   const [isAsking, setIsAsking] = useState(false);
 
@@ -29,7 +31,8 @@ export function SignIn({ heading, label, children, check, onToken }: SignInProps
     }
     setIsAsking(true);
     try {
-      if (await check(token)) onToken(token);
+      // An HTTP header cannot contain other characters.
+      if (/^[ -~\xA0-\xFF]+$/.test(token) && (await check(token))) onToken(token);
       else setProblem("This token is not valid.");
     } catch (error) {
       setProblem(errorText(error));
@@ -40,7 +43,10 @@ export function SignIn({ heading, label, children, check, onToken }: SignInProps
 
   return (
     <main class="sign-in">
-      <form onSubmit={(event) => void submit(event)}>
+      <form class="card" onSubmit={(event) => void submit(event)}>
+        <p class="brand">
+          <Icon name={logo} />
+        </p>
         <h1>{heading}</h1>
         <p class="lead">{children} The token is stored in this browser tab until you close the tab.</p>
         <label for="token">{label}</label>
@@ -56,7 +62,7 @@ export function SignIn({ heading, label, children, check, onToken }: SignInProps
         <p class="problem" id="token-problem" role="alert">
           {problem !== undefined && (
             <>
-              <StateMark mark="fail" tone="stop" /> {problem}
+              <StateMark mark="fail" /> {problem}
             </>
           )}
         </p>

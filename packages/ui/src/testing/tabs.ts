@@ -6,7 +6,7 @@ import type { Browser, BrowserContextOptions, Locator, Page, Request } from "pla
 /** A generous timeout for busy machines. */
 const PATIENCE_MS = 90_000;
 
-export const WIDE = { viewport: { width: 1280, height: 800 } };
+export const WIDE = { viewport: { width: 1360, height: 900 } };
 const LOOKS = [
   ["wide and light", WIDE.viewport, "light"],
   ["on a phone", { width: 390, height: 844 }, "light"],
@@ -110,6 +110,22 @@ function watchRequests(page: Page): () => Promise<void> {
 /** Waits for the page with this heading. */
 export async function heading(page: Page, text?: string | RegExp): Promise<void> {
   await page.getByRole("heading", { level: 1, ...(text === undefined ? {} : { name: text }) }).waitFor();
+}
+
+/** Waits for the page with this sentence below its heading. */
+export async function summary(page: Page, text: string | RegExp): Promise<void> {
+  await page.locator(".page-head .summary").filter({ hasText: text }).waitFor();
+}
+
+/** Drags the pointer across a chart, between two positions from 0 to 1. */
+export async function dragAcross(chart: Locator, from: number, to: number): Promise<void> {
+  await chart.scrollIntoViewIfNeeded();
+  const { x, y, width, height } = await chart.boundingBox();
+  const { mouse } = chart.page();
+  await mouse.move(x + from * width, y + height / 2);
+  await mouse.down();
+  await mouse.move(x + to * width, y + height / 2, { steps: 3 });
+  await mouse.up();
 }
 
 /** Clicks the button with this name. A string must match the whole name. */

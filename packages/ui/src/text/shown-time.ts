@@ -22,18 +22,40 @@ export function shownDuration(given: number): string {
   return `${Math.floor(ms / size)} ${unit}${rest === 0 || next === undefined ? "" : ` ${rest} ${next[0]}`}`;
 }
 
+const two = (number: number): string => String(number).padStart(2, "0");
+
+/** Formats the time of day in the browser's time zone: "14:32" or "14:32:20". */
+export function shownClock(time: number, withSeconds: boolean): string {
+  const date = new Date(time);
+  return `${two(date.getHours())}:${two(date.getMinutes())}${withSeconds ? `:${two(date.getSeconds())}` : ""}`;
+}
+
+/** Formats a day in the browser's time zone: "19 Dec". */
+export function shownDay(time: number): string {
+  const date = new Date(time);
+  return `${date.getDate()} ${MONTHS[date.getMonth()]}`;
+}
+
+function isSameDay(a: number, b: number): boolean {
+  return new Date(a).toDateString() === new Date(b).toDateString();
+}
+
 /**
  * Formats a time in the browser's time zone: "14:32:20" today, "19 Dec 14:32" on another day, and "2025-12-19 14:32" in
  * another year.
  */
 export function shownMoment(time: number, now: number): string {
   const date = new Date(time);
-  const today = new Date(now);
-  const two = (number: number): string => String(number).padStart(2, "0");
-  const clock = `${two(date.getHours())}:${two(date.getMinutes())}`;
-  if (date.getFullYear() !== today.getFullYear())
-    return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${clock}`;
-  if (date.toDateString() !== today.toDateString())
-    return `${date.getDate()} ${MONTHS[date.getMonth()]} ${clock}`;
-  return `${clock}:${two(date.getSeconds())}`;
+  if (date.getFullYear() !== new Date(now).getFullYear())
+    return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${shownClock(time, false)}`;
+  return isSameDay(time, now) ? shownClock(time, true) : `${shownDay(time)} ${shownClock(time, false)}`;
+}
+
+/** Formats a time range: "14:30 – 14:35" today, and "19 Dec 14:30 – 14:35" on another day. Seconds appear if they are not zero. */
+export function shownSpan(from: number, to: number, now: number): string {
+  const withSeconds = from % MINUTE !== 0 || to % MINUTE !== 0;
+  const withDay = (time: number, isNeeded: boolean): string =>
+    `${isNeeded ? `${shownDay(time)} ` : ""}${shownClock(time, withSeconds)}`;
+  const spansDays = !isSameDay(from, to);
+  return `${withDay(from, spansDays || !isSameDay(from, now))} – ${withDay(to, spansDays)}`;
 }

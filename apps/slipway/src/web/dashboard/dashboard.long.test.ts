@@ -6,7 +6,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { IN_BROWSER } from "../../../../../packages/ui/src/testing/browser.ts";
-import { heading } from "../../../../../packages/ui/src/testing/tabs.ts";
+import { heading, summary } from "../../../../../packages/ui/src/testing/tabs.ts";
 import { SlipwayClient } from "../api/client.ts";
 import { DashboardHarness } from "./testing/dashboard-harness.ts";
 
@@ -26,10 +26,10 @@ describe("the dashboard", IN_BROWSER, () => {
 
   test("explains how to deploy when there is no project, and shows the project when it appears", async () => {
     const page = await harness.open("/");
-    await heading(page, "Deploy your first application");
+    await page.getByText("Deploy your first application").waitFor();
     await page.getByText("npx slipway deploy path/to/your/application").waitFor();
     first = await harness.world.deploy();
-    await heading(page, "Your project is healthy");
+    await summary(page, "Your project is healthy");
     await page.getByRole("link", { name: "shop.localhost" }).waitFor();
     await page.context().close();
   });
@@ -40,14 +40,14 @@ describe("the dashboard", IN_BROWSER, () => {
     failed = await harness.world.deploy({ name: "broken", origin: HOSTILE, actor: HOSTILE });
     builder.failure = undefined;
     const page = await harness.open("/");
-    await heading(page, "1 project needs attention");
+    await summary(page, "1 project needs attention");
     await page.getByText("The latest deployment failed: The application's build failed.").waitFor();
     await page.getByRole("link", { name: "#1" }).first().click();
-    await heading(page, "broken #1 failed");
+    await summary(page, "This deployment failed.");
     await page.getByText("Check the build log.").waitFor();
     assert.notEqual(await page.title(), "taken");
     await page.goBack();
-    await heading(page, "1 project needs attention");
+    await summary(page, "1 project needs attention");
     await page.context().close();
   });
 
@@ -55,11 +55,11 @@ describe("the dashboard", IN_BROWSER, () => {
     const { ending } = harness.world.machine.regions[0];
     ending.add(first);
     const page = await harness.open("/");
-    await heading(page, "2 projects need attention");
+    await summary(page, "2 projects need attention");
     await page.getByText("The application keeps crashing: exit code 1.").waitFor();
     await page.getByText("Keeps crashing", { exact: true }).waitFor();
     await page.getByRole("link", { name: "shop", exact: true }).click();
-    await heading(page, "shop keeps crashing");
+    await summary(page, "shop keeps crashing");
     await page.getByText("Live, but keeps crashing").waitFor();
     ending.clear();
     await page.context().close();
@@ -68,9 +68,9 @@ describe("the dashboard", IN_BROWSER, () => {
   test("rolls back once for two hundred clicks, and shows which addresses change", async () => {
     second = await harness.world.deploy();
     const page = await harness.open("/projects/shop");
-    await heading(page, "shop is live");
+    await summary(page, "shop is live");
     await page.getByRole("button", { name: "Roll back…" }).click();
-    const question = page.getByRole("dialog", { name: "Switch traffic to #1?" });
+    const question = page.getByRole("dialog", { name: "Roll back to #1?" });
     await question.getByText("shop.localhost").waitFor();
     await question.getByLabel(/^Reason/).fill("prices were wrong");
     const yes = question.getByRole("button", { name: "Roll back" });
@@ -105,7 +105,7 @@ describe("the dashboard", IN_BROWSER, () => {
     );
     await page.keyboard.press("Enter");
     await page.getByRole("button", { name: "Promote", exact: true }).click();
-    await heading(page, "shop #2 is live");
+    await summary(page, "This deployment is live.");
     await page.context().close();
   });
 
@@ -121,7 +121,14 @@ describe("the dashboard", IN_BROWSER, () => {
     harness.print(second, "build", `${HOSTILE}\n`);
     await log.getByText("<img src=x").waitFor();
     await page.getByRole("button", { name: "First error" }).click();
-    await until(() => log.locator(".error").evaluate((line) => line === document.activeElement), "the error");
+    await until(
+      () =>
+        log
+          .locator(".error")
+          .first()
+          .evaluate((line) => line === document.activeElement),
+      "the error",
+    );
     await page.getByLabel("Search the log").fill("TSC");
     await page.getByText("1 found").waitFor();
     await page.context().close();
@@ -142,7 +149,7 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Remove A" }).click();
     await page.getByRole("button", { name: "Remove A" }).waitFor({ state: "detached" });
     await page.getByRole("button", { name: "Show variables for all previews" }).click();
-    await page.getByText("No variables.").waitFor();
+    await page.getByText("No variables", { exact: true }).waitFor();
     await page.getByLabel("Value").fill("PORT=3000\nMAIL=test");
     await page.getByRole("button", { name: "Save" }).click();
     await page.getByRole("button", { name: "Remove MAIL" }).waitFor();
@@ -173,7 +180,7 @@ describe("the dashboard", IN_BROWSER, () => {
   });
 
   test("deletes a project only after its name is typed, and offers to restore it on each of its pages", async () => {
-    const page = await harness.open("/projects/shop");
+    const page = await harness.open("/projects/shop/production/settings");
     await page.getByRole("button", { name: "Delete project…" }).click();
     const question = page.getByRole("dialog", { name: "Delete shop?" });
     const yes = question.getByRole("button", { name: "Delete" });
@@ -187,13 +194,13 @@ describe("the dashboard", IN_BROWSER, () => {
     }
     await page.getByRole("button", { name: "Restore" }).click();
     await page.getByRole("region", { name: "Deletion of shop" }).waitFor({ state: "detached" });
-    await heading(page, "shop is live");
+    await summary(page, "shop is live");
     await page.context().close();
   });
 
   test("shows a token once, and a revoked token no longer works", async () => {
     const page = await harness.open("/tokens");
-    await page.getByText("No tokens.").waitFor();
+    await page.getByText("No tokens", { exact: true }).waitFor();
     await page.getByLabel("Name").fill("ci");
     await page.getByLabel("Role").selectOption("read");
     await page.getByLabel("Limit to projects").fill("shop, blog");
@@ -207,14 +214,14 @@ describe("the dashboard", IN_BROWSER, () => {
     await page.getByRole("button", { name: "Revoke ci" }).click();
     assert.ok(!(await page.content()).includes(token));
     await page.getByRole("button", { name: "Revoke token" }).click();
-    await page.getByText("No tokens.").waitFor();
+    await page.getByText("No tokens", { exact: true }).waitFor();
     await assert.rejects(client.whoAmI(), { code: "token_unknown" });
     await page.context().close();
   });
 
   test("reports a lost connection, and catches up after reconnecting", async () => {
     const page = await harness.open("/");
-    await heading(page, "1 project needs attention");
+    await summary(page, "1 project needs attention");
     await harness.closeServer();
     await page.getByText(/^Slipway has been unreachable since/).waitFor();
     await harness.world.deploy({ name: "blog", origin: "/blog" });
@@ -229,7 +236,7 @@ describe("the dashboard", IN_BROWSER, () => {
   test("reports a database outage and its end", async () => {
     const { presence } = harness.world.machine.database;
     const page = await harness.open("/");
-    await heading(page, "1 project needs attention");
+    await summary(page, "1 project needs attention");
     presence.lost("The database is unavailable: it is read-only.");
     const notice = page.getByText(
       /^The database is unavailable: it is read-only\. This page may be out of date/,
@@ -242,7 +249,9 @@ describe("the dashboard", IN_BROWSER, () => {
 
   test("has no page that is hard to read, inaccessible to screen readers, or wider than the window", async () => {
     const project = "/projects/shop/production";
-    const tabs = ["variables", "domains", "switches"].map((tab) => `${project}/${tab}`);
+    const tabs = ["deployments", "logs", "variables", "domains", "switches", "settings"].map(
+      (tab) => `${project}/${tab}`,
+    );
     const pages = ["/", "/deployments", "/machine", "/audit", "/tokens", "/nowhere", project, ...tabs];
     const all = [...pages, `/deployments/${second}?log=build`, `/deployments/${failed}`];
     assert.deepEqual(await harness.hardToUse(all), []);

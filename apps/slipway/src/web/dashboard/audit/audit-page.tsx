@@ -1,5 +1,5 @@
 /** The audit log page, newest entries first. */
-import { errorText, linkTo, Name, shownMoment, type Place } from "@holdfast/ui";
+import { EmptyState, errorText, linkTo, Name, shownMoment, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { Page } from "../frame/page.tsx";
@@ -14,9 +14,13 @@ export function AuditPage({ query: { before } }: { readonly query: Place["query"
   const { value: deeds, error } = useAnswer(`audit ${before}`, (api) => api.audit(page));
   const last = deeds?.at(-1);
   return (
-    <Page title="Audit log" heading="Audit log">
+    <Page title="Audit log" summary="Every change, with the user who made it." cli={["audit"]}>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
-      {deeds?.length === 0 && <p class="empty">No audit log entries.</p>}
+      {deeds?.length === 0 && (
+        <EmptyState icon="audit" title="No entries">
+          Deployments, rollbacks and changes of settings appear here.
+        </EmptyState>
+      )}
       <ol class="lines deeds">
         {deeds?.map(({ id, at, actor, action, target, detail }) => (
           <li key={id}>

@@ -4,6 +4,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
+import { ForRole } from "../frame/role.tsx";
 import { useDeed } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
 import { HostList } from "../parts/host-list.tsx";
@@ -19,10 +20,13 @@ export function DeleteProject({
   const hosts = environments.flatMap((environment) => environment.hosts);
   const previews = environments.length - 1;
   return (
-    <section class="delete">
-      <button class="final" disabled={isBusy(deed)} onClick={() => setIsAsked(true)}>
-        {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
-      </button>
+    <section class="card delete">
+      <Explanation />
+      <ForRole needs="admin">
+        <button class="final" disabled={isBusy(deed)} onClick={() => setIsAsked(true)}>
+          {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
+        </button>
+      </ForRole>
       {deed?.problem !== undefined && (
         <p class="problem" role="alert">
           {errorText(deed.problem)}
@@ -70,5 +74,17 @@ export function DeleteProject({
         </Question>
       )}
     </section>
+  );
+}
+
+function Explanation(): JSX.Element {
+  return (
+    <>
+      <h2>Delete this project</h2>
+      <p class="lead">
+        The project and its previews go offline immediately. You can restore the project for three days. Both
+        actions require the admin role.
+      </p>
+    </>
   );
 }

@@ -3,6 +3,7 @@ import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";
+import { ForRole } from "../frame/role.tsx";
 import { useAnswer, useDeed } from "../frame/session.ts";
 import { At, Since } from "../parts/times.tsx";
 
@@ -14,9 +15,9 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
   const { dueAt, actor, reason } = deletion;
   const isRestoring = deed !== undefined && deed.problem === undefined;
   return (
-    <section class="notice" aria-label={`Deletion of ${name}`}>
+    <section class="notice stop" aria-label={`Deletion of ${name}`}>
       <p>
-        <StateMark mark="wait" tone="stop" />{" "}
+        <StateMark mark="wait" />{" "}
         <a href={linkTo(["projects", name])}>
           <Name>{name}</Name>
         </a>{" "}
@@ -30,13 +31,15 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
           )}
         </small>
       </p>
-      <button
-        class="main"
-        disabled={isRestoring}
-        onClick={() => perform(`Restoring ${name}`, (api) => api.restoreProject(name))}
-      >
-        {isRestoring ? "Restoring…" : "Restore"}
-      </button>
+      <ForRole needs="admin">
+        <button
+          class="main"
+          disabled={isRestoring}
+          onClick={() => perform(`Restoring ${name}`, (api) => api.restoreProject(name))}
+        >
+          {isRestoring ? "Restoring…" : "Restore"}
+        </button>
+      </ForRole>
       {deed?.problem !== undefined && (
         <p class="problem" role="alert">
           {errorText(deed.problem)}

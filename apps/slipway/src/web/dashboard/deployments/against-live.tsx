@@ -12,7 +12,7 @@ export function AgainstLive({ deployment }: { readonly deployment: DeploymentDet
     <>
       <h2>Differences from the live version</h2>
       {againstLive.length === 0 ? (
-        <p class="lead">The source, settings and variables are identical.</p>
+        <p class="card soft">The source, settings and variables are identical.</p>
       ) : (
         <ul class="lines">
           {againstLive.map((difference) => (

@@ -1,13 +1,14 @@
-/** The actions currently available for a deployment. Each button has a description of its effect. */
-import { goTo } from "@holdfast/ui";
+/** The actions currently available for a deployment. The tooltip of each button describes its effect. */
+import { goTo, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentAction } from "../../../model/gate.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
+import { useEarlierVersions } from "../environments/earlier-versions.ts";
 import { SwitchQuestion } from "../environments/switch-question.tsx";
-import { useDeed } from "../frame/session.ts";
+import { useDeed, useEnvironmentDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 
 type Offer = {
@@ -37,7 +38,7 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
     words: "Rolling back",
   },
   stop: {
-    name: "Stop",
+    name: "Stop…",
     does: ({ isLive }) =>
       isLive
         ? "Stops all instances. Requests receive an offline page until you start the deployment again."
@@ -59,49 +60,58 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
 export function DeploymentActions({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
   const { id, project, environment, actions, isLive } = deployment;
   const own = useDeed(`deployment ${id}`);
-  const place = useDeed(`environment ${project} ${environment}`);
+  const place = useEnvironmentDeed(project, environment);
   // The cancellation is tracked separately, so that the user can cancel a request that is still pending on this page.
   const cancellation = useDeed(`cancel ${id}`);
-  const [asked, setAsked] = useState<"promote" | "rollback">();
+  const [asked, setAsked] = useState<"promote" | "rollback" | "stop">();
+  // Keep the data of the rollback dialog current, because the dialog retains the versions that it shows first.
+  useEarlierVersions(project, environment);
   const isOff = isBusy(own.deed) || isBusy(place.deed);
 
   const begin = (action: DeploymentAction): void => {
-    if (action === "rollback" || (action === "promote" && !isLive)) {
-      setAsked(action);
-      return;
-    }
     const { words } = OFFERS[action];
-    if (action === "redeploy") {
+    if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id));
+    else if (action === "wake") own.perform(words, (api) => api.wakeDeployment(id));
+    else if (action !== "redeploy") setAsked(action);
+    else {
       let made: string | undefined;
-      own.perform(
-        words,
-        async (api) => {
-          made = (await api.redeploy(id)).id;
-        },
-        () => made !== undefined && goTo(["deployments", made]),
-      );
-    } else (action === "cancel" ? cancellation : own).perform(words, (api) => carryOut(api, action, id));
+      const redeploy = async (api: SlipwayClient): Promise<void> => {
+        made = (await api.redeploy(id)).id;
+      };
+      own.perform(words, redeploy, () => made !== undefined && goTo(["deployments", made]));
+    }
   };
+  // Stopping, and promoting the live version, do not switch the traffic to another version.
+  const confirmed = asked === "stop" || (asked === "promote" && isLive) ? asked : undefined;
+  const verb = confirmed === "stop" ? "Stop" : "Promote";
   return (
     <>
-      <ul class="offers">
-        {actions.map((action) => {
-          const { name, does } = OFFERS[action];
-          return (
-            <li key={action}>
-              <button
-                disabled={action === "cancel" ? isBusy(cancellation.deed) : isOff}
-                onClick={() => begin(action)}
-              >
-                {name}
-              </button>
-              <span>{does(deployment)}</span>
-            </li>
-          );
-        })}
-      </ul>
-      <Doing deed={cancellation.deed ?? own.deed ?? place.deed} />
-      {asked !== undefined && (
+      {actions.map((action) => (
+        <button
+          key={action}
+          title={OFFERS[action].does(deployment)}
+          disabled={action === "cancel" ? isBusy(cancellation.deed) : isOff}
+          onClick={() => begin(action)}
+        >
+          {OFFERS[action].name}
+        </button>
+      ))}
+      {confirmed !== undefined && (
+        <Question
+          title={`${verb} #${deployment.number}?`}
+          yes={verb}
+          no="Cancel"
+          onYes={() =>
+            own.perform(OFFERS[confirmed].words, (api) =>
+              confirmed === "stop" ? api.stopDeployment(id) : api.promote(id),
+            )
+          }
+          onEnd={() => setAsked(undefined)}
+        >
+          <p>{OFFERS[confirmed].does(deployment)}</p>
+        </Question>
+      )}
+      {asked !== undefined && confirmed === undefined && (
         <SwitchQuestion
           project={project}
           environment={environment}
@@ -113,19 +123,13 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
   );
 }
 
-function carryOut(
-  api: SlipwayClient,
-  action: Exclude<DeploymentAction, "rollback" | "redeploy">,
-  id: string,
-): Promise<unknown> {
-  switch (action) {
-    case "cancel":
-      return api.cancel(id);
-    case "promote":
-      return api.promote(id);
-    case "stop":
-      return api.stopDeployment(id);
-    case "wake":
-      return api.wakeDeployment(id);
-  }
+/** Shows the progress or the failure of the last action on a deployment. */
+export function DeploymentProgress({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
+  const { id, project, environment } = deployment;
+  const [cancellation, own, place] = [
+    useDeed(`cancel ${id}`),
+    useDeed(`deployment ${id}`),
+    useEnvironmentDeed(project, environment),
+  ];
+  return <Doing deed={cancellation.deed ?? own.deed ?? place.deed} />;
 }

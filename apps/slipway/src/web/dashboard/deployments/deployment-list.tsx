@@ -1,8 +1,9 @@
 /** A list of deployments, newest first. */
-import { linkTo, Name, StateMark } from "@holdfast/ui";
+import { Badge, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
+import { RolledBack } from "../environments/rolled-back.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
 import { stateOf } from "../parts/deployment-state.ts";
 import { SourceText } from "../parts/source-text.tsx";
@@ -12,43 +13,40 @@ type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];
   /** If true, each row shows its project. */
   readonly isOfMany?: boolean;
+  /** Returns the button at the end of a row. */
+  readonly actionOf?: (deployment: DeploymentView) => JSX.Element | undefined;
 };
 
-export function DeploymentList({ deployments, isOfMany = false }: DeploymentListProps): JSX.Element {
+export function DeploymentList({
+  deployments,
+  isOfMany = false,
+  actionOf,
+}: DeploymentListProps): JSX.Element {
   return (
     <ul class="lines deployments">
-      {deployments.map((deployment) => (
-        <Row key={deployment.id} deployment={deployment} isOfMany={isOfMany} />
-      ))}
+      {deployments.map((deployment) => {
+        const { id, number, actor, createdAt, endedAt, source, status, failure } = deployment;
+        return (
+          <li key={id}>
+            <a class="name" href={linkTo(["deployments", id])}>
+              {isOfMany ? <DeploymentName deployment={deployment} /> : `#${number}`}
+            </a>
+            <Badge {...stateOf(deployment)} />
+            <span class="origin">
+              <SourceText source={source} />
+              {status === "failed" && failure !== undefined && <span class="stop">{failure.meaning}</span>}
+              {!isOfMany && <RolledBack deployment={deployment} class="retry" />}
+            </span>
+            <span class="took" title="Duration">
+              <Took from={createdAt} to={endedAt} />
+            </span>
+            <span class="who">
+              <At time={createdAt} /> by <Name>{actor}</Name>
+            </span>
+            {actionOf?.(deployment)}
+          </li>
+        );
+      })}
     </ul>
-  );
-}
-
-type RowProps = { readonly deployment: DeploymentView; readonly isOfMany: boolean };
-
-function Row({ deployment, isOfMany }: RowProps): JSX.Element {
-  const { id, number, actor, createdAt, endedAt, source, failure } = deployment;
-  const { mark, tone, word } = stateOf(deployment);
-  return (
-    <li>
-      <a class="name" href={linkTo(["deployments", id])}>
-        {isOfMany ? <DeploymentName deployment={deployment} /> : `#${number}`}
-      </a>
-      <span class="state">
-        <StateMark mark={mark} tone={tone} /> {word}
-        {endedAt === undefined && (
-          <>
-            , <Took from={createdAt} />
-          </>
-        )}
-      </span>
-      <span class="more">
-        <SourceText source={source} />
-        {deployment.status === "failed" && failure !== undefined && <b> {failure.meaning}</b>}
-      </span>
-      <span class="who">
-        <Name>{actor}</Name>, <At time={createdAt} />
-      </span>
-    </li>
   );
 }

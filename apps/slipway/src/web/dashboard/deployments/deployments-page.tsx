@@ -1,5 +1,5 @@
 /** Lists the deployments of all projects, newest first. The filter is stored in the URL. */
-import { errorText, goTo, linkTo, type Place } from "@holdfast/ui";
+import { EmptyState, errorText, goTo, linkTo, Tabs, type Place } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { UNDER_WAY, type DeploymentStatus } from "../../../model/deployment-status.ts";
@@ -29,22 +29,19 @@ export function DeploymentsPage({ query }: { readonly query: Place["query"] }): 
   const { value: deployments, error } = useAnswer(`deployments ${JSON.stringify(filter)}`, (api) =>
     api.deployments(filter),
   );
+  const tabs = FILTERS.map(([name, key]) => ({
+    name,
+    href: linkTo(["deployments"], { project, state: key === "" ? undefined : key }),
+    isCurrent: key === state,
+  }));
   const last = deployments?.at(-1);
   return (
-    <Page title="Deployments" heading="Deployments">
-      <div class="views">
-        <ul>
-          {FILTERS.map(([name, key]) => (
-            <li key={key}>
-              <a
-                href={linkTo(["deployments"], { project, state: key === "" ? undefined : key })}
-                aria-current={key === state ? "page" : undefined}
-              >
-                {name}
-              </a>
-            </li>
-          ))}
-        </ul>
+    <Page
+      title="Deployments"
+      summary="The deployments of all projects, newest first."
+      cli={["list", ...(project === undefined ? [] : [project])]}
+    >
+      <Tabs label="Status" tabs={tabs}>
         <select
           aria-label="Project"
           value={project ?? ""}
@@ -59,10 +56,19 @@ export function DeploymentsPage({ query }: { readonly query: Place["query"] }): 
             </option>
           ))}
         </select>
-      </div>
+      </Tabs>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {deployments !== undefined && <DeploymentList deployments={deployments} isOfMany />}
-      {deployments?.length === 0 && <p class="empty">No deployments.</p>}
+      {deployments?.length === 0 &&
+        (state === "" ? (
+          <EmptyState icon="rocket" title="No deployments" command="slipway deploy">
+            Run this command in the directory of an application.
+          </EmptyState>
+        ) : (
+          <EmptyState icon="search" title="No deployments have this status">
+            <a href={linkTo(["deployments"], { project })}>View all deployments</a>
+          </EmptyState>
+        ))}
       <p class="pages">
         {before !== undefined && (
           <a href={linkTo(["deployments"], { ...query, before: undefined })}>Newest</a>

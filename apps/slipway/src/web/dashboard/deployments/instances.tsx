@@ -1,5 +1,5 @@
 /** Lists a deployment's instances by region, and its workers. */
-import { Name, StateMark, type State } from "@holdfast/ui";
+import { Badge, Name, Section, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
@@ -8,25 +8,28 @@ import type { DeploymentDetail } from "../../../operations/views.ts";
 import { At, Since } from "../parts/times.tsx";
 
 const STATES: Readonly<Record<InstanceStatus, State>> = {
-  starting: { word: "Starting", mark: "run", tone: "run" },
-  healthy: { word: "Healthy", mark: "done", tone: "calm" },
-  unready: { word: "Not ready", mark: "retry", tone: "retry" },
-  restarting: { word: "Restarting", mark: "retry", tone: "retry" },
-  stopping: { word: "Stopping", mark: "pause", tone: "calm" },
+  starting: { word: "Starting", mark: "run" },
+  healthy: { word: "Healthy", mark: "done" },
+  unready: { word: "Not ready", mark: "retry" },
+  restarting: { word: "Restarting", mark: "retry" },
+  stopping: { word: "Stopping", mark: "stopped" },
 };
 
 export function Instances({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const instances = [deployment, ...(deployment.workers ?? [])].flatMap((each) => each.instances);
   if (instances.length === 0) return null;
+  const workers = instances.length - deployment.instances.length;
   return (
-    <>
-      <h2>Instances</h2>
+    <Section
+      title="Instances"
+      note={`${deployment.instances.length} web${workers === 0 ? "" : `, ${workers} ${workers === 1 ? "worker" : "workers"}`}`}
+    >
       <ul class="lines instances">
         {instances.map((instance) => (
           <InstanceRow key={`${instance.region} ${instance.worker} ${instance.index}`} instance={instance} />
         ))}
       </ul>
-    </>
+    </Section>
   );
 }
 
@@ -34,30 +37,32 @@ type InstanceRowProps = { readonly instance: DeploymentDetail["instances"][numbe
 
 function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
   const { region, worker, index, status, restarts, startedAt, lastExit } = instance;
-  const { mark, tone, word } = STATES[status];
+  const state =
+    worker !== undefined && status === "healthy" ? { ...STATES.healthy, word: "Running" } : STATES[status];
   const name = worker === undefined ? region : workerLabel(worker, index);
   return (
     <li>
-      <span class="step">
-        <StateMark mark={mark} tone={tone} />{" "}
+      <span>
         <b>
           <Name>{name}</Name>
-          {worker === undefined && index > 0 && ` ${index + 1}`}
-        </b>
-        <span class="note">
-          {worker === undefined ? word : `Worker, ${status === "healthy" ? "running" : word.toLowerCase()}`}
-          {startedAt !== undefined && (
-            <>
-              , started <Since time={startedAt} /> ago
-            </>
-          )}
-        </span>
-        {restarts > 0 && (
-          <small>
-            {restarts} {restarts === 1 ? "restart" : "restarts"}
-          </small>
-        )}
+          {worker === undefined && index > 0 && `-${index}`}
+        </b>{" "}
+        <small>{worker === undefined ? "web" : <Name>{`worker in ${region}`}</Name>}</small>
       </span>
+      <small>
+        {startedAt !== undefined && (
+          <>
+            up <Since time={startedAt} />
+          </>
+        )}
+        {restarts > 0 && (
+          <span class="retry">
+            {" "}
+            · {restarts} {restarts === 1 ? "restart" : "restarts"}
+          </span>
+        )}
+      </small>
+      <Badge {...state} />
       {lastExit !== undefined && (
         <details open={status !== "healthy"}>
           <summary>

@@ -1,13 +1,15 @@
-/** Lists a deployment's steps with all their attempts, followed by the upcoming steps. */
-import { Name, StateMark, type State } from "@holdfast/ui";
+/** Shows a deployment's steps with all their attempts on a timeline, followed by the upcoming steps. */
+import { Name, Section, StateMark, Timeline, Track, type Fill, type Mark, type Scale } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, StepView } from "../../../operations/views.ts";
+import { useNow } from "../frame/use-now.ts";
 import { isUnderWay } from "../parts/deployment-state.ts";
 import { At, Took } from "../parts/times.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {
   upload: "Upload",
+  image: "Image",
   build: "Build",
   unpack: "Unpack",
   release: "Release command",
@@ -19,88 +21,98 @@ const NAMES: Readonly<Record<string, string>> = {
   visit: "Test request",
   switch: "Switch traffic",
 };
-const MARKS: Readonly<Record<StepView["status"], Pick<State, "mark" | "tone">>> = {
-  begun: { mark: "run", tone: "run" },
-  done: { mark: "done", tone: "calm" },
-  failed: { mark: "fail", tone: "stop" },
+
+type Look = { readonly mark: Mark; readonly fill: Fill; readonly word: string };
+
+const LOOKS: Readonly<Record<StepView["status"], Look>> = {
+  begun: { mark: "run", fill: "run", word: "running" },
+  done: { mark: "done", fill: "done", word: "succeeded" },
+  failed: { mark: "fail", fill: "stop", word: "failed" },
 };
+/** A step that was still running when the deployment ended. */
+const UNFINISHED: Look = { mark: "cancelled", fill: "rest", word: "not finished" };
 
 export function Steps({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
-  const { steps, regions } = deployment;
-  const names = [...new Set(steps.map(({ name }) => name))];
-  const healthy = regions.map((region) => `healthy ${region}`);
-  const first = deployment.source.kind === "image" ? ["image"] : ["upload", "build"];
-  const all = [...first, "start", ...healthy, "visit", "switch"];
-  const ahead = isUnderWay(deployment) ? all.filter((name) => !names.includes(name)) : [];
-  if (names.length + ahead.length === 0) return null;
+  const { steps, regions, source, createdAt, endedAt } = deployment;
+  const isActive = isUnderWay(deployment);
+  const now = useNow(isActive);
+  const attempts = Map.groupBy(steps, ({ name }) => name);
+  const all = [
+    ...(source.kind === "image" ? ["image"] : ["upload", "build"]),
+    "start",
+    ...regions.map((region) => `healthy ${region}`),
+    "visit",
+    "switch",
+  ];
+  const ahead = isUnderWay(deployment) ? all.filter((name) => !attempts.has(name)) : [];
+  if (attempts.size + ahead.length === 0) return null;
+  // A version that is started again repeats its last steps, possibly days later. The scale then covers only the first run.
+  const end = endedAt ?? Math.max(now, ...steps.map(({ begunAt }) => begunAt));
+  const scale = { from: createdAt, to: Math.max(createdAt + 1, end) };
   return (
-    <>
-      <h2>Steps</h2>
-      <ol class="lines steps">
-        {names.map((name) => (
-          <Step
-            key={name}
-            name={name}
-            attempts={steps.filter((step) => step.name === name)}
-            isOver={!isUnderWay(deployment) && deployment.status !== "deploying"}
-          />
-        ))}
-        {ahead.map((name) => (
-          <li key={name} class="ahead">
-            <span class="step">
-              <StateMark mark="wait" tone="calm" /> <b>{shownName(name)}</b>
-            </span>
-          </li>
-        ))}
-      </ol>
-    </>
+    <Section title="Steps">
+      <Timeline scale={scale}>
+        <ol class="steps">
+          {[...attempts].flatMap(([name, group]) =>
+            group.map((step) => (
+              <Attempt
+                key={`${name} ${step.attempt}`}
+                step={step}
+                scale={scale}
+                isActive={isActive}
+                showsAttempt={group.length > 1}
+              />
+            )),
+          )}
+          {ahead.map((name) => (
+            <li key={name} class="line soft">
+              <span class="step">
+                <StateMark mark="wait" /> <span>{shownName(name)}</span>
+              </span>
+              <Track scale={scale} spans={[]} />
+              <span class="took">upcoming</span>
+            </li>
+          ))}
+        </ol>
+      </Timeline>
+    </Section>
   );
 }
 
-type StepProps = {
-  readonly name: string;
-  readonly attempts: readonly StepView[];
-  /** True if the deployment has finished, so a step that had started is no longer running. */
-  readonly isOver: boolean;
+type AttemptProps = {
+  readonly step: StepView;
+  readonly scale: Scale;
+  /** False if the deployment has finished, so a step that had started is no longer running. */
+  readonly isActive: boolean;
+  readonly showsAttempt: boolean;
 };
 
-function Step({ name, attempts, isOver }: StepProps): JSX.Element {
-  const last = attempts.at(-1);
+function Attempt({ step, scale, isActive, showsAttempt }: AttemptProps): JSX.Element {
+  const { name, attempt, status, begunAt, endedAt, note } = step;
+  const look = status === "begun" && !isActive ? UNFINISHED : LOOKS[status];
   return (
-    <li>
-      {last !== undefined && <Attempt name={shownName(name)} step={last} isOver={isOver} />}
-      {attempts.length > 1 && (
-        <details>
-          <summary>
-            {attempts.length - 1} earlier {attempts.length === 2 ? "attempt" : "attempts"}
-          </summary>
-          <ol>
-            {attempts.slice(0, -1).map((step) => (
-              <li key={step.attempt}>
-                <Attempt name={`Attempt ${step.attempt}`} step={step} isOver={isOver} />
-              </li>
-            ))}
-          </ol>
-        </details>
+    <li class="line">
+      <span class="step">
+        <StateMark mark={look.mark} />
+        <span>
+          <b>{shownName(name)}</b> {showsAttempt && <small>attempt {attempt}</small>}{" "}
+          <span class="unseen">{look.word}</span>
+          {note !== undefined && (
+            <small class="note" title={note}>
+              <Name>{note}</Name>
+            </small>
+          )}
+        </span>
+      </span>
+      {begunAt > scale.to ? (
+        <small>
+          Ran again at <At time={begunAt} />
+        </small>
+      ) : (
+        <Track scale={scale} spans={[{ from: begunAt, to: endedAt, fill: look.fill }]} />
       )}
+      <span class="took">{look === UNFINISHED ? look.word : <Took from={begunAt} to={endedAt} />}</span>
     </li>
-  );
-}
-
-type AttemptProps = { readonly name: string; readonly step: StepView; readonly isOver: boolean };
-
-function Attempt({ name, step, isOver }: AttemptProps): JSX.Element {
-  const { status, begunAt, endedAt, note } = step;
-  const isCut = status === "begun" && isOver;
-  const { mark, tone } = isCut ? { mark: "off" as const, tone: "calm" as const } : MARKS[status];
-  return (
-    <span class="step">
-      <StateMark mark={mark} tone={tone} /> <b>{name}</b>
-      <span class="note">{note !== undefined && <Name>{note}</Name>}</span>
-      <small>
-        {isCut ? "not finished, " : <Took from={begunAt} to={endedAt} />} <At time={begunAt} />
-      </small>
-    </span>
   );
 }
 

@@ -1,10 +1,11 @@
 /** An environment's custom domains and their certificates. */
-import { errorText, fieldOf, Name, Question, StateMark } from "@holdfast/ui";
+import { EmptyState, errorText, fieldOf, Name, Question, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
+import { ForRole } from "../frame/role.tsx";
 import { useAnswer, useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { HostLink } from "../parts/host-link.tsx";
@@ -42,29 +43,31 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
           />
         ))}
       </ul>
-      {domains?.length === 0 && <p class="empty">No custom domains.</p>}
-      <form class="setting" onSubmit={add}>
-        <label>
-          Domain name
-          <input
-            name="host"
-            required
-            placeholder="shop.example.com"
-            autocomplete="off"
-            autocapitalize="off"
-            spellcheck={false}
-            dir="ltr"
-          />
-        </label>
-        <button class="main" disabled={isBusy(deed)}>
-          Add domain
-        </button>
-        <p class="soft">
-          The domain's DNS record must point to this server.
-          {domains?.some(({ certificate }) => certificate === undefined) === true &&
-            " HTTPS is disabled. To enable it, start Slipway with --tls-port."}
-        </p>
-      </form>
+      {domains?.length === 0 && <NoDomains />}
+      <ForRole needs="deploy">
+        <form class="card setting" onSubmit={add}>
+          <label>
+            Domain name
+            <input
+              name="host"
+              required
+              placeholder="shop.example.com"
+              autocomplete="off"
+              autocapitalize="off"
+              spellcheck={false}
+              dir="ltr"
+            />
+          </label>
+          <button class="main" disabled={isBusy(deed)}>
+            Add domain
+          </button>
+          <p class="soft">
+            The domain's DNS record must point to this server.
+            {domains?.some(({ certificate }) => certificate === undefined) === true &&
+              " HTTPS is disabled. To enable it, start Slipway with --tls-port."}
+          </p>
+        </form>
+      </ForRole>
       <Doing deed={deed} />
       {asked !== undefined && (
         <Question
@@ -98,9 +101,11 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
       <small>
         added <At time={createdAt} />
       </small>
-      <button disabled={isOff} aria-label={`Remove ${host}`} onClick={onRemove}>
-        Remove…
-      </button>
+      <ForRole needs="deploy">
+        <button disabled={isOff} aria-label={`Remove ${host}`} onClick={onRemove}>
+          Remove…
+        </button>
+      </ForRole>
       {certificate?.problem !== undefined && (
         <div class="trouble">
           <p>
@@ -109,13 +114,15 @@ function Row({ domain, isOff, onRemove, onOrder }: RowProps): JSX.Element {
           {certificate.retryAt !== undefined && (
             <p>
               Retrying in <Since time={certificate.retryAt} />.{" "}
-              <button
-                disabled={isOff}
-                aria-label={`Retry now: order a certificate for ${host}`}
-                onClick={onOrder}
-              >
-                Retry now
-              </button>
+              <ForRole needs="deploy">
+                <button
+                  disabled={isOff}
+                  aria-label={`Retry now: order a certificate for ${host}`}
+                  onClick={onOrder}
+                >
+                  Retry now
+                </button>
+              </ForRole>
             </p>
           )}
         </div>
@@ -136,14 +143,22 @@ function Certificate({ certificate }: { readonly certificate: CertificateState }
   }
   return problem === undefined ? (
     <>
-      <StateMark mark="run" tone="run" /> Ordering a certificate
+      <StateMark mark="run" /> Ordering a certificate
     </>
   ) : (
     <>
-      <StateMark mark="fail" tone="stop" /> No certificate: HTTPS is unavailable
+      <StateMark mark="fail" /> No certificate: HTTPS is unavailable
     </>
   );
 }
 
-const SAFE = { mark: "done", tone: "calm" } as const;
-const EXPIRES = { mark: "retry", tone: "retry" } as const;
+const SAFE = { mark: "done" } as const;
+const EXPIRES = { mark: "retry" } as const;
+
+function NoDomains(): JSX.Element {
+  return (
+    <EmptyState icon="globe" title="No custom domains">
+      Add a domain below, and point its DNS record to this server.
+    </EmptyState>
+  );
+}

@@ -4,19 +4,14 @@
  */
 import { wayBack } from "../../../model/activation.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
-import { useAnswer, useDeployments } from "../frame/session.ts";
+import { useDeployments, useHistory } from "../frame/session.ts";
 
 export function useEarlierVersions(project: string, environment: string): readonly DeploymentView[] {
   const { value: deployments = [] } = useDeployments(project, environment);
-  const { value: history } = useAnswer(`history ${project} ${environment}`, (api) =>
-    api.history({ project, environment }),
-  );
+  const { value: history } = useHistory(project, environment);
   const live = deployments.find(({ isLive }) => isLive);
   if (live === undefined || history === undefined) return [];
-  const startable = deployments.filter(
-    ({ liveAt, status, isLive }) =>
-      !isLive && liveAt !== undefined && (status === "ready" || status === "stopped"),
-  );
+  const startable = deployments.filter(({ canRollBackTo }) => canRollBackTo);
   const way = wayBack(
     history,
     startable.map(({ id }) => id),

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useDeed } from "../frame/session.ts";
+import { useEnvironmentDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { useEarlierVersions } from "./earlier-versions.ts";
 import { SwitchQuestion } from "./switch-question.tsx";
@@ -14,7 +14,7 @@ type EnvironmentActionsProps = { readonly project: string; readonly environment:
 
 export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
   const { name, live, isStopped, awaited, instances, latest } = environment;
-  const { deed, perform } = useDeed(`environment ${project} ${name}`);
+  const { deed, perform } = useEnvironmentDeed(project, name);
   const earlier = useEarlierVersions(project, name);
   const [asked, setAsked] = useState<"rollback" | "stop">();
   const isOff = isBusy(deed);
@@ -33,35 +33,32 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
   const end = (): void => setAsked(undefined);
   return (
     <>
-      <div class="actions">
-        {live !== undefined && !runs && awaited === undefined && (
-          <button
-            class="main"
-            disabled={isOff}
-            onClick={() =>
-              perform("Starting the environment", (api) => api.wake({ project, environment: name }))
-            }
-          >
-            Start
-          </button>
-        )}
-        {latest !== undefined && latest.status !== "awaiting_upload" && (
-          <button disabled={isOff} onClick={redeploy}>
-            Redeploy
-          </button>
-        )}
-        {earlier.length > 0 && (
-          <button disabled={isOff} onClick={() => setAsked("rollback")}>
-            Roll back…
-          </button>
-        )}
-        {runs && (
-          <button disabled={isOff} onClick={() => setAsked("stop")}>
-            Stop…
-          </button>
-        )}
-      </div>
-      <Doing deed={deed} />
+      {live !== undefined && !runs && awaited === undefined && (
+        <button
+          class="main"
+          disabled={isOff}
+          onClick={() =>
+            perform("Starting the environment", (api) => api.wake({ project, environment: name }))
+          }
+        >
+          Start
+        </button>
+      )}
+      {latest !== undefined && latest.status !== "awaiting_upload" && (
+        <button disabled={isOff} onClick={redeploy}>
+          Redeploy
+        </button>
+      )}
+      {earlier.length > 0 && (
+        <button disabled={isOff} onClick={() => setAsked("rollback")}>
+          Roll back…
+        </button>
+      )}
+      {runs && (
+        <button disabled={isOff} onClick={() => setAsked("stop")}>
+          Stop…
+        </button>
+      )}
       {asked === "rollback" && <SwitchQuestion project={project} environment={name} onEnd={end} />}
       {asked === "stop" && (
         <Question
@@ -79,4 +76,15 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
       )}
     </>
   );
+}
+
+/** Shows the progress or the failure of the last action on an environment. */
+export function EnvironmentProgress({
+  project,
+  environment,
+}: {
+  readonly project: string;
+  readonly environment: string;
+}): JSX.Element {
+  return <Doing deed={useEnvironmentDeed(project, environment).deed} />;
 }

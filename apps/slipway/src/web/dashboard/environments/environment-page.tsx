@@ -1,104 +1,192 @@
-/** The page of one environment: its address, live version, available actions and settings. */
-import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
+/** The page of one environment of a project. Its tabs show the overview, the deployments, the logs and the settings. */
+import { EmptyState, errorText, Icon, linkTo, Name, Section, Tabs, type Place, type Tab } from "@holdfast/ui";
 import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 
+import { ALL_INSTANCES } from "../../../model/log-sources.ts";
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
 import { DeleteProject } from "../deletion/delete-project.tsx";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
-import { DeploymentList } from "../deployments/deployment-list.tsx";
 import { Page } from "../frame/page.tsx";
-import { useAnswer, useDeployments } from "../frame/session.ts";
+import { ForRole } from "../frame/role.tsx";
+import { useAnswer } from "../frame/session.ts";
+import { logCommand, logSelectionOf } from "../logs/log-query.ts";
 import { DELETED, lifeOf } from "../parts/environment-state.ts";
-import { HostLink } from "../parts/host-link.tsx";
 import { PlaceName } from "../parts/place-name.tsx";
+import { useErrorAlarms } from "../projects/use-needs.ts";
+import { TrafficCharts } from "../traffic/traffic-charts.tsx";
 import { Domains } from "./domains.tsx";
-import { EnvironmentActions } from "./environment-actions.tsx";
+import { EnvironmentActions, EnvironmentProgress } from "./environment-actions.tsx";
 import { Held } from "./held.tsx";
 import { History } from "./history.tsx";
+import { LiveLogs } from "./live-logs.tsx";
+import { LiveVersion, NothingLive } from "./live-version.tsx";
+import { RecentDeployments } from "./recent-deployments.tsx";
 import { Requests } from "./requests.tsx";
 import { Variables } from "./variables.tsx";
 
-const TABS: ReadonlyArray<readonly [name: string, key: string]> = [
-  ["Deployments", ""],
-  ["Variables", "variables"],
-  ["Domains", "domains"],
-  ["History", "switches"],
-];
+/** The name of each tab, by the last segment of its path. */
+export const TABS: ReadonlyMap<string, string> = new Map([
+  ["", "Overview"],
+  ["deployments", "Deployments"],
+  ["logs", "Logs"],
+  ["variables", "Variables"],
+  ["domains", "Domains"],
+  ["switches", "History"],
+  ["settings", "Settings"],
+]);
+const CRUMBS = [{ name: "Projects", href: linkTo(["projects"]) }];
+const RECENT_DEPLOYMENTS = 5;
 
 type EnvironmentPageProps = {
   readonly project: string;
   readonly environment: string;
-  readonly tab: string | undefined;
+  readonly tab: string;
+  readonly query: Place["query"];
 };
 
-export function EnvironmentPage({ project, environment, tab = "" }: EnvironmentPageProps): JSX.Element {
+export function EnvironmentPage({ project, environment, tab, query }: EnvironmentPageProps): JSX.Element {
   const { value: projects, error } = useAnswer("projects", (api) => api.projects());
   const found = projects?.find(({ name }) => name === project);
   const place = found?.environments.find(({ name }) => name === environment);
+  const [logged, setLogged] = useState<string>();
+  useEffect(() => setLogged((last) => last ?? place?.live), [place?.live]);
+  const page = {
+    title: environment === PRODUCTION ? project : `${project} ${environment}`,
+    heading: <PlaceName project={project} environment={environment} />,
+    crumbs: CRUMBS,
+  };
   if (found === undefined || place === undefined) {
-    const isMissing = projects !== undefined;
     return (
-      <Page
-        title={project}
-        heading={
-          isMissing ? `${found === undefined ? "Project" : "Environment"} not found` : <Name>{project}</Name>
-        }
-      >
-        <p class="lead">
-          {error !== undefined && errorText(error)}
-          {isMissing && <a href={linkTo(["projects"])}>View all projects</a>}
-        </p>
+      <Page {...page} summary={error === undefined ? undefined : errorText(error)}>
+        {projects !== undefined && <NotFound what={found === undefined ? "Project" : "Environment"} />}
       </Page>
     );
   }
+  const life = found.deletion === undefined ? lifeOf(place) : DELETED;
+  const log = logged === undefined ? undefined : logSelectionOf(logged, query, ALL_INSTANCES);
   return (
     <Page
-      title={environment === PRODUCTION ? project : `${project} ${environment}`}
-      heading={<Heading project={found} environment={place} />}
+      {...page}
+      state={life}
+      summary={<Summary project={project} environment={place} words={life.words} />}
+      actions={
+        <>
+          <EnvironmentChoice project={found} shown={environment} tab={tab} />
+          {found.deletion === undefined && (
+            <ForRole needs="deploy">
+              <EnvironmentActions project={project} environment={place} />
+            </ForRole>
+          )}
+        </>
+      }
+      cli={tab === "logs" && log !== undefined ? logCommand(log) : commandOf(project, environment, tab)}
     >
-      <p class="lead">
-        {place.hosts.map((host) => (
-          <span key={host} class="address">
-            <HostLink host={host} />
-          </span>
-        ))}
-      </p>
-      {found.deletion === undefined && <Trouble environment={place} />}
+      <EnvironmentProgress project={project} environment={environment} />
+      {found.deletion === undefined && <Trouble project={project} environment={place} />}
+      {environment === PRODUCTION && !place.isStopped && found.deletion === undefined && (
+        <ServerErrors project={project} />
+      )}
       <DeletionNotice project={found} />
       <Requests environment={place} />
       <Held project={project} environment={place} />
-      {found.deletion === undefined && <EnvironmentActions project={project} environment={place} />}
-      <Environments project={found} shown={environment} />
-      <div class="views">
-        <ul>
-          {TABS.map(([name, key]) => (
-            <li key={key}>
-              <a
-                href={linkTo(["projects", project, environment, ...(key === "" ? [] : [key])])}
-                aria-current={key === tab ? "page" : undefined}
-              >
-                {name}
-              </a>
-            </li>
-          ))}
-        </ul>
-      </div>
-      {tab === "" && <Newest project={project} environment={environment} />}
+      <Tabs label="Views" tabs={tabsOf(found, environment, tab)} />
+      {tab === "" && <Overview project={project} environment={place} query={query} />}
+      {tab === "deployments" && <RecentDeployments project={project} environment={environment} />}
+      {tab === "logs" &&
+        (place.live === undefined ? (
+          <NothingLive environment={place} />
+        ) : (
+          <LiveLogs
+            shown={logged ?? place.live}
+            live={place.live}
+            query={query}
+            onShowLive={() => setLogged(place.live)}
+          />
+        ))}
       {tab === "variables" && <Variables project={project} environment={environment} />}
       {tab === "domains" && <Domains project={project} environment={environment} />}
       {tab === "switches" && <History project={project} environment={environment} />}
-      {found.deletion === undefined && <DeleteProject project={found} />}
+      {tab === "settings" && hasSettings(found, environment) && <DeleteProject project={found} />}
     </Page>
   );
 }
 
+type SummaryProps = {
+  readonly project: string;
+  readonly environment: EnvironmentView;
+  readonly words: string;
+};
+
+function Summary({ project, environment, words }: SummaryProps): JSX.Element {
+  return (
+    <>
+      <PlaceName project={project} environment={environment.name} /> {words}
+      {healthText(environment)}.
+    </>
+  );
+}
+
+/** The settings apply to the whole project, so a preview shows them only if the project has no production environment. */
+function hasSettings({ deletion, environments }: ProjectView, environment: string): boolean {
+  return (
+    deletion === undefined &&
+    (environment === PRODUCTION || environments.every(({ name }) => name !== PRODUCTION))
+  );
+}
+
+function tabsOf(project: ProjectView, environment: string, current: string): readonly Tab[] {
+  return [...TABS]
+    .filter(([key]) => key !== "settings" || hasSettings(project, environment))
+    .map(([key, name]) => ({
+      name,
+      href: linkTo(["projects", project.name, environment, ...(key === "" ? [] : [key])]),
+      isCurrent: key === current,
+    }));
+}
+
+function healthText({ instances: { all, healthy } }: EnvironmentView): string {
+  return all === 0 ? "" : `, with ${healthy} of ${all} web ${all === 1 ? "instance" : "instances"} healthy`;
+}
+
+function commandOf(project: string, environment: string, tab: string): readonly string[] {
+  const inEnvironment = environment === PRODUCTION ? [] : ["--env", environment];
+  if (tab === "deployments") return ["list", project, ...inEnvironment];
+  if (tab === "variables") return ["env", "list", "--project", project, ...inEnvironment];
+  return ["status", project, ...inEnvironment];
+}
+
+type PlaceProps = { readonly project: string; readonly environment: EnvironmentView };
+
+function Overview({
+  project,
+  environment,
+  query,
+}: PlaceProps & { readonly query: Place["query"] }): JSX.Element {
+  const { name, latest } = environment;
+  return (
+    <>
+      <LiveVersion environment={environment} />
+      <TrafficCharts project={project} environment={name} query={query} />
+      {latest !== undefined && (
+        <Section
+          title="Recent deployments"
+          actions={<a href={linkTo(["projects", project, name, "deployments"])}>View all deployments</a>}
+        >
+          <RecentDeployments project={project} environment={name} limit={RECENT_DEPLOYMENTS} />
+        </Section>
+      )}
+    </>
+  );
+}
+
 /** Explains why the environment is not serving, with a link to the details. */
-function Trouble({ environment }: { readonly environment: EnvironmentView }): JSX.Element | null {
-  const { live, instances, isStopped, awaited } = environment;
+function Trouble({ project, environment }: PlaceProps): JSX.Element | null {
+  const { name, live, instances, isStopped, awaited } = environment;
   if (awaited !== undefined) {
     return (
-      <p>
+      <p class="notice retry">
         Requests are waiting for <a href={linkTo(["deployments", awaited])}>the next deployment</a>. If it
         takes too long, you can cancel it from its page.
       </p>
@@ -106,58 +194,56 @@ function Trouble({ environment }: { readonly environment: EnvironmentView }): JS
   }
   if (live === undefined || isStopped || instances.trouble === undefined) return null;
   return (
-    <p>
-      Reason: <Name>{instances.trouble.reason}</Name>. <a href={linkTo(["deployments", live])}>View logs</a>
+    <p class="notice stop">
+      Reason: <Name>{instances.trouble.reason}</Name>.{" "}
+      <a href={linkTo(["projects", project, name, "logs"])}>View logs</a>
     </p>
   );
 }
 
-type HeadingProps = { readonly project: ProjectView; readonly environment: EnvironmentView };
+type EnvironmentChoiceProps = { readonly project: ProjectView; readonly shown: string; readonly tab: string };
 
-function Heading({ project, environment }: HeadingProps): JSX.Element {
-  const { name, live } = environment;
-  const { mark, tone, words } = project.deletion === undefined ? lifeOf(environment) : DELETED;
-  return (
-    <>
-      {live !== undefined && <StateMark mark={mark} tone={tone} />}{" "}
-      <PlaceName project={project.name} environment={name} /> {words}
-    </>
-  );
-}
-
-type EnvironmentsProps = { readonly project: ProjectView; readonly shown: string };
-
-/** Shows navigation links to a project's production and preview environments. */
-function Environments({ project: { name, environments }, shown }: EnvironmentsProps): JSX.Element | null {
+/** Switches between a project's production and preview environments. */
+function EnvironmentChoice({
+  project: { name, environments },
+  shown,
+  tab,
+}: EnvironmentChoiceProps): JSX.Element | null {
   if (environments.length < 2) return null;
   return (
-    <p class="environments">
-      {environments.map((environment) => (
-        <a
-          key={environment.id}
-          href={linkTo(["projects", name, environment.name])}
-          aria-current={environment.name === shown ? "page" : undefined}
-        >
-          <Name>{environment.name}</Name>
-        </a>
-      ))}
-    </p>
+    <details class="menu">
+      <summary class="button" aria-label={`Environment: ${shown}`}>
+        <Icon name="branch" /> <Name>{shown}</Name> <Icon name="expanded" />
+      </summary>
+      <ul>
+        {environments.map((environment) => (
+          <li key={environment.id}>
+            <a
+              href={linkTo(["projects", name, environment.name, tab === "settings" ? "" : tab])}
+              aria-current={environment.name === shown ? "true" : undefined}
+            >
+              <Name>{environment.name}</Name>
+            </a>
+          </li>
+        ))}
+      </ul>
+    </details>
   );
 }
 
-function Newest({
-  project,
-  environment,
-}: {
-  readonly project: string;
-  readonly environment: string;
-}): JSX.Element {
-  const { value: deployments, error } = useDeployments(project, environment);
-  if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
+function NotFound({ what }: { readonly what: string }): JSX.Element {
   return (
-    <>
-      {deployments !== undefined && <DeploymentList deployments={deployments} />}
-      {deployments?.length === 0 && <p class="empty">No deployments yet.</p>}
-    </>
+    <EmptyState icon="search" title={`${what} not found`}>
+      It may have been deleted. <a href={linkTo(["projects"])}>View all projects</a>
+    </EmptyState>
+  );
+}
+
+function ServerErrors({ project }: { readonly project: string }): JSX.Element | null {
+  const alarm = useErrorAlarms()(project);
+  return alarm === undefined ? null : (
+    <p class="notice stop">
+      {alarm.word} <a href={linkTo(["projects", project, PRODUCTION, "logs"])}>View logs</a>
+    </p>
   );
 }

@@ -3,20 +3,21 @@ import { Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useDeed } from "../frame/session.ts";
+import { ForRole } from "../frame/role.tsx";
+import { useEnvironmentDeed } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
 
 type HeldProps = { readonly project: string; readonly environment: EnvironmentView };
 
 export function Held({ project, environment: { name, held } }: HeldProps): JSX.Element | null {
-  const { deed, perform } = useDeed(`environment ${project} ${name}`);
+  const { deed, perform } = useEnvironmentDeed(project, name);
   if (held === undefined) return null;
   const { upTo, actor, at, reason } = held;
   return (
-    <section class="notice" aria-label="Rolled back">
+    <section class="notice retry with-action" aria-label="Rolled back">
       <p>
-        <StateMark mark="pause" tone="retry" /> Rolled back by <Name>{actor}</Name>, <At time={at} />
+        <StateMark mark="pause" /> Rolled back by <Name>{actor}</Name>, <At time={at} />
         {reason !== undefined && (
           <>
             : <Name>{reason}</Name>
@@ -25,12 +26,14 @@ export function Held({ project, environment: { name, held } }: HeldProps): JSX.E
         . Deployments up to #{upTo} are on hold and will not go live automatically. Newer deployments are not
         affected.
       </p>
-      <button
-        disabled={isBusy(deed)}
-        onClick={() => perform("Lifting the hold", (api) => api.unpin({ project, environment: name }))}
-      >
-        Lift hold
-      </button>
+      <ForRole needs="deploy">
+        <button
+          disabled={isBusy(deed)}
+          onClick={() => perform("Lifting the hold", (api) => api.unpin({ project, environment: name }))}
+        >
+          Lift hold
+        </button>
+      </ForRole>
     </section>
   );
 }

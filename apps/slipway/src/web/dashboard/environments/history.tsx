@@ -1,10 +1,17 @@
 /** Lists an environment's traffic switches: who switched to which version, when and why. */
-import { errorText, linkTo, Name } from "@holdfast/ui";
+import { EmptyState, errorText, linkTo, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { didWords } from "../audit/deed-words.ts";
-import { useAnswer } from "../frame/session.ts";
+import type { ActivationKind } from "../../../model/activation.ts";
+import { useDeployments, useHistory } from "../frame/session.ts";
 import { At } from "../parts/times.tsx";
+
+const VERBS: Readonly<Record<ActivationKind, string>> = {
+  deploy: "",
+  promote: "Promoted",
+  rollback: "Rolled back to",
+  wake: "Started",
+};
 
 export function History({
   project,
@@ -13,32 +20,39 @@ export function History({
   readonly project: string;
   readonly environment: string;
 }): JSX.Element {
-  const { value: history, error } = useAnswer(`history ${project} ${environment}`, (api) =>
-    api.history({ project, environment }),
-  );
+  const { value: history, error } = useHistory(project, environment);
+  const { value: deployments } = useDeployments(project, environment);
+  const nameOf = (id: string): string => {
+    const number = deployments?.find((deployment) => deployment.id === id)?.number;
+    return number === undefined ? id : `#${number}`;
+  };
   if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
-  if (history?.length === 0) return <p class="empty">No deployment has gone live yet.</p>;
+  if (history?.length === 0)
+    return (
+      <EmptyState icon="audit" title="No deployment has gone live yet">
+        Each switch of the traffic appears here, including rollbacks.
+      </EmptyState>
+    );
   return (
-    <ol class="lines">
+    <ol class="lines switches">
       {history?.map(({ id, kind, fromId, toId, actor, reason, at }) => (
         <li key={id}>
-          <At time={at} /> {/* A deployment goes live automatically, so no actor is shown. */}
-          {kind !== "deploy" && (
-            <>
-              <Name>{actor}</Name> {didWords(kind)}{" "}
-            </>
-          )}
-          <a href={linkTo(["deployments", toId])}>
-            <Name>{toId}</Name>
-          </a>
-          {kind === "deploy" && " went live"}
-          <span class="more">
-            {fromId !== null && fromId !== toId && (
-              <>
-                Previous: <Name>{fromId}</Name>.{" "}
-              </>
-            )}
-            {reason !== null && <Name>{reason}</Name>}
+          <At time={at} />
+          <span>
+            {VERBS[kind]}{" "}
+            <a href={linkTo(["deployments", toId])}>
+              <Name>{nameOf(toId)}</Name>
+            </a>
+            {/* A deployment goes live automatically, so no actor is shown. */}
+            {kind === "deploy" ? " went live" : <Name>{` (by ${actor})`}</Name>}
+            <span class="more">
+              {fromId !== null && fromId !== toId && (
+                <>
+                  Previous: <Name>{nameOf(fromId)}</Name>.{" "}
+                </>
+              )}
+              {reason !== null && <Name>{reason}</Name>}
+            </span>
           </span>
         </li>
       ))}

@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import type { RequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { requestText } from "../../../text/waiting.ts";
+import { ForRole } from "../frame/role.tsx";
 import { useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
@@ -23,17 +24,19 @@ function Request({ request }: { readonly request: RequestView }): JSX.Element {
   const { deployment = "", actor, acceptedAt } = request;
   const { deed, perform } = useDeed(`cancel ${deployment}`);
   return (
-    <section class="notice" aria-label="Request in flight">
+    <section class="notice run with-action" aria-label="Request in flight">
       <p>
         The <a href={linkTo(["deployments", deployment])}>{requestText(request)}</a> is in flight. Requested
         by <Name>{actor}</Name>, <At time={acceptedAt} />.
       </p>
-      <button
-        disabled={isBusy(deed)}
-        onClick={() => perform("Cancelling the request", (api) => api.cancel(deployment))}
-      >
-        Cancel request
-      </button>
+      <ForRole needs="deploy">
+        <button
+          disabled={isBusy(deed)}
+          onClick={() => perform("Cancelling the request", (api) => api.cancel(deployment))}
+        >
+          Cancel request
+        </button>
+      </ForRole>
       <Doing deed={deed} />
     </section>
   );

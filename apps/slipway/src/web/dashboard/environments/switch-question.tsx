@@ -1,75 +1,107 @@
 /** The confirmation dialog for a traffic switch. It shows the affected host names, and the old and new versions. */
 import { Question, shownMoment } from "@holdfast/ui";
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { useAnswer, useDeed, useDeployments } from "../frame/session.ts";
+import { useAnswer, useEnvironmentDeed, useDeployments } from "../frame/session.ts";
 import { HostList } from "../parts/host-list.tsx";
+import { SourceText } from "../parts/source-text.tsx";
 import { useEarlierVersions } from "./earlier-versions.ts";
+import { RolledBack } from "./rolled-back.tsx";
 
 type SwitchQuestionProps = {
   readonly project: string;
   readonly environment: string;
-  /** The target version. If undefined, the user chooses an earlier version. */
+  /** The version to promote. If undefined, the dialog rolls back. */
   readonly to?: DeploymentView;
+  /** The ID of the earlier version to roll back to. If undefined, the user can choose one. */
+  readonly backTo?: string;
   readonly onEnd: () => void;
 };
 
-export function SwitchQuestion({ project, environment, to, onEnd }: SwitchQuestionProps): JSX.Element {
+export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element {
+  const { project, environment, to, backTo, onEnd } = props;
   const { value: projects } = useAnswer("projects", (api) => api.projects());
   const { value: deployments } = useDeployments(project, environment);
-  const { perform } = useDeed(`environment ${project} ${environment}`);
-  const [chosen, setChosen] = useState<string>();
+  const { perform } = useEnvironmentDeed(project, environment);
+  const [chosen, setChosen] = useState(backTo);
   const place = projects
     ?.find(({ name }) => name === project)
     ?.environments.find(({ name }) => name === environment);
   const live = deployments?.find(({ isLive }) => isLive);
   const earlier = useEarlierVersions(project, environment);
-  const target = to ?? earlier.find(({ id }) => id === chosen) ?? earlier[0];
+  // The dialog keeps the versions that it showed first. Otherwise, a deployment that goes live meanwhile would change the target.
+  const first = useRef<{ readonly target: string | undefined; readonly live: string | undefined }>(undefined);
+  if (deployments !== undefined && (to ?? earlier[0]) !== undefined)
+    first.current ??= { target: earlier[0]?.id, live: live?.id };
+  const target = to ?? earlier.find(({ id }) => id === (chosen ?? first.current?.target));
+  const isOutdated = first.current !== undefined && first.current.live !== live?.id;
 
   const answer = (reason: string | undefined): void => {
     if (target === undefined) return;
-    if (to !== undefined)
-      perform(`Promoting #${to.number}`, (api) => api.promote(to.id, reason === undefined ? {} : { reason }));
-    else {
-      perform(`Rolling back to #${target.number}`, (api) =>
-        api.rollBack(
-          { project, environment },
-          {
-            to: target.id,
-            ...(live === undefined ? {} : { seen: live.id }),
-            ...(reason === undefined ? {} : { reason }),
-          },
-        ),
-      );
-    }
+    const why = reason === undefined ? {} : { reason };
+    const rollback = { to: target.id, ...(live === undefined ? {} : { seen: live.id }), ...why };
+    if (to !== undefined) perform(`Promoting #${to.number}`, (api) => api.promote(to.id, why));
+    else
+      perform(`Rolling back to #${target.number}`, (api) => api.rollBack({ project, environment }, rollback));
   };
   return (
     <Question
-      title={target === undefined ? "Roll back?" : `Switch traffic to #${target.number}?`}
+      title={
+        target === undefined
+          ? "Roll back?"
+          : `${to === undefined ? "Roll back" : "Switch traffic"} to #${target.number}?`
+      }
       yes={to === undefined ? "Roll back" : "Promote"}
       no="Cancel"
-      isPossible={target !== undefined}
+      isPossible={target !== undefined && !isOutdated}
       takesReason
       onYes={answer}
       onEnd={onEnd}
     >
-      {to === undefined && earlier.length > 1 && (
+      {isOutdated && (
+        <p class="notice stop" role="alert">
+          The live version has changed since you opened this dialog. Close the dialog and check the
+          deployments.
+        </p>
+      )}
+      {to === undefined && backTo === undefined && earlier.length > 1 && (
         <VersionChoice versions={earlier} chosen={target} onChoice={setChosen} />
       )}
+      {target !== undefined && (
+        <p>
+          <span class="soft">Source:</span> <SourceText source={target.source} />
+          <RolledBack deployment={target} class="retry" />
+        </p>
+      )}
+      <Effects hosts={place?.hosts ?? []} live={live} target={target} isRollback={to === undefined} />
+    </Question>
+  );
+}
+
+type EffectsProps = {
+  readonly hosts: readonly string[];
+  readonly live: DeploymentView | undefined;
+  readonly target: DeploymentView | undefined;
+  readonly isRollback: boolean;
+};
+
+function Effects({ hosts, live, target, isRollback }: EffectsProps): JSX.Element {
+  return (
+    <>
       <p>
         These addresses will route to {target === undefined ? "the selected version" : `#${target.number}`}:
       </p>
-      <HostList hosts={place?.hosts ?? []} />
-      <p>
+      <HostList hosts={hosts} />
+      <p class="more">
         {live !== undefined &&
           `They currently route to #${live.number}, which keeps running until its in-flight requests finish. `}
         {target?.status === "stopped" &&
           `#${target.number} is stopped and will be started first. Until it is healthy, traffic stays on the current version. If the application has persistent files, requests are held instead. `}
-        {to === undefined && "In-flight deployments will not go live automatically."}
+        {isRollback && "In-flight deployments will not go live automatically."}
       </p>
-    </Question>
+    </>
   );
 }
 

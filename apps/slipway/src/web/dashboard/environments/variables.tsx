@@ -1,10 +1,11 @@
 /** An environment's variables. Secret values can be set but never read. */
-import { errorText, fieldOf, Name } from "@holdfast/ui";
+import { EmptyState, errorText, fieldOf, Name } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ALL_PREVIEWS } from "../../../model/production.ts";
 import type { VariableView } from "../../../operations/variables.ts";
+import { ForRole } from "../frame/role.tsx";
 import { useAnswer, useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { sendFrom } from "../parts/send-from.ts";
@@ -71,24 +72,26 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
           />
         ))}
       </ul>
-      {variables?.length === 0 && <p class="empty">No variables.</p>}
-      <form class="setting" onSubmit={set}>
-        <label>
-          Name
-          <input name="name" autocomplete="off" autocapitalize="off" spellcheck={false} dir="ltr" />
-        </label>
-        <label>
-          Value
-          <textarea name="value" rows={2} autocomplete="off" spellcheck={false} dir="ltr" />
-        </label>
-        <label class="choice">
-          <input type="checkbox" name="secret" defaultChecked /> Secret (hidden after saving)
-        </label>
-        <button class="main" disabled={isBusy(deed)}>
-          Save
-        </button>
-        <p class="soft">To import a .env file, leave the name empty and paste the file as the value.</p>
-      </form>
+      {variables?.length === 0 && <NoVariables />}
+      <ForRole needs="deploy">
+        <form class="card setting" onSubmit={set}>
+          <label>
+            Name
+            <input name="name" autocomplete="off" autocapitalize="off" spellcheck={false} dir="ltr" />
+          </label>
+          <label>
+            Value
+            <textarea name="value" rows={2} autocomplete="off" spellcheck={false} dir="ltr" />
+          </label>
+          <label class="choice">
+            <input type="checkbox" name="secret" defaultChecked /> Secret (hidden after saving)
+          </label>
+          <button class="main" disabled={isBusy(deed)}>
+            Save
+          </button>
+          <p class="soft">To import a .env file, leave the name empty and paste the file as the value.</p>
+        </form>
+      </ForRole>
       <Doing deed={deed} />
       {note !== "" && <p class="soft">{note}</p>}
     </>
@@ -108,14 +111,32 @@ function Row({ variable, isOff, onRemove }: RowProps): JSX.Element {
       <code>
         <Name>{name}</Name>
       </code>
-      <span>{isSecret ? <span class="soft">secret</span> : <Name>{value ?? ""}</Name>}</span>
+      <span>
+        {isSecret ? (
+          <span class="soft">
+            <span aria-hidden="true">•••••••• </span>(secret)
+          </span>
+        ) : (
+          <Name>{value ?? ""}</Name>
+        )}
+      </span>
       <small>
         {isInherited && "for all previews, "}
         <At time={changedAt} />
       </small>
-      <button disabled={isOff || isInherited} aria-label={`Remove ${name}`} onClick={onRemove}>
-        Remove
-      </button>
+      <ForRole needs="deploy">
+        <button disabled={isOff || isInherited} aria-label={`Remove ${name}`} onClick={onRemove}>
+          Remove
+        </button>
+      </ForRole>
     </li>
+  );
+}
+
+function NoVariables(): JSX.Element {
+  return (
+    <EmptyState icon="key" title="No variables">
+      Add configuration and secrets below. They apply from the next deployment.
+    </EmptyState>
   );
 }

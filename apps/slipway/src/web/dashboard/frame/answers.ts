@@ -68,6 +68,12 @@ export class Answers {
     await Promise.all(asked.map((entry) => this.#ask(entry)));
   }
 
+  /** Refetches one query, unless a request for it is in flight. */
+  refresh(key: string): void {
+    const entry = this.#entries.get(key);
+    if (entry !== undefined && entry.asking === undefined) void this.#ask(entry);
+  }
+
   #add(key: string, question: Question): Entry {
     for (const [old, { listeners }] of this.#entries) {
       if (this.#entries.size < KEPT) break;

@@ -1,24 +1,33 @@
 /** The frame around every page: the connection, navigation and sign-in. */
 import {
   ADDRESS,
+  EmptyState,
   linkTo,
-  Sheet,
+  Name,
   Shell,
   shownMoment,
   SignIn,
   StateMark,
   usePlace,
+  type NavigationCount,
+  type NavigationEntry,
   type Place,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useReducer, useState } from "preact/hooks";
 
+import type { ProjectView } from "../../../operations/views.ts";
+import { isUnderWay } from "../parts/deployment-state.ts";
+import { useNeeds } from "../projects/use-needs.ts";
+import { dashboardSearch } from "../search/dashboard-search.ts";
 import { Answers } from "./answers.ts";
 import { connectTo, isUnauthorized } from "./connection.ts";
 import { Deeds } from "./deeds.ts";
 import { Live } from "./live.ts";
-import { PAGES } from "./pages.tsx";
-import { SessionProvider, storedToken, storeToken, useSession, type Session } from "./session.ts";
+import { Page } from "./page.tsx";
+import { ADMINISTRATION, PAGES } from "./pages.tsx";
+import { useHasRole, useIdentity } from "./role.tsx";
+import { SessionProvider, storedToken, storeToken, useAnswer, useSession, type Session } from "./session.ts";
 
 export function Dashboard(): JSX.Element {
   const [token, setToken] = useState(storedToken);
@@ -38,7 +47,7 @@ export function Dashboard(): JSX.Element {
       setIsRefused(false);
     };
     return (
-      <SignIn heading="Sign in to Slipway" label="Token" check={checkToken} onToken={enter}>
+      <SignIn logo="ship" heading="Sign in to Slipway" label="Token" check={checkToken} onToken={enter}>
         Ask your Slipway administrator for a token.
       </SignIn>
     );
@@ -70,20 +79,56 @@ async function checkToken(token: string): Promise<boolean> {
 }
 
 function Frame(): JSX.Element {
-  const { hasToken, end } = useSession();
+  const { api, hasToken, end } = useSession();
+  const { value: projects = [] } = useAnswer("projects", () => api.projects());
+  const { value: identity } = useIdentity();
+  const isAdmin = useHasRole("admin");
+  const needy = projects.map(useNeeds()).filter((need) => need !== undefined).length;
+  // Only an admin token that is not limited to projects can manage tokens.
+  const isAllowed = ({ group, section }: NavigationEntry): boolean =>
+    group !== ADMINISTRATION || (isAdmin && (section !== "tokens" || identity?.projects === undefined));
   const { path, query } = usePlace();
   const place = { path: path.length === 0 ? ["projects"] : path, query };
   return (
     <Shell
       name="Slipway"
       place={place}
-      pages={PAGES}
-      account={hasToken && <button onClick={end}>Sign out</button>}
+      logo="ship"
+      pages={pagesWithCounts(projects, needy).filter(isAllowed)}
+      search={dashboardSearch(api)}
+      account={
+        hasToken && (
+          <>
+            {identity !== undefined && (
+              <span class="who">
+                <Name>{identity.actor}</Name>, {identity.role}
+              </span>
+            )}
+            <button class="plain" onClick={end}>
+              Sign out
+            </button>
+          </>
+        )
+      }
     >
       <Connection />
       <Shown place={place} key={place.path.join("/")} />
     </Shell>
   );
+}
+
+function pagesWithCounts(projects: readonly ProjectView[], needy: number): readonly NavigationEntry[] {
+  const inFlight = projects
+    .flatMap(({ environments }) => environments)
+    .filter(({ latest }) => latest !== undefined && isUnderWay(latest));
+  const counts: Readonly<Record<string, NavigationCount>> = {
+    projects:
+      needy > 0
+        ? { value: needy, meaning: "need attention", tone: "retry" }
+        : { value: projects.length, meaning: "in total" },
+    deployments: { value: inFlight.length, meaning: "in flight", tone: "run" },
+  };
+  return PAGES.map((page) => ({ ...page, count: counts[page.section] }));
 }
 
 /** Warns that the page may be stale while there is no connection. */
@@ -94,8 +139,8 @@ function Connection(): JSX.Element {
   return (
     <div class="problems" role="status">
       {live.lostAt !== undefined && (
-        <p>
-          <StateMark mark="off" tone="stop" />
+        <p class="notice stop">
+          <StateMark mark="off" />
           <span>
             {live.outage === undefined
               ? `Slipway has been unreachable since ${shownMoment(live.lostAt, Date.now())}. This page may be out of date. Your applications may still be serving traffic.`
@@ -113,10 +158,10 @@ function Shown({ place: { path, query } }: { readonly place: Place }): JSX.Eleme
   const shown = PAGES.find((page) => page.section === section)?.show(rest, query);
   if (shown !== undefined) return shown;
   return (
-    <Sheet title="Not found · Slipway" heading="Page not found">
-      <p class="lead">
-        Check that the URL is complete. <a href={linkTo([])}>View your projects</a>
-      </p>
-    </Sheet>
+    <Page title="Page not found">
+      <EmptyState icon="search" title="The dashboard has no page at this address">
+        Check that the URL is complete, or <a href={linkTo([])}>view your projects</a>.
+      </EmptyState>
+    </Page>
   );
 }

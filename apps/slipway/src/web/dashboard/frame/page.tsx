@@ -1,17 +1,23 @@
-/** A page of the dashboard. */
-import { Sheet } from "@holdfast/ui";
-import type { ComponentChildren, JSX } from "preact";
+/** A page of the dashboard, with the CLI command that returns the same data. */
+import { ADDRESS, Sheet, type SheetProps } from "@holdfast/ui";
+import { shellWord } from "@holdfast/ui/text";
+import type { JSX } from "preact";
 
-type PageProps = {
-  readonly title: string;
-  readonly heading: ComponentChildren;
-  readonly children?: ComponentChildren;
+/** The addresses at which the CLI finds a local Slipway without `--url`. */
+const DEFAULT_ADDRESSES = ["http://localhost:7070", "http://127.0.0.1:7070"];
+
+type PageProps = Omit<SheetProps, "heading" | "commands"> & {
+  /** Defaults to the title. */
+  readonly heading?: SheetProps["heading"];
+  /** The arguments of the equivalent `slipway` command. */
+  readonly cli?: readonly string[];
 };
 
-export function Page({ title, heading, children }: PageProps): JSX.Element {
-  return (
-    <Sheet title={`${title} · Slipway`} heading={heading}>
-      {children}
-    </Sheet>
-  );
+export function Page({ title, heading = title, cli, ...rest }: PageProps): JSX.Element {
+  const address = DEFAULT_ADDRESSES.includes(ADDRESS) ? [] : ["--url", ADDRESS];
+  const commands =
+    cli === undefined
+      ? []
+      : [{ name: "CLI", command: ["slipway", ...cli, ...address].map(shellWord).join(" ") }];
+  return <Sheet title={`${title} · Slipway`} heading={heading} commands={commands} {...rest} />;
 }

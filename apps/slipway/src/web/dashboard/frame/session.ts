@@ -2,7 +2,7 @@
 import { defineSession } from "@holdfast/ui";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 
-import type { DeploymentView } from "../../../operations/views.ts";
+import type { ActivationView, DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
 import type { Answer, Answers, Change } from "./answers.ts";
 import type { Deed, Deeds } from "./deeds.ts";
@@ -49,11 +49,46 @@ export function useAnswer<Value>(
   return answers.get(key) as Answer<Value>;
 }
 
+/**
+ * Like `useAnswer`, for data whose changes the server does not announce.
+ *
+ * @param everyMs The interval between requests while the tab is visible. If undefined, the data does not change.
+ */
+export function usePolledAnswer<Value>(
+  key: string,
+  ask: (api: SlipwayClient) => Promise<Value>,
+  everyMs: number | undefined,
+): Answer<Value> {
+  const { answers } = useSession();
+  useEffect(() => {
+    if (everyMs === undefined) return undefined;
+    const timer = setInterval(() => {
+      if (!document.hidden) answers.refresh(key);
+    }, everyMs);
+    return () => clearInterval(timer);
+  }, [answers, key, everyMs]);
+  return useAnswer(key, ask, () => false);
+}
+
+export function useDeployment(id: string): Answer<DeploymentDetail> {
+  return useAnswer(
+    `deployment ${id}`,
+    (api) => api.deployment(id),
+    // Also refetch after events of other deployments, because they can change whether this deployment is live.
+    ({ deploymentId, kind }) => deploymentId === undefined || deploymentId === id || kind !== "step",
+  );
+}
+
 /** Returns an environment's newest deployments. */
 export function useDeployments(project: string, environment: string): Answer<readonly DeploymentView[]> {
   return useAnswer(`deployments ${project} ${environment}`, (api) =>
     api.deployments({ project, environment }),
   );
+}
+
+/** Returns the switches of an environment's traffic, newest first. */
+export function useHistory(project: string, environment: string): Answer<readonly ActivationView[]> {
+  return useAnswer(`history ${project} ${environment}`, (api) => api.history({ project, environment }));
 }
 
 type Doing = {
@@ -81,6 +116,10 @@ export function useDeed(target: string): Doing {
     void deeds.perform(target, words, whole);
   };
   return { deed: deeds.get(target), perform };
+}
+
+export function useEnvironmentDeed(project: string, environment: string): Doing {
+  return useDeed(`environment ${project} ${environment}`);
 }
 
 function useRenewal(): () => void {

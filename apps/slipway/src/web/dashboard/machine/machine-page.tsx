@@ -1,5 +1,5 @@
 /** The page for the machine that runs Slipway: the instances in each region and the remaining capacity. */
-import { errorText, Name, shownCount, StateMark } from "@holdfast/ui";
+import { Badge, errorText, Name, Section, shownCount, type State } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
 import type { MachineView } from "../../../operations/machine.ts";
@@ -13,37 +13,32 @@ const HIGH = 0.9;
 export function MachinePage(): JSX.Element {
   const { value: machine, error } = useAnswer("machine", (api) => api.machine());
   if (machine === undefined) {
-    return (
-      <Page title="Machine" heading="This machine">
-        <p class="lead">{error !== undefined && errorText(error)}</p>
-      </Page>
-    );
+    return <Page title="Regions" summary={error === undefined ? undefined : errorText(error)} />;
   }
   const { regions, instances, disk } = machine;
   return (
-    <Page title="Machine" heading={headingOf(machine)}>
-      <dl class="room">
-        <Room name="Instances" used={instances.wanted} size={instances.max}>
-          {shownCount(instances.wanted)} of {shownCount(instances.max)} in use
-        </Room>
-        <Room name="Disk (data directory)" used={disk.size - disk.free} size={disk.size}>
-          {shownSize(disk.free)} of {shownSize(disk.size)} free
-        </Room>
-      </dl>
-      <h2>Regions</h2>
-      <ul class="lines">
+    <Page title="Regions" summary={summaryOf(machine)} cli={["status"]}>
+      <ul class="lines instances">
         {regions.map(({ name, instances: all, healthy }) => (
           <li key={name}>
-            <span class="step">
-              <StateMark {...(healthy === all ? FINE : UNWELL)} />
-              <b>
-                <Name>{name}</Name>
-              </b>
-              <span class="note">{healthText(all, healthy)}</span>
-            </span>
+            <b>
+              <Name>{name}</Name>
+            </b>
+            <small>{healthText(all, healthy)}</small>
+            <Badge {...(all === 0 ? EMPTY : healthy === all ? HEALTHY : DEGRADED)} />
           </li>
         ))}
       </ul>
+      <Section title="Capacity of this machine">
+        <dl class="card room">
+          <Room name="Instances" used={instances.wanted} size={instances.max}>
+            {shownCount(instances.wanted)} of {shownCount(instances.max)} in use
+          </Room>
+          <Room name="Disk (data directory)" used={disk.size - disk.free} size={disk.size}>
+            {shownSize(disk.size - disk.free)} of {shownSize(disk.size)} in use
+          </Room>
+        </dl>
+      </Section>
     </Page>
   );
 }
@@ -54,8 +49,9 @@ function healthText(all: number, healthy: number): string {
   return all === 1 ? "1 instance, healthy" : `${all} instances, all healthy`;
 }
 
-const FINE = { mark: "done", tone: "calm" } as const;
-const UNWELL = { mark: "retry", tone: "retry" } as const;
+const HEALTHY: State = { word: "Healthy", mark: "done" };
+const DEGRADED: State = { word: "Degraded", mark: "warn" };
+const EMPTY: State = { word: "Idle", mark: "idle" };
 
 type RoomProps = {
   readonly name: string;
@@ -76,7 +72,7 @@ function Room({ name, used, size, children }: RoomProps): JSX.Element {
   );
 }
 
-function headingOf({ instances, disk }: MachineView): string {
+function summaryOf({ instances, disk }: MachineView): string {
   if (disk.free < (1 - HIGH) * disk.size) return "This machine's disk is almost full";
   if (instances.wanted >= instances.max) return "This machine has reached its instance limit";
   return "This machine has capacity available";

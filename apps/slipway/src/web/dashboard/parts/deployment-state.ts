@@ -6,25 +6,24 @@ import { troubleWords } from "../../../model/instance-trouble.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 
 const STATES: Readonly<Record<DeploymentStatus, State>> = {
-  awaiting_upload: { word: "Waiting for upload", mark: "wait", tone: "calm" },
-  queued: { word: "Queued", mark: "queue", tone: "calm" },
-  building: { word: "Building", mark: "run", tone: "run" },
-  deploying: { word: "Starting", mark: "run", tone: "run" },
-  verifying: { word: "Being verified", mark: "run", tone: "run" },
-  ready: { word: "Running", mark: "done", tone: "calm" },
-  stopped: { word: "Stopped", mark: "pause", tone: "calm" },
-  failed: { word: "Failed", mark: "fail", tone: "stop" },
-  cancelled: { word: "Cancelled", mark: "off", tone: "calm" },
-  superseded: { word: "Superseded", mark: "off", tone: "calm" },
+  awaiting_upload: { word: "Waiting for upload", mark: "wait" },
+  queued: { word: "Queued", mark: "queue" },
+  building: { word: "Building", mark: "run" },
+  deploying: { word: "Starting", mark: "run" },
+  verifying: { word: "Verifying", mark: "run" },
+  ready: { word: "Standby", mark: "idle" },
+  stopped: { word: "Stopped", mark: "stopped" },
+  failed: { word: "Failed", mark: "fail" },
+  cancelled: { word: "Cancelled", mark: "cancelled" },
+  superseded: { word: "Superseded", mark: "cancelled" },
 };
-const LIVE: State = { word: "Live", mark: "done", tone: "run" };
-const DOWN: State = { word: "Live, but not responding", mark: "fail", tone: "stop" };
+const LIVE: State = { word: "Live", mark: "done" };
+const DOWN: State = { word: "Live, but not responding", mark: "fail" };
 const AWAITED: State = {
   word: "Live, but requests are waiting for the next version",
   mark: "pause",
-  tone: "retry",
 };
-const ASLEEP: State = { word: "Live, but stopped", mark: "pause", tone: "calm" };
+const ASLEEP: State = { word: "Live, but stopped", mark: "stopped" };
 
 type Facts = Pick<DeploymentView, "status" | "isLive" | "awaited" | "isDown" | "unwell">;
 
@@ -36,12 +35,19 @@ export function stateOf({ status, isLive, awaited, isDown, unwell }: Facts): Sta
   return isLive && status === "stopped" ? ASLEEP : STATES[status];
 }
 
+/** The phrases that differ from "is" and the word of the state. */
+const PHRASES: ReadonlyMap<State, string> = new Map([
+  [STATES.failed, "failed"],
+  [STATES.cancelled, "was cancelled"],
+  [STATES.superseded, "was superseded"],
+  [STATES.verifying, "is being verified"],
+  [STATES.ready, "is running, but does not receive the environment's traffic"],
+]);
+
 /** Returns a phrase that follows the deployment's name, such as "is building". */
 export function stateWords(deployment: Facts): string {
-  const { word } = stateOf(deployment);
-  const words = `${word.charAt(0).toLowerCase()}${word.slice(1)}`;
-  if (words === "failed") return words;
-  return /^(cancelled|superseded)/.test(words) ? `was ${words}` : `is ${words}`;
+  const state = stateOf(deployment);
+  return PHRASES.get(state) ?? `is ${state.word.charAt(0).toLowerCase()}${state.word.slice(1)}`;
 }
 
 export function isUnderWay({ status }: Pick<DeploymentView, "status">): boolean {

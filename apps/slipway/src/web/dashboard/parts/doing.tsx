@@ -9,12 +9,12 @@ export function Doing({ deed }: { readonly deed: Deed | undefined }): JSX.Elemen
     <p class={deed?.problem === undefined ? "doing" : "doing problem"} role="status">
       {deed !== undefined && deed.problem === undefined && (
         <>
-          <StateMark mark="run" tone="run" /> {deed.words}…
+          <StateMark mark="run" /> {deed.words}…
         </>
       )}
       {deed?.problem !== undefined && (
         <>
-          <StateMark mark="fail" tone="stop" /> <span>{deed.words} failed: </span>
+          <StateMark mark="fail" /> <span>{deed.words} failed: </span>
           <Name>{errorText(deed.problem)}</Name>
         </>
       )}

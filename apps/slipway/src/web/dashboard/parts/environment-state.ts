@@ -11,23 +11,20 @@ const NEVER: Life = {
   word: "No live deployment",
   words: "has no live deployment",
   mark: "wait",
-  tone: "calm",
 };
-const STOPPED: Life = { word: "Stopped", words: "is stopped", mark: "pause", tone: "calm" };
+const STOPPED: Life = { word: "Stopped", words: "is stopped", mark: "stopped" };
 const AWAITED: Life = {
   word: "Requests are waiting for the next version",
   words: "is being replaced, and requests are waiting",
   mark: "pause",
-  tone: "retry",
 };
 const ASLEEP: Life = {
   word: "Sleeping",
   words: "is sleeping until the next request",
-  mark: "pause",
-  tone: "calm",
+  mark: "idle",
 };
-export const DELETED: Life = { word: "Offline", words: "is offline", mark: "off", tone: "stop" };
-export const LIVE: Life = { word: "Live", words: "is live", mark: "done", tone: "run" };
+export const DELETED: Life = { word: "Offline", words: "is offline", mark: "off" };
+export const LIVE: Life = { word: "Live", words: "is live", mark: "done" };
 
 export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView): Life {
   const { all, healthy, trouble } = instances;
@@ -37,5 +34,5 @@ export function lifeOf({ live, isStopped, awaited, instances }: EnvironmentView)
   if (all === 0) return ASLEEP;
   if (trouble === undefined && healthy > 0) return LIVE;
   const words = trouble === undefined ? "is not responding" : troubleWords(trouble);
-  return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail", tone: "stop" };
+  return { word: `${words.charAt(0).toUpperCase()}${words.slice(1)}`, words, mark: "fail" };
 }

@@ -19,9 +19,9 @@ export function needOf(environment: EnvironmentView): State | undefined {
   if (held === undefined) return undefined;
   const word =
     "The environment was rolled back. Deployments created before the rollback will not go live automatically.";
-  return { word, mark: "pause", tone: "retry" };
+  return { word, mark: "pause" };
 }
 
 function bad(word: string): State {
-  return { word, mark: "fail", tone: "stop" };
+  return { word, mark: "fail" };
 }

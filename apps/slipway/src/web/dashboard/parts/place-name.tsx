@@ -6,7 +6,7 @@ import type { DeploymentView } from "../../../operations/views.ts";
 
 type PlaceNameProps = Pick<DeploymentView, "project" | "environment">;
 
-/** Renders "shop" for production, or "shop next" for a preview. */
+/** Renders "shop" for production, or "shop / next" for a preview. */
 export function PlaceName({ project, environment }: PlaceNameProps): JSX.Element {
   return (
     <>
@@ -14,7 +14,9 @@ export function PlaceName({ project, environment }: PlaceNameProps): JSX.Element
       {environment !== PRODUCTION && (
         <>
           {" "}
-          <Name>{environment}</Name>
+          <span class="soft">
+            / <Name>{environment}</Name>
+          </span>
         </>
       )}
     </>

@@ -20,7 +20,7 @@ export function DeployFolder(): JSX.Element {
     );
   };
   return (
-    <form class="deploy-folder" onSubmit={deploy}>
+    <form class="card deploy-folder" onSubmit={deploy}>
       <label for="directory">Deploy a directory on the Slipway server</label>
       <input
         id="directory"

@@ -1,50 +1,57 @@
 /** Lists all projects, starting with those that need attention. */
-import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
+import { Badge, errorText, Icon, linkTo, Name, StateMark, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/production.ts";
-import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
+import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
 import { DeletionNotice } from "../deletion/deletion-notice.tsx";
 import { Page } from "../frame/page.tsx";
+import { ForRole } from "../frame/role.tsx";
 import { useAnswer } from "../frame/session.ts";
 import { stateOf } from "../parts/deployment-state.ts";
-import { lifeOf, LIVE } from "../parts/environment-state.ts";
+import { lifeOf } from "../parts/environment-state.ts";
 import { HostLink } from "../parts/host-link.tsx";
-import { needOf } from "../parts/need.ts";
-import { At, Since, Took } from "../parts/times.tsx";
+import { SourceText } from "../parts/source-text.tsx";
+import { At } from "../parts/times.tsx";
+import { TrafficSummary } from "../traffic/traffic-summary.tsx";
 import { DeployFolder } from "./deploy-folder.tsx";
 import { FirstSteps } from "./first-steps.tsx";
+import { useNeeds } from "./use-needs.ts";
 
 export function ProjectsPage(): JSX.Element {
   const { value: projects, error } = useAnswer("projects", (api) => api.projects());
+  const needOf = useNeeds();
   if (projects === undefined) {
     return (
-      <Page title="Projects" heading={error === undefined ? "Your projects" : "Could not load your projects"}>
-        <p class="lead">{error !== undefined && errorText(error)}</p>
-      </Page>
+      <Page
+        title="Projects"
+        summary={error === undefined ? undefined : `Could not load your projects. ${errorText(error)}`}
+      />
     );
   }
   if (projects.length === 0) return <FirstSteps />;
   const deleted = projects.filter(({ deletion }) => deletion !== undefined);
   const kept = projects.filter((project) => !deleted.includes(project));
-  const needy = kept.filter((project) => needsSomebody(project));
+  const needy = kept.filter((project) => needOf(project) !== undefined);
   return (
-    <Page title="Projects" heading={headingOf(needy.length, kept)}>
-      <List title="Needs attention" projects={needy} />
-      <List
-        title={needy.length === 0 ? undefined : "Other projects"}
-        projects={kept.filter((project) => !needy.includes(project))}
-      />
+    <Page title="Projects" summary={summaryOf(needy.length, kept)} cli={["status"]}>
+      <ul class="projects">
+        {[...needy, ...kept.filter((project) => !needy.includes(project))].map((project) => (
+          <ProjectCard key={project.id} project={project} need={needOf(project)} />
+        ))}
+      </ul>
       {deleted.length > 0 && <h2>Scheduled for deletion</h2>}
       {deleted.map((project) => (
         <DeletionNotice key={project.id} project={project} />
       ))}
-      <DeployFolder />
+      <ForRole needs="admin">
+        <DeployFolder />
+      </ForRole>
     </Page>
   );
 }
 
-function headingOf(needy: number, projects: readonly ProjectView[]): string {
+function summaryOf(needy: number, projects: readonly ProjectView[]): string {
   const all = projects.length;
   if (all === 0) return "All projects are scheduled for deletion";
   if (needy > 0) return needy === 1 ? "1 project needs attention" : `${needy} projects need attention`;
@@ -57,52 +64,36 @@ function headingOf(needy: number, projects: readonly ProjectView[]): string {
     : `${running} of ${all} projects ${running === 1 ? "is" : "are"} running`;
 }
 
-function needsSomebody({ environments }: ProjectView): boolean {
-  return environments.some(
-    (environment) => environment.name === PRODUCTION && needOf(environment) !== undefined,
-  );
-}
+type ProjectCardProps = { readonly project: ProjectView; readonly need: State | undefined };
 
-type ListProps = { readonly title: string | undefined; readonly projects: readonly ProjectView[] };
-
-function List({ title, projects }: ListProps): JSX.Element | null {
-  if (projects.length === 0) return null;
-  return (
-    <>
-      {title !== undefined && <h2>{title}</h2>}
-      <ul class="lines projects">
-        {projects.map((project) => (
-          <Row key={project.id} project={project} />
-        ))}
-      </ul>
-    </>
-  );
-}
-
-function Row({ project: { name, environments } }: { readonly project: ProjectView }): JSX.Element {
+function ProjectCard({ project: { name, environments }, need }: ProjectCardProps): JSX.Element {
   const production = environments.find((environment) => environment.name === PRODUCTION);
   const previews = environments.filter((environment) => environment !== production);
-  const need = production === undefined ? undefined : needOf(production);
+  const host = production?.live === undefined ? undefined : (production.hosts[1] ?? production.hosts[0]);
   return (
-    <li>
+    <li class="card">
       <div class="project">
-        <a class="name" href={linkTo(["projects", name])}>
+        <a
+          class="name"
+          href={linkTo(["projects", name, production === undefined ? (previews[0]?.name ?? "") : ""])}
+        >
           <Name>{name}</Name>
         </a>
-        {production?.live !== undefined && production.hosts[0] !== undefined && (
-          <HostLink host={production.hosts[1] ?? production.hosts[0]} />
-        )}
+        <Badge
+          {...(production === undefined ? { word: "Previews only", mark: "note" } : lifeOf(production))}
+        />
       </div>
-      {production === undefined ? <p>No production environment</p> : <Life environment={production} />}
+      {host !== undefined && <HostLink host={host} />}
+      <TrafficSummary project={name} />
       {production?.latest !== undefined && <Latest deployment={production.latest} />}
       {need !== undefined && (
         <p class="need">
-          <StateMark mark={need.mark} tone={need.tone} /> {need.word}
+          <StateMark mark={need.mark} /> {need.word}
         </p>
       )}
       {previews.length > 0 && (
         <p class="previews">
-          Previews:{" "}
+          <Icon name="branch" /> Previews:{" "}
           {previews.map((preview) => (
             <a key={preview.id} href={linkTo(["projects", name, preview.name])}>
               <Name>{preview.name}</Name>
@@ -114,46 +105,22 @@ function Row({ project: { name, environments } }: { readonly project: ProjectVie
   );
 }
 
-function Life({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
-  const life = lifeOf(environment);
-  const { mark, tone, word } = life;
-  const { live, liveSince } = environment;
+function Latest({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
+  const { id, number, source, createdAt, isLive } = deployment;
   return (
-    <p>
-      {live !== undefined && <StateMark mark={mark} tone={tone} />} {word}
-      {life === LIVE && liveSince !== undefined && (
-        <>
-          {" "}
-          for <Since time={liveSince} />
-        </>
-      )}
-    </p>
-  );
-}
-
-function Latest({
-  deployment,
-}: {
-  readonly deployment: NonNullable<EnvironmentView["latest"]>;
-}): JSX.Element {
-  const { id, number, createdAt, endedAt } = deployment;
-  const { mark, tone, word } = stateOf(deployment);
-  return (
-    <p>
-      <a href={linkTo(["deployments", id])}>#{number}</a> <StateMark mark={mark} tone={tone} /> {word}
-      <small>
-        {endedAt === undefined ? (
-          <>
-            {" "}
-            for <Took from={createdAt} />
-          </>
-        ) : (
-          <>
-            {" "}
-            <At time={endedAt} />
-          </>
-        )}
-      </small>
-    </p>
+    <div class="latest">
+      <p>
+        <a class="name" href={linkTo(["deployments", id])}>
+          #{number}
+        </a>{" "}
+        {!isLive && <Badge {...stateOf(deployment)} />}
+        <small>
+          <At time={createdAt} />
+        </small>
+      </p>
+      <span class="origin">
+        <SourceText source={source} />
+      </span>
+    </div>
   );
 }

@@ -1,6 +1,5 @@
 /** Runs the dashboard in a browser against the real API and operations layer. Only the machine is faked. */
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
@@ -8,6 +7,7 @@ import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 
 import { launch } from "../../../../../../packages/ui/src/testing/browser.ts";
 import { findHardToUse, openTab } from "../../../../../../packages/ui/src/testing/tabs.ts";
+import { LimitedLog } from "../../../processes/limited-log.ts";
 import { World } from "../../../testing/world.ts";
 import { ApiServer } from "../../api/api-server.ts";
 import { productOf } from "../../api/testing/api-harness.ts";
@@ -45,11 +45,11 @@ export class DashboardHarness implements AsyncDisposable {
     this.#logs[Symbol.dispose]();
   }
 
-  /** Appends text to the log of a build or of a region's instances. */
-  print(deployment: string, source: string, text: string): void {
-    const folder = join(this.#logs.path, deployment);
-    mkdirSync(folder, { recursive: true });
-    appendFileSync(join(folder, `${source}.log`), text);
+  /** Appends text to the log of a build or an instance, as if it had been written at the given time. */
+  print(deployment: string, source: string, text: string, at = Date.now()): void {
+    const log = new LimitedLog(join(this.#logs.path, deployment, `${source}.log`));
+    log.write(Buffer.from(text), at);
+    log.close();
   }
 
   get url(): string {

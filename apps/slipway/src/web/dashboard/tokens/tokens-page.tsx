@@ -1,5 +1,5 @@
 /** The page for tokens, which give users and programs on other machines access to this Slipway. */
-import { CopyButton, errorText, fieldOf, Name, Question } from "@holdfast/ui";
+import { CopyButton, EmptyState, errorText, fieldOf, Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -47,11 +47,16 @@ export function TokensPage(): JSX.Element {
     );
   };
   return (
-    <Page title="Tokens" heading="Tokens">
-      <p class="lead">
-        Users and programs on other machines need a token to sign in to the dashboard, use the CLI and the
-        API, and authenticate <code>git push</code>.
-      </p>
+    <Page
+      title="Tokens"
+      cli={["tokens", "list"]}
+      summary={
+        <>
+          Users and programs on other machines need a token to sign in to the dashboard, use the CLI and the
+          API, and authenticate <code>git push</code>.
+        </>
+      }
+    >
       {made !== undefined && <Made token={made} onEnd={() => setMade(undefined)} />}
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       <ul class="lines settings">
@@ -59,7 +64,11 @@ export function TokensPage(): JSX.Element {
           <Row key={token.id} token={token} isOff={isBusy(deed)} onRevoke={() => setAsked(token)} />
         ))}
       </ul>
-      {tokens?.length === 0 && <p class="empty">No tokens.</p>}
+      {tokens?.length === 0 && (
+        <EmptyState icon="key" title="No tokens">
+          Create a token below to give a person or a CI job access.
+        </EmptyState>
+      )}
       {tokens !== undefined && <NewTokenForm isOff={isBusy(deed)} onSubmit={create} />}
       <Doing deed={deed} />
       {asked !== undefined && (
@@ -114,7 +123,7 @@ type NewTokenFormProps = {
 
 function NewTokenForm({ isOff, onSubmit }: NewTokenFormProps): JSX.Element {
   return (
-    <form class="setting" onSubmit={onSubmit}>
+    <form class="card setting" onSubmit={onSubmit}>
       <label>
         Name
         <input name="name" required placeholder="ci" autocomplete="off" spellcheck={false} />
@@ -144,7 +153,7 @@ type MadeProps = { readonly token: NewToken; readonly onEnd: () => void };
 
 function Made({ token: { name, token }, onEnd }: MadeProps): JSX.Element {
   return (
-    <section class="notice" aria-label={`Token for ${name}`}>
+    <section class="notice ok" aria-label={`Token for ${name}`}>
       <p role="status">
         Created a token for{" "}
         <b>

@@ -1,0 +1,37 @@
+import { linkTo, type Place } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { ALL_INSTANCES } from "../../../model/log-sources.ts";
+import { useDeployment } from "../frame/session.ts";
+import { logSelectionOf, selectLog } from "../logs/log-query.ts";
+import { LogView } from "../logs/log-view.tsx";
+
+type LiveLogsProps = {
+  /** The ID of the deployment whose logs are shown. It was live when the user opened the tab. */
+  readonly shown: string;
+  readonly live: string;
+  readonly query: Place["query"];
+  readonly onShowLive: () => void;
+};
+
+/** Shows the logs of an environment's version. A switch of the traffic does not replace the lines that the user is reading. */
+export function LiveLogs({ shown, live, query, onShowLive }: LiveLogsProps): JSX.Element {
+  const { value: deployment } = useDeployment(shown);
+  return (
+    <div class="live-logs">
+      {shown !== live && (
+        <div class="notice retry with-action" role="status">
+          <p>
+            These are the logs of{" "}
+            <a href={linkTo(["deployments", shown])}>
+              {deployment === undefined ? shown : `#${deployment.number}`}
+            </a>
+            , which is no longer live.
+          </p>
+          <button onClick={onShowLive}>Show the live version</button>
+        </div>
+      )}
+      <LogView {...logSelectionOf(shown, query, ALL_INSTANCES)} onChange={selectLog} />
+    </div>
+  );
+}

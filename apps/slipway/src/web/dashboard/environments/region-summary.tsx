@@ -1,0 +1,69 @@
+/** The health of a deployment's instances: one row for each region and for each worker. */
+import { Badge, linkTo, Name, Section, type State } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import type { DeploymentDetail, PlacedInstance } from "../../../operations/views.ts";
+
+export function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
+  const { project, environment, regions, instances, workers = [] } = deployment;
+  return (
+    <Section
+      title="Instances"
+      actions={<a href={linkTo(["projects", project, environment, "logs"])}>View logs</a>}
+    >
+      <ul class="lines instances">
+        {regions.map((region) => (
+          <Row
+            key={region}
+            name={region}
+            kind="region"
+            instances={instances.filter((each) => each.region === region)}
+          />
+        ))}
+        {workers.map((worker) => (
+          <Row key={`worker ${worker.name}`} name={worker.name} kind="worker" instances={worker.instances} />
+        ))}
+      </ul>
+    </Section>
+  );
+}
+
+type RowProps = {
+  readonly name: string;
+  readonly kind: string;
+  readonly instances: readonly PlacedInstance[];
+};
+
+function Row({ name, kind, instances }: RowProps): JSX.Element {
+  const healthy = instances.filter(({ status }) => status === "healthy").length;
+  const restarts = instances.reduce((sum, each) => sum + each.restarts, 0);
+  return (
+    <li>
+      <span>
+        <b>
+          <Name>{name}</Name>
+        </b>{" "}
+        <small>{kind}</small>
+      </span>
+      <small>
+        {instances.length === 0 ? "No instances" : `${healthy} of ${instances.length} healthy`}
+        {restarts > 0 && (
+          <span class="retry">
+            {" "}
+            · {restarts} {restarts === 1 ? "restart" : "restarts"}
+          </span>
+        )}
+      </small>
+      <Badge {...stateOf(instances, healthy)} />
+    </li>
+  );
+}
+
+function stateOf(instances: readonly PlacedInstance[], healthy: number): State {
+  if (instances.length === 0) return { word: "Not running", mark: "stopped" };
+  if (instances.every(({ status }) => status === "stopping")) return { word: "Stopping", mark: "stopped" };
+  if (healthy === instances.length) return { word: "Healthy", mark: "done" };
+  if (instances.every(({ status }) => status === "healthy" || status === "starting"))
+    return { word: "Starting", mark: "run" };
+  return healthy === 0 ? { word: "Failing", mark: "fail" } : { word: "Degraded", mark: "warn" };
+}

@@ -1,0 +1,32 @@
+/** The role of the user's token. The dashboard hides the actions that the server would reject. */
+import type { ComponentChildren, JSX } from "preact";
+
+import { includesRole, type Role } from "../../../model/roles.ts";
+import type { SlipwayClient } from "../../api/client.ts";
+import type { Answer } from "./answers.ts";
+import { useAnswer } from "./session.ts";
+
+/** Returns the token's name, role and projects. */
+export function useIdentity(): Answer<Awaited<ReturnType<SlipwayClient["whoAmI"]>>> {
+  return useAnswer(
+    "identity",
+    (api) => api.whoAmI(),
+    () => false,
+  );
+}
+
+/** Returns true if the token has the role. If the role could not be read, nothing is hidden, and the server decides. */
+export function useHasRole(role: Role): boolean {
+  const { value, error } = useIdentity();
+  return value === undefined ? error !== undefined : includesRole(value.role, role);
+}
+
+export function ForRole({
+  needs,
+  children,
+}: {
+  readonly needs: Role;
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  return <>{useHasRole(needs) && children}</>;
+}

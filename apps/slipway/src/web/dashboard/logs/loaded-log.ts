@@ -1,0 +1,35 @@
+/** The lines of a log that the dashboard holds. They are always consecutive. */
+import type { LogEntries, LogEntry } from "../../../operations/logs.ts";
+
+/** The most lines that are kept. Following drops the oldest lines, and loading earlier lines drops the newest. */
+export const LINES_MAX = 2_000;
+
+export type LoadedLog = {
+  readonly entries: readonly LogEntry[];
+  /** The number of the first entry. Each line keeps its number while lines are added and dropped. */
+  readonly first: number;
+  /** The cursor of the lines before `entries`. Undefined if there are none, or if earlier lines were dropped. */
+  readonly older: string | undefined;
+  /** The cursor of the lines after `entries`. Undefined if the log does not exist yet, or if later lines were dropped. */
+  readonly end: string | undefined;
+  /** True if earlier lines were dropped. */
+  readonly isTrimmed: boolean;
+};
+
+export function firstPage({ entries, older, end }: LogEntries): LoadedLog {
+  return { entries, first: 0, older, end, isTrimmed: false };
+}
+
+export function withNewer(log: LoadedLog, pages: readonly LogEntries[]): LoadedLog {
+  const all = [log, ...pages].flatMap(({ entries }) => entries);
+  const end = pages.at(-1)?.end ?? log.end;
+  const dropped = all.length - LINES_MAX;
+  if (dropped <= 0) return { ...log, entries: all, end };
+  return { entries: all.slice(dropped), first: log.first + dropped, older: undefined, end, isTrimmed: true };
+}
+
+export function withOlder(log: LoadedLog, { entries, older }: LogEntries): LoadedLog {
+  const all = [...entries, ...log.entries];
+  const end = all.length > LINES_MAX ? undefined : log.end;
+  return { ...log, entries: all.slice(0, LINES_MAX), first: log.first - entries.length, older, end };
+}

@@ -1,0 +1,64 @@
+/** Finds projects, previews and recent deployments for the search box. */
+import { linkTo, type Search, type SearchItem } from "@holdfast/ui";
+
+import { PRODUCTION } from "../../../model/production.ts";
+import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
+import type { SlipwayClient } from "../../api/client.ts";
+import { stateOf } from "../parts/deployment-state.ts";
+import { lifeOf } from "../parts/environment-state.ts";
+import { commitOf } from "../parts/source-text.tsx";
+
+/** The number of recent deployments that are searched. */
+const SEARCHED = 200;
+const SHOWN_PER_KIND = 6;
+
+export function dashboardSearch(api: SlipwayClient): Search {
+  const find = async (text: string): Promise<readonly SearchItem[]> => {
+    const [projects, deployments] = await Promise.all([api.projects(), api.deployments({ limit: SEARCHED })]);
+    const words = text.toLowerCase().split(/\s+/);
+    const best = (candidates: readonly Candidate[]): readonly SearchItem[] =>
+      candidates
+        .filter(({ item, terms }) =>
+          words.every((word) => [item.title, ...terms].some((term) => term.toLowerCase().includes(word))),
+        )
+        .map(({ item }) => item)
+        .toSorted((a, b) => Number(b.title === text) - Number(a.title === text))
+        .slice(0, SHOWN_PER_KIND);
+    return [...best(projects.flatMap(environmentsOf)), ...best(deployments.map(candidateOf))];
+  };
+  return { subjects: "projects, domains, deployments, commits", find };
+}
+
+type Candidate = { readonly item: SearchItem; readonly terms: readonly string[] };
+
+function placeName(project: string, environment: string): string {
+  return environment === PRODUCTION ? project : `${project} ${environment}`;
+}
+
+function environmentsOf({ name: project, environments }: ProjectView): readonly Candidate[] {
+  return environments.map((environment) => ({
+    terms: environment.hosts,
+    item: {
+      title: placeName(project, environment.name),
+      detail: environment.name === PRODUCTION ? "Project" : "Preview",
+      icon: "layers",
+      state: lifeOf(environment),
+      href: linkTo(["projects", project, environment.name]),
+    },
+  }));
+}
+
+function candidateOf(deployment: DeploymentView): Candidate {
+  const { id, project, environment, number, source } = deployment;
+  const git = commitOf(source);
+  return {
+    terms: [id, git?.commit ?? "", git?.branch ?? "", git?.message ?? ""],
+    item: {
+      title: `${placeName(project, environment)} #${number}`,
+      detail: git?.message ?? id,
+      icon: "rocket",
+      state: stateOf(deployment),
+      href: linkTo(["deployments", id]),
+    },
+  };
+}

@@ -1,0 +1,113 @@
+/** The charts of an environment's requests, errors and latency, with a marker for each switch of its traffic. */
+import {
+  ChartGroup,
+  ChartPlaceholders,
+  compactDuration,
+  compactNumber,
+  compactPercent,
+  errorText,
+  failureTone,
+  ratesOf,
+  rateUnitOf,
+  refreshMsOf,
+  Section,
+  sharesOf,
+  timeRangeOf,
+  TimeRangePicker,
+  totalOf,
+  valuesOf,
+  ZoomBar,
+  type ChartSpec,
+  type Place,
+  type Values,
+} from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import type { TrafficPoint, TrafficSwitch, TrafficView } from "../../../operations/traffic.ts";
+import { usePolledAnswer } from "../frame/session.ts";
+
+/** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
+const POINTS = 100;
+
+type TrafficChartsProps = {
+  readonly project: string;
+  readonly environment: string;
+  readonly query: Place["query"];
+};
+
+export function TrafficCharts({ project, environment, query }: TrafficChartsProps): JSX.Element {
+  const range = timeRangeOf(query, "1h");
+  const { value, error } = usePolledAnswer(
+    `traffic ${project} ${environment} ${JSON.stringify(range)}`,
+    (api) => api.traffic({ project, environment }, { ...range, points: POINTS }),
+    refreshMsOf(range),
+  );
+  return (
+    <Section title="Traffic" actions={<TimeRangePicker range={range} />}>
+      <ZoomBar range={range} />
+      {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      {value === undefined ? (
+        error === undefined && <ChartPlaceholders count={3} />
+      ) : (
+        <ChartGroup
+          charts={chartsOf(value)}
+          intervals={value}
+          markers={value.switches.map(markerOf)}
+          hasTiles
+        />
+      )}
+    </Section>
+  );
+}
+
+function markerOf({ at, deployment, number, kind }: TrafficSwitch): {
+  readonly at: number;
+  readonly name: string;
+} {
+  const name = number === undefined ? deployment : `#${number}`;
+  return { at, name: kind === "rollback" ? `${name} (rollback)` : name };
+}
+
+function chartsOf(traffic: TrafficView): readonly ChartSpec[] {
+  const { from, to, points, overall } = traffic;
+  const column = (name: keyof TrafficPoint): Values =>
+    valuesOf(
+      traffic,
+      points.map((point) => [point.at, point[name]]),
+    );
+  const [requests, serverErrors] = [column("requests"), column("serverErrors")];
+  const total = totalOf(requests);
+  const unit = rateUnitOf(traffic, total);
+  const errorRate = total === 0 ? undefined : totalOf(serverErrors) / total;
+  return [
+    {
+      title: "Requests",
+      quantity: "rate",
+      unit: `/${unit.symbol}`,
+      figure: compactNumber((total * unit.ms) / Math.max(1, to - from)),
+      caption: `per ${unit.name}, ${compactNumber(total)} in total`,
+      lines: [{ name: "Requests", color: "blue", values: ratesOf(traffic, requests, unit), isFilled: true }],
+    },
+    {
+      title: "Errors",
+      quantity: "share",
+      figure: errorRate === undefined ? "–" : compactPercent(errorRate),
+      caption: "5xx responses",
+      tone: failureTone(errorRate),
+      lines: [
+        { name: "5xx", color: "red", values: sharesOf(serverErrors, requests), isFilled: true },
+        { name: "4xx", color: "gray", values: sharesOf(column("clientErrors"), requests) },
+      ],
+    },
+    {
+      title: "Latency",
+      quantity: "duration",
+      figure: overall === undefined ? "–" : `p50 ${compactDuration(overall.p50)}`,
+      caption: overall === undefined ? "" : `p99 ${compactDuration(overall.p99)}`,
+      lines: [
+        { name: "p50", color: "blue", values: column("p50") },
+        { name: "p99", color: "violet", values: column("p99") },
+      ],
+    },
+  ];
+}

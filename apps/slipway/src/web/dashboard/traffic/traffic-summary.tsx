@@ -1,0 +1,52 @@
+/** A sparkline of a project's production traffic in the last 24 hours, for the list of projects. */
+import {
+  compactNumber,
+  compactPercent,
+  estimatedCounts,
+  failureTone,
+  Sparkline,
+  totalOf,
+  valuesOf,
+} from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { PRODUCTION } from "../../../model/production.ts";
+import { usePolledAnswer } from "../frame/session.ts";
+
+const EVERY_MS = 60_000;
+const POINTS = 50;
+
+export function TrafficSummary({ project }: { readonly project: string }): JSX.Element {
+  // All projects share one request.
+  const { value } = usePolledAnswer(
+    "traffic",
+    (api) => api.trafficOverview({ last: "24h", points: POINTS }),
+    EVERY_MS,
+  );
+  if (value === undefined) return <div class="traffic-summary" />;
+  const { points = [] } =
+    value.environments.find((each) => each.project === project && each.environment === PRODUCTION) ?? {};
+  const requests = valuesOf(
+    value,
+    points.map((point) => [point.at, point.requests]),
+  );
+  const errors = valuesOf(
+    value,
+    points.map((point) => [point.at, point.serverErrors]),
+  );
+  const total = totalOf(requests);
+  const errorRate = total === 0 ? 0 : totalOf(errors) / total;
+  return (
+    <div class="traffic-summary">
+      <Sparkline counts={estimatedCounts(value, requests)} failures={estimatedCounts(value, errors)} />
+      <small>
+        {compactNumber(total)} {total === 1 ? "request" : "requests"} in 24 hours
+      </small>
+      {total > 0 && (
+        <small>
+          <span class={failureTone(errorRate)}>{compactPercent(errorRate)} errors</span>
+        </small>
+      )}
+    </div>
+  );
+}

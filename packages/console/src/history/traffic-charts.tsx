@@ -1,0 +1,197 @@
+/** The charts of throughput, failure rate, latency and backlog. Each chart links to the invocations of its time range. */
+import type { HistoryInfo } from "@holdfast/protocol";
+import {
+  ChartGroup,
+  ChartPlaceholders,
+  compactDuration,
+  compactNumber,
+  compactPercent,
+  failureTone,
+  linkTo,
+  queryOf,
+  ratesOf,
+  rateUnitOf,
+  sharesOf,
+  shownCount,
+  totalOf,
+  valuesOf,
+  ZoomBar,
+  type ChartLine,
+  type ChartMarker,
+  type ChartSpec,
+  type TimeRange,
+} from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { HistoryProblem } from "./history-problem.tsx";
+import { meansOf, TRAFFIC_KINDS, trafficOf, type Traffic } from "./traffic.ts";
+import { releaseMarkers, useHistory } from "./use-history.ts";
+
+/** The whole server, a service or a handler. */
+export type Subject = { readonly service?: string; readonly handler?: string };
+
+const CHARTS = {
+  throughput: throughputChart,
+  failures: failureChart,
+  latency: latencyChart,
+  backlog: backlogChart,
+};
+export type TrafficChart = keyof typeof CHARTS;
+
+type TrafficChartsProps = {
+  readonly subject: Subject;
+  readonly range: TimeRange;
+  readonly charts?: readonly TrafficChart[];
+  /** Markers in addition to the releases. */
+  readonly markers?: readonly ChartMarker[];
+};
+
+export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
+  const { subject, range, charts = Object.keys(CHARTS) as TrafficChart[], markers = [] } = props;
+  const by = subject.handler !== undefined ? "handler" : subject.service !== undefined ? "service" : "server";
+  const { value: history, error } = useHistory(range, { ...subject, by, kinds: TRAFFIC_KINDS });
+  if (history === undefined)
+    return error === undefined ? (
+      <ChartPlaceholders count={charts.length} />
+    ) : (
+      <HistoryProblem error={error} />
+    );
+  const context = {
+    history,
+    traffic: trafficOf(history, history.series),
+    subject,
+    links: linksOf(subject, range),
+  };
+  return (
+    <>
+      <HistoryProblem error={error} />
+      <ChartGroup
+        charts={charts.map((name) => CHARTS[name](context))}
+        intervals={history}
+        markers={[
+          ...releaseMarkers(history, by === "server"),
+          { at: history.startedAt, name: "Server start" },
+          ...markers,
+        ]}
+        hasTiles
+      />
+    </>
+  );
+}
+
+/** Names the range that the user has zoomed in to, and links to its invocations. */
+export function SelectedRange({
+  subject,
+  range,
+}: Pick<TrafficChartsProps, "subject" | "range">): JSX.Element {
+  const links = linksOf(subject, range);
+  return (
+    <ZoomBar range={range}>
+      <a class="button main" href={links.invocations}>
+        View invocations
+      </a>
+      <a class="button" href={links.failures}>
+        View failures
+      </a>
+    </ZoomBar>
+  );
+}
+
+type Links = Readonly<Record<"invocations" | "failures" | "waiting", string>>;
+
+function linksOf(subject: Subject, range: TimeRange): Links {
+  const created =
+    "last" in range
+      ? { createdAfter: range.last }
+      : { createdAfter: new Date(range.from).toISOString(), createdBefore: new Date(range.to).toISOString() };
+  return {
+    invocations: linkTo(["invocations"], { ...subject, ...created }),
+    failures: linkTo(["failures"], { ...subject, ...queryOf(range) }),
+    waiting: linkTo(["invocations"], { ...subject, status: "queued,ready,backing-off" }),
+  };
+}
+
+type Context = {
+  readonly history: HistoryInfo;
+  readonly traffic: Traffic;
+  readonly subject: Subject;
+  readonly links: Links;
+};
+
+function throughputChart({ history, traffic: { received, completed }, links }: Context): ChartSpec {
+  const unit = rateUnitOf(history, Math.max(totalOf(received), totalOf(completed)));
+  return {
+    title: "Throughput",
+    quantity: "rate",
+    unit: `/${unit.symbol}`,
+    figure: compactNumber((totalOf(completed) * unit.ms) / Math.max(1, history.to - history.from)),
+    caption: `completed per ${unit.name}`,
+    lines: [
+      { name: "Completed", color: "blue", values: ratesOf(history, completed, unit), isFilled: true },
+      { name: "Received", color: "gray", values: ratesOf(history, received, unit) },
+    ],
+    link: { name: "Invocations", href: links.invocations },
+  };
+}
+
+function failureChart({ traffic: { failed, retried, outcomes, failureRate }, links }: Context): ChartSpec {
+  return {
+    title: "Failure rate",
+    quantity: "share",
+    figure: failureRate === undefined ? "–" : compactPercent(failureRate),
+    caption: `of attempts: ${shownCount(totalOf(retried))} retried, ${shownCount(totalOf(failed))} permanent`,
+    tone: failureTone(failureRate),
+    lines: [
+      { name: "Permanent", color: "red", values: sharesOf(failed, outcomes), isFilled: true },
+      { name: "Retried", color: "amber", values: sharesOf(retried, outcomes), isFilled: true },
+    ],
+    link: { name: "Failures", href: links.failures },
+  };
+}
+
+function latencyChart({ history, traffic: { duration }, subject }: Context): ChartSpec {
+  const { quantiles = [], overall } = duration ?? {};
+  const p50 = valuesOf(history, quantiles);
+  // History that an earlier version recorded has only means.
+  const means = meansOf(history, duration).map((mean, index) =>
+    p50[index] === undefined ? mean : undefined,
+  );
+  const lines: ChartLine[] = [
+    { name: "p50", color: "blue", values: p50 },
+    {
+      name: "p99",
+      color: "violet",
+      values: valuesOf(
+        history,
+        quantiles.map(([at, , p99]) => [at, p99]),
+      ),
+    },
+  ];
+  if (means.some((mean) => mean !== undefined)) lines.push({ name: "Mean", color: "gray", values: means });
+  // A duration is charted at the time of completion, but the list filters by the time of creation. The link therefore starts
+  // earlier than the chart, by the longest charted duration and its margin of error.
+  const longestMs = 1.1 * Math.max(0, ...lines.flatMap(({ values }) => values.map((value = 0) => value)));
+  const created = {
+    createdAfter: new Date(history.from - longestMs - 1).toISOString(),
+    createdBefore: history.to < history.now ? new Date(history.to).toISOString() : undefined,
+  };
+  return {
+    title: "Latency",
+    quantity: "duration",
+    figure: overall === undefined ? "–" : `p50 ${compactDuration(overall.p50)}`,
+    caption: overall === undefined ? "" : `p99 ${compactDuration(overall.p99)}`,
+    lines,
+    link: { name: "Slowest", href: linkTo(["invocations"], { ...subject, ...created, sort: "duration" }) },
+  };
+}
+
+function backlogChart({ traffic: { backlog, lastBacklog }, links }: Context): ChartSpec {
+  return {
+    title: "Backlog",
+    quantity: "count",
+    figure: compactNumber(lastBacklog),
+    caption: "queued or backing off",
+    lines: [{ name: "Invocations", color: "blue", values: backlog, isFilled: true }],
+    link: { name: "Waiting now", href: links.waiting },
+  };
+}

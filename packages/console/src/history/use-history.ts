@@ -1,0 +1,34 @@
+import type { HistoryFilter, HistoryInfo } from "@holdfast/protocol";
+import { refreshMsOf, type ChartMarker, type TimeRange } from "@holdfast/ui";
+
+import { useSession } from "../frame/session.ts";
+import { useAnswer, type Answer } from "../frame/use-answer.ts";
+
+/** The most intervals that a chart shows. It allows ten-second intervals for the last 15 minutes. */
+const CHART_POINTS = 100;
+
+/** Fetches the history of a time range, and keeps it up to date until the range has ended. */
+export function useHistory(range: TimeRange, filter: HistoryFilter): Answer<HistoryInfo> {
+  const { admin } = useSession();
+  const request = { points: CHART_POINTS, ...range, ...filter };
+  const key = JSON.stringify(request);
+  const answer = useAnswer(
+    async () => ({ ...(await admin.history(request)), key }),
+    [key],
+    refreshMsOf(range),
+  );
+  // The previous request's data stays visible briefly, so that the charts do not flicker.
+  const isOutdated = answer.value?.key !== key && (answer.isSlow || answer.error !== undefined);
+  return isOutdated ? { ...answer, value: undefined } : answer;
+}
+
+/** Returns one marker for each release. A release that changed several services at the same time has one marker. */
+export function releaseMarkers({ releases }: HistoryInfo, namesService: boolean): readonly ChartMarker[] {
+  const groups = Map.groupBy(releases, ({ at, deployment }) => `${at} ${deployment}`);
+  return [...groups.values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const { at, service, deployment, name = deployment } = first;
+    const isAmbiguous = namesService && others.length === 0 && !name.includes(service);
+    return [{ at, name: isAmbiguous ? `${service} ${name}` : name }];
+  });
+}

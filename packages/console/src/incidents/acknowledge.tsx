@@ -1,0 +1,77 @@
+/** Acknowledges an open incident with an optional note, or removes the acknowledgement. */
+import { acknowledgementText, REASON_LENGTH_MAX, type Incident } from "@holdfast/protocol";
+import { Icon, Question } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { useMay, useSession } from "../frame/session.ts";
+import { Problem, useWork } from "../parts/use-work.tsx";
+import { LocalText } from "./incident-state.tsx";
+
+type Acknowledgement = {
+  /** The button for the head of the page, and its dialog. */
+  readonly button: JSX.Element | undefined;
+  /** The current acknowledgement, and the error of the last request. */
+  readonly notice: JSX.Element | undefined;
+};
+
+export function useAcknowledgement(incident: Incident | undefined, onChange: () => void): Acknowledgement {
+  const { admin } = useSession();
+  const isAllowed = useMay("operator");
+  const { isBusy, problem, perform } = useWork();
+  /** The incident's call count when the dialog was opened. The page keeps updating the count while the operator types. */
+  const [seenCalls, setSeenCalls] = useState<number>();
+  const [note, setNote] = useState("");
+  if (incident === undefined) return { button: undefined, notice: undefined };
+  const { id, acknowledged, healedAt, requiresAcknowledgement = false } = incident;
+  const send = (request: Promise<unknown>): void => void perform(() => request.then(onChange));
+  const notice = (
+    <>
+      <Problem text={problem} />
+      {acknowledged !== undefined && (
+        <p class="notice">
+          <Icon name="approval" /> <LocalText>{acknowledgementText(acknowledged)}</LocalText>
+        </p>
+      )}
+    </>
+  );
+  if (!isAllowed || (healedAt !== undefined && (acknowledged === undefined || !requiresAcknowledgement)))
+    return { button: undefined, notice };
+  const button = (
+    <>
+      <button
+        disabled={isBusy}
+        onClick={() =>
+          acknowledged === undefined ? setSeenCalls(incident.calls) : send(admin.unacknowledgeIncident(id))
+        }
+      >
+        {acknowledged === undefined ? "Acknowledge…" : healedAt === undefined ? "Unacknowledge" : "Reopen"}
+      </button>
+      {seenCalls !== undefined && (
+        <Question
+          title="Acknowledge this incident?"
+          yes="Acknowledge"
+          no="Cancel"
+          onYes={() => send(admin.acknowledgeIncident(id, { note: note.trim(), calls: seenCalls }))}
+          onEnd={() => setSeenCalls(undefined)}
+        >
+          <p>
+            {requiresAcknowledgement
+              ? "This closes the incident. Holdfast does not repair anything."
+              : "The incident stays open, and needs attention again if it gets worse."}
+          </p>
+          <label class="why-field">
+            Note <span>optional</span>
+            <input
+              value={note}
+              maxLength={REASON_LENGTH_MAX}
+              autocomplete="off"
+              onInput={({ currentTarget }) => setNote(currentTarget.value)}
+            />
+          </label>
+        </Question>
+      )}
+    </>
+  );
+  return { button, notice };
+}

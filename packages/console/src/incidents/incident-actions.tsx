@@ -1,0 +1,84 @@
+/** The suggested actions of an incident. Each action has a button, its risks, and the equivalent command. */
+import type { Incident, IncidentAction } from "@holdfast/protocol";
+import { CommandLine, Icon, Name, Section } from "@holdfast/ui";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+
+import { CANCEL, RESUME, TO_NEWEST, TRY_NOW } from "../parts/bulk-offers.ts";
+import { useBulk, type Bulk } from "../parts/bulk.tsx";
+import { PauseButton, RollBackButton } from "../services/ways-out.tsx";
+
+const OFFERS = { retry: TRY_NOW, resume: RESUME, move: TO_NEWEST, cancel: CANCEL };
+
+type IncidentActionsProps = { readonly incident: Incident; readonly onChange: () => void };
+
+export function IncidentActions({ incident: { actions }, onChange }: IncidentActionsProps): JSX.Element {
+  // The progress of a bulk action stays visible after the action has resolved the incident.
+  const bulk = useBulk(onChange);
+  return (
+    <>
+      {actions.length > 0 && (
+        <Section title="Suggested actions" note="most likely fix first">
+          <ul class="lines incident-actions">
+            {actions.map((action) => (
+              <Action key={action.label} action={action} bulk={bulk} />
+            ))}
+          </ul>
+        </Section>
+      )}
+      {bulk.shown}
+    </>
+  );
+}
+
+type ActionProps = { readonly action: IncidentAction; readonly bulk: Bulk };
+
+function Action({ action, bulk }: ActionProps): JSX.Element {
+  const [showsCommand, setShowsCommand] = useState(false);
+  return (
+    <li>
+      <ActionButton action={action} bulk={bulk} />
+      <button
+        class="plain"
+        aria-label={`CLI command: ${action.label}`}
+        aria-expanded={showsCommand}
+        onClick={() => setShowsCommand(!showsCommand)}
+      >
+        <Icon name="terminal" /> CLI
+      </button>
+      {action.caution !== undefined && (
+        <span class="more">
+          <Name>{action.caution}</Name>
+        </span>
+      )}
+      {showsCommand && <CommandLine command={action.dryRunCommand ?? action.command} />}
+    </li>
+  );
+}
+
+function ActionButton({ action, bulk }: ActionProps): JSX.Element {
+  if (action.kind === "roll-back" && bulk.isAllowed)
+    return (
+      <RollBackButton service={action.service} to={action.to}>
+        {action.label}…
+      </RollBackButton>
+    );
+  if (action.kind === "pause" && bulk.isAllowed)
+    return (
+      <PauseButton handler={[action.service, action.handler].filter(Boolean).join("/")}>
+        {action.label}…
+      </PauseButton>
+    );
+  if ("page" in action)
+    return (
+      <a class="button" href={`#${action.page}`}>
+        {action.label}
+      </a>
+    );
+  if (!bulk.isAllowed) return <span>{action.label}</span>;
+  return (
+    <button disabled={bulk.isBusy} onClick={() => bulk.begin(OFFERS[action.kind], action.filter, true)}>
+      {action.label}…
+    </button>
+  );
+}

@@ -1,0 +1,39 @@
+/** Lists the open incidents, most severe first, and the resolved ones. */
+import { EmptyState, errorText, Section } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import { Page, unanswered } from "../frame/page.tsx";
+import { Problem } from "../parts/use-work.tsx";
+import { IncidentRows } from "./incident-rows.tsx";
+import { LocalText } from "./incident-state.tsx";
+import { useIncidents } from "./use-incidents.ts";
+
+export function IncidentsPage(): JSX.Element {
+  const answer = useIncidents();
+  const { value, error } = answer;
+  if (value === undefined)
+    return unanswered(answer, { title: "Incidents", failed: "Could not load incidents" });
+  const { headline, open, healed } = value;
+  return (
+    <Page
+      title="Incidents"
+      summary={<LocalText>{headline}</LocalText>}
+      same={{ cli: ["incidents", "--all"], path: "/incidents" }}
+    >
+      {error !== undefined && <Problem text={`${errorText(error)} This page may be out of date.`} />}
+      {open.length > 0 ? (
+        <IncidentRows label="Open incidents" incidents={open} />
+      ) : (
+        <EmptyState icon="check" title="No open incidents" command="holdfast help alerts">
+          The server opens an incident when calls fail, wait too long or slow down. To be notified, set up an
+          alert receiver.
+        </EmptyState>
+      )}
+      {healed.length > 0 && (
+        <Section title="Resolved" note={healed.length}>
+          <IncidentRows label="Resolved incidents" incidents={healed} />
+        </Section>
+      )}
+    </Page>
+  );
+}

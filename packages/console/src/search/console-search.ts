@@ -1,0 +1,76 @@
+/** Connects the search box to the server's search. */
+import type { AdminClient } from "@holdfast/client";
+import { formatTagFilter, type SearchResult } from "@holdfast/protocol";
+import { linkTo, type Search, type SearchItem } from "@holdfast/ui";
+
+import { stateOf } from "../parts/invocation-state.ts";
+
+export function consoleSearch(admin: AdminClient): Search {
+  return {
+    subjects: "IDs, keys, tags, services, schedules",
+    find: async (text) => (await admin.search(text)).items.map(itemOf),
+  };
+}
+
+function itemOf(result: SearchResult): SearchItem {
+  switch (result.kind) {
+    case "invocation": {
+      const { invocation, matchedBy } = result;
+      const { id, target, idempotencyKey } = invocation;
+      const detail = matchedBy === "idempotencyKey" ? `Idempotency key ${idempotencyKey}` : id;
+      return {
+        title: target,
+        detail,
+        icon: "activity",
+        state: stateOf(invocation),
+        href: linkTo(["invocations", id]),
+      };
+    }
+    case "key": {
+      const { service, key, scope, serviceKind } = result;
+      const isWorkflow = serviceKind === "workflow";
+      return {
+        title: `${service}/${key}`,
+        detail: `${isWorkflow ? "Workflow" : "Object"}${scope === undefined ? "" : ` in scope ${scope}`}`,
+        icon: "key",
+        href: isWorkflow
+          ? linkTo(["invocations"], { service, key, scope })
+          : linkTo(["objects", service, key], { scope }),
+      };
+    }
+    case "tag": {
+      const { name, value } = result;
+      const href = linkTo(["invocations"], { tags: formatTagFilter({ [name]: value }) });
+      return {
+        title: `${name}=${value}`,
+        detail: result.isUnconfirmed ? "Filter by this tag" : "Tag",
+        icon: "tag",
+        href,
+      };
+    }
+    case "service": {
+      const { service, handler } = result;
+      const href = linkTo(["services", service], { handler });
+      return handler === undefined
+        ? { title: service, detail: "Service", icon: "boxes", href }
+        : { title: `${service}/${handler}`, detail: "Handler", icon: "boxes", href };
+    }
+    case "schedule":
+      return {
+        title: result.name,
+        detail: "Schedule",
+        icon: "calendar",
+        href: linkTo(["schedules", result.name]),
+      };
+    case "deployment": {
+      const { id, release } = result;
+      const href = linkTo(["invocations"], { deployment: id });
+      return {
+        title: release ?? id,
+        detail: release === undefined ? "Deployment" : `Deployment ${id}`,
+        icon: "rocket",
+        href,
+      };
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/** The description of a chart, which the pages build from their data. */
+import { shownBytes } from "@holdfast/protocol";
+
+import type { Tone } from "../components/state-mark.tsx";
+import { compactDuration, compactNumber, compactPercent } from "../text/compact.ts";
+import type { Quantity } from "./axis-ticks.ts";
+import type { Values } from "./intervals.ts";
+
+export type ChartColor = "blue" | "amber" | "red" | "violet" | "gray";
+
+export type ChartLine = {
+  readonly name: string;
+  readonly color: ChartColor;
+  readonly values: Values;
+  /** If true, the area under the line is shaded. */
+  readonly isFilled?: boolean;
+};
+
+export type ChartSpec = {
+  readonly title: string;
+  readonly quantity: Quantity;
+  /** A suffix for the values on the axis and in the tooltip, such as "/min". */
+  readonly unit?: string;
+  readonly lines: readonly ChartLine[];
+  /** The figure that summarizes the chart, such as "12.4". */
+  readonly figure: string;
+  /** The unit or the meaning of the figure, such as "per minute". */
+  readonly caption: string;
+  /** The color of the figure, if it needs attention. */
+  readonly tone?: Tone | undefined;
+  /** A link to the details behind the chart. */
+  readonly link?: { readonly name: string; readonly href: string };
+};
+
+/** A named point in time, such as a release. */
+export type ChartMarker = { readonly at: number; readonly name: string };
+
+const FORMATS: Readonly<Record<Quantity, (value: number) => string>> = {
+  rate: compactNumber,
+  count: compactNumber,
+  share: compactPercent,
+  duration: compactDuration,
+  bytes: (value) => shownBytes(Math.round(value)),
+};
+
+export function valueText({ quantity, unit = "" }: ChartSpec, value: number): string {
+  return `${FORMATS[quantity](value)}${unit}`;
+}
+
+/** Returns the color of a failure rate: amber from 1%, and red from 5%. */
+export function failureTone(share = 0): Tone | undefined {
+  return share >= 0.05 ? "stop" : share >= 0.01 ? "retry" : undefined;
+}

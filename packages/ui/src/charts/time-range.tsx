@@ -1,0 +1,94 @@
+/** The time range of a page's charts. It is stored in the URL as `last=1h`, or as `from` and `to` in epoch milliseconds. */
+import { MINUTE, parseDuration, SECOND } from "@holdfast/protocol";
+import type { ComponentChildren, JSX } from "preact";
+
+import { Icon } from "../components/icon.tsx";
+import { linkTo, placeOf, type Place } from "../layout/place.ts";
+import { shownSpan } from "../text/shown-time.ts";
+
+export const PRESETS = ["15m", "1h", "6h", "24h", "7d", "30d"] as const;
+export type Preset = (typeof PRESETS)[number];
+
+export type TimeRange = { readonly last: Preset } | { readonly from: number; readonly to: number };
+
+/** The latest time that a `Date` can represent. */
+const TIME_MAX = 8.64e15;
+
+/** Reads the range from a URL query. An invalid range yields the fallback, which the picker then shows as selected. */
+export function timeRangeOf(query: Place["query"], fallback: Preset): TimeRange {
+  const [from, to] = [Number(query["from"]), Number(query["to"])];
+  if (Number.isInteger(from) && Number.isInteger(to) && from > 0 && from < to && to < TIME_MAX)
+    return { from, to };
+  return { last: PRESETS.find((preset) => preset === query["last"]) ?? fallback };
+}
+
+/** Returns the URL query for a range. */
+export function queryOf(range: TimeRange): Readonly<Record<string, string>> {
+  return "last" in range ? range : { from: String(range.from), to: String(range.to) };
+}
+
+/** Returns the length of a range in milliseconds. */
+export function lengthOf(range: TimeRange): number {
+  return "last" in range ? (parseDuration(range.last) ?? 0) : range.to - range.from;
+}
+
+/**
+ * Returns how often the data of a range is fetched again, or undefined if the range has ended. A longer range changes more
+ * slowly and costs the server more.
+ */
+export function refreshMsOf(range: TimeRange): number | undefined {
+  if ("to" in range && range.to < Date.now()) return undefined;
+  return Math.min(5 * MINUTE, Math.max(10 * SECOND, lengthOf(range) / 1_000));
+}
+
+/** Returns a link to the current page with a different range. */
+function linkWith(range: Readonly<Record<string, string | undefined>>): string {
+  const { path, query } = placeOf(location.hash);
+  return linkTo(path, { ...query, from: undefined, to: undefined, ...range });
+}
+
+/** Shows a fixed range. The URL keeps `last`, so that resetting the zoom returns to it. */
+export function zoomTo(from: number, to: number): void {
+  location.hash = linkWith({ from: String(from), to: String(to) });
+}
+
+type PickerProps = { readonly range: TimeRange; readonly presets?: readonly Preset[] };
+
+export function TimeRangePicker({ range, presets = PRESETS }: PickerProps): JSX.Element {
+  return (
+    <ul class="segments" aria-label="Time range">
+      {presets.map((last) => (
+        <li key={last}>
+          <a
+            href={linkWith({ last })}
+            aria-current={"last" in range && range.last === last ? "true" : undefined}
+          >
+            {last}
+          </a>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+type ZoomBarProps = {
+  readonly range: TimeRange;
+  /** Links to what happened in the range. */
+  readonly children?: ComponentChildren;
+};
+
+/** Names the selected range while the charts are zoomed in. */
+export function ZoomBar({ range, children }: ZoomBarProps): JSX.Element | null {
+  if ("last" in range) return null;
+  return (
+    <div class="zoom-bar" role="group" aria-label="Selected range">
+      <b>
+        <Icon name="clock" /> {shownSpan(range.from, range.to, Date.now())}
+      </b>
+      {children}
+      <a class="button" href={linkWith({})}>
+        Reset zoom
+      </a>
+    </div>
+  );
+}
