@@ -27,6 +27,8 @@ const SETTLE_MS = 15_000;
 const IDLE_MS = 120_000;
 const QUICK_MS = 1_000;
 
+const KINDS = "calls,failed,retries,duration,backlog";
+
 const call = { request: { method: "POST", path: "/bench/empty" }, expect: '"ok"' } as const;
 
 /** Maps each figure name to a request path, its interval in seconds, and a string that the response must contain. */
@@ -41,7 +43,8 @@ function pagesOf(incident: string, fanOut: string): Pages {
       10,
       '"items"',
     ],
-    plots: ["/history?last=7d", 1, '"series"'],
+    charts: [`/history?last=7d&by=server&points=100&kinds=${KINDS}`, 1, '"series"'],
+    sparklines: [`/history?last=1h&by=service&points=32&kinds=${KINDS}`, 1, '"series"'],
     navigation: ["/counts", 5, '"inFlight"'],
     // The first string is a prefix of most tags. The second matches nothing, so no limit on results ends the search early.
     search: ["/search?q=c", 2, '"tag"'],
