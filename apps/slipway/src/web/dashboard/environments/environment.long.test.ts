@@ -176,6 +176,18 @@ describe("a project's page", IN_BROWSER, () => {
     await page.context().close();
   });
 
+  test("a rollback that a new deployment overtakes is reported as failed", async () => {
+    const page = await harness.open("/projects/shop");
+    await page.route("**/rollback", async (route) => {
+      await harness.world.deploy();
+      await route.continue();
+    });
+    await press(page, "Roll back…");
+    await press(page.getByRole("dialog", { name: /^Roll back to #/ }), "Roll back");
+    await page.getByText("Another change took effect first.").waitFor();
+    await page.context().close();
+  });
+
   test("a token with the read role sees no actions", async () => {
     const { token } = await new SlipwayClient({ url: harness.url }).createToken({
       name: "observer",
@@ -186,7 +198,7 @@ describe("a project's page", IN_BROWSER, () => {
     await page.goto(`${harness.url}/#/projects/shop`);
     await page.reload();
     await page.getByText("observer, read").waitFor();
-    await page.getByRole("region", { name: "Recent deployments" }).getByText("#1").waitFor();
+    await page.getByRole("region", { name: "Recent deployments" }).getByRole("listitem").first().waitFor();
     assert.deepEqual(
       (await page.getByRole("main").getByRole("button").allInnerTexts()).map((text) => text.trim()),
       ["CLI"],

@@ -10,6 +10,8 @@ import { SourceText } from "../parts/source-text.tsx";
 import { useEarlierVersions } from "./earlier-versions.ts";
 import { RolledBack } from "./rolled-back.tsx";
 
+const OVERTAKEN = "Another change took effect first. Check the live version before you try again.";
+
 type SwitchQuestionProps = {
   readonly project: string;
   readonly environment: string;
@@ -42,9 +44,13 @@ export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element {
     if (target === undefined) return;
     const why = reason === undefined ? {} : { reason };
     const rollback = { to: target.id, ...(live === undefined ? {} : { seen: live.id }), ...why };
-    if (to !== undefined) perform(`Promoting #${to.number}`, (api) => api.promote(to.id, why));
-    else
-      perform(`Rolling back to #${target.number}`, (api) => api.rollBack({ project, environment }, rollback));
+    perform(`${to === undefined ? "Rolling back to" : "Promoting"} #${target.number}`, async (api) => {
+      const made = await (to === undefined
+        ? api.rollBack({ project, environment }, rollback)
+        : api.promote(to.id, why));
+      // The server reports a request that lost a race as an outcome, not as an error.
+      if (made.outcome === "superseded" || made.to !== target.id) throw new Error(OVERTAKEN);
+    });
   };
   return (
     <Question
