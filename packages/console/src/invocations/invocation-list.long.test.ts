@@ -148,6 +148,8 @@ describe("many invocations in the console", IN_BROWSER, () => {
     await page.getByText("1 rescheduled.").waitFor();
     const { scheduledAt = "" } = await harness.find("bank", "later");
     assert.ok(Date.parse(scheduledAt) - Date.now() > 6 * 86_400_000);
+    await page.getByRole("region", { name: "Selection" }).waitFor({ state: "detached" });
+    await choose(page, 0);
     await press(page, "Cancel…");
     await press(page, "Cancel 1");
     await page.getByText("1 cancelled.").waitFor();
