@@ -1,10 +1,11 @@
 /** Tests several servers that share a log in PostgreSQL, and what callers and workflows observe when one server dies. */
 
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
 import { connect } from "@holdfast/client";
-import { serve, service, workflow } from "@holdfast/sdk";
+import { handler, raw, serve, service, verifyGitHub, workflow } from "@holdfast/sdk";
 import {
   EngineProcess,
   holdfast,
@@ -34,6 +35,12 @@ if (postgresPrograms() === undefined) {
       return STEPS;
     });
     const greeter = service("greeter", { greet: async (_ctx, name) => `Hello, ${name}!` });
+    const hooks = service("hooks", {
+      push: handler({ input: raw, verify: verifyGitHub({ secret: "secret" }) }, async (ctx, body) => [
+        ctx.invocationId,
+        ...body,
+      ]),
+    });
     let database;
     let endpoint;
     const servers: EngineProcess[] = [];
@@ -67,7 +74,7 @@ if (postgresPrograms() === undefined) {
 
     before(async () => {
       database = await PostgresServer.start();
-      endpoint = await serve({ services: [steps, greeter], port: 0 });
+      endpoint = await serve({ services: [steps, greeter, hooks], port: 0 });
       for (const number of [0, 1, 2]) servers.push(await start(number));
       // Register through a follower.
       await servers[2].register(`http://127.0.0.1:${endpoint.port}`);
@@ -77,6 +84,21 @@ if (postgresPrograms() === undefined) {
       await endpoint?.close();
       await database?.stop();
       folder[Symbol.dispose]();
+    });
+
+    it("verify and deduplicate a binary webhook at every server", async () => {
+      const body = Uint8Array.of(0xff, 0);
+      const deliver = ({ ingressUrl }: EngineProcess, secret: string) => {
+        const signature = `sha256=${createHmac("sha256", secret).update(body).digest("hex")}`;
+        const headers = { "content-type": "image/png", "x-hub-signature-256": signature };
+        return fetch(`${ingressUrl}/hooks/push`, { method: "POST", headers, body });
+      };
+      const results = [];
+      for (const server of servers) {
+        assert.equal((await deliver(server, "guess")).status, 401);
+        results.push(await (await deliver(server, "secret")).json());
+      }
+      assert.deepEqual(results, Array(3).fill([results[0][0], 0xff, 0]));
     });
 
     it("accept requests at every server", async () => {

@@ -513,6 +513,18 @@ export const errorCatalogue = {
     message: "Tokens cannot be verified: the issuer's keys cannot be fetched",
     hint: "No work was started. Retry shortly. The server fetches the keys from ingress.jwt.jwksUrl and logs the reason for the failure.",
   },
+  "signature-invalid": {
+    status: 401,
+    source: "ingress",
+    message: "The request failed signature verification: {reason}",
+    hint: "No work was started. Check that the sender and the handler use the same secret, and that no proxy changes the body.",
+  },
+  "verification-unavailable": {
+    status: 503,
+    source: "ingress",
+    message: "The signature cannot be verified: {reason}",
+    hint: "No work was started. Retry shortly. If the error persists, check that the handler's process is running, and read its log.",
+  },
   unauthorized: {
     status: 401,
     source: "admin",

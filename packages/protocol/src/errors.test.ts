@@ -31,6 +31,7 @@ test("every entry follows the style rules", () => {
       "internal-error",
       "document-unreadable",
       "authentication-unavailable",
+      "verification-unavailable",
       "query-failed",
       "query-unavailable",
       "backup-unavailable",

@@ -22,6 +22,10 @@ export interface HandlerRef<Args extends readonly unknown[], Output> {
   readonly kind: HandlerKind;
   /** Derives the key from the input, for workflows that declare a key. Callers then pass no key. */
   readonly keyOf?: ((input: never) => string) | undefined;
+  /** True for a handler with `input: raw`. The client then sends the input as the request body, without encoding it. */
+  readonly isRaw?: boolean | undefined;
+  /** True for a handler that has a verifier. Other handlers cannot call it. */
+  readonly verifies?: boolean | undefined;
   /** Types only, never present at run time. */
   readonly "~args": Args;
   /** Types only, never present at run time. */

@@ -212,7 +212,7 @@ export {
   type SignedRequest,
 } from "./request-signature.ts";
 
-export { HANDLER_NAME, isReservedName, SERVICE_NAME } from "./names.ts";
+export { HANDLER_NAME, HEADER_NAME, isReservedName, SERVICE_NAME } from "./names.ts";
 export {
   UnstorableValueError,
   ValueDecodeError,
@@ -223,6 +223,17 @@ export {
   registerErrorClass,
 } from "./value-codec.ts";
 export { MarkedError, markErrorClasses } from "./marked-error.ts";
+export { isStoredBytes, rawBytesOf, requireRawBytes } from "./raw-input.ts";
+export {
+  isDeliveryId,
+  RECEIVED_AT_HEADER,
+  verificationIn,
+  verificationMessage,
+  verificationOf,
+  VERIFIED_HEADER,
+  VERIFY_SUFFIX,
+  type Verification,
+} from "./verification.ts";
 export { asFirstStored } from "./value-marks.ts";
 export { VALUE_TAGS } from "./value-tags.ts";
 export { tryAgain, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";

@@ -99,6 +99,12 @@ export type HandlerManifest = HandlerOptions & {
    */
   readonly tags?: Readonly<Record<string, string | null>>;
   readonly schedules?: readonly DeclaredSchedule[];
+  /** The handler receives the request body as bytes, with any content type. See `raw-input.ts`. */
+  readonly isRaw?: true;
+  /** The deployment must verify each request before the server accepts it. See `verification.ts`. */
+  readonly verifies?: true;
+  /** The lowercase name of the request header that contains the idempotency key. */
+  readonly idempotencyHeader?: string;
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /**

@@ -8,3 +8,6 @@ const RESERVED: ReadonlySet<string> = new Set(["restate", "holdfast", "openapi"]
 export function isReservedName(service: string): boolean {
   return RESERVED.has(service.toLowerCase());
 }
+
+/** The name of a request header that a manifest refers to. */
+export const HEADER_NAME: RegExp = /^[a-z0-9][a-z0-9_-]{0,99}$/;

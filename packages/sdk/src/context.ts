@@ -26,6 +26,11 @@ export interface Context {
   readonly key: string;
   /** The headers that the caller sent, keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
+  /**
+   * The exact bytes of the input as the caller sent them, before parsing and validation. If a codec encoded the input of a
+   * JSON handler, these are the encoded bytes.
+   */
+  readonly rawInput: Uint8Array;
   /** The schedule that started this invocation, if any. `due` is the scheduled time of the run, even if the run started late. */
   readonly schedule: { readonly name: string; readonly due: Date } | undefined;
   /** Idempotency key of this call, if the caller sent one. */

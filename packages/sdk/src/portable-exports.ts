@@ -27,6 +27,17 @@ export {
   type SharedHandler,
 } from "./definition/handler.ts";
 export type { AttemptRetryOptions, ExecutionOptions } from "./definition/options.ts";
+export { raw } from "./definition/raw.ts";
+export type { Verifier, WebhookOptions, WebhookRequest } from "./definition/webhook-options.ts";
+export { hmacMatches, type HmacCheck } from "./webhooks/hmac.ts";
+export {
+  verifyGitHub,
+  verifyStandardWebhook,
+  verifyStripe,
+  type TimedVerifierOptions,
+  type VerifierOptions,
+  type WebhookSecrets,
+} from "./webhooks/providers.ts";
 export type { References } from "./definition/references.ts";
 export type {
   Awakeable,
@@ -102,5 +113,6 @@ export {
   type LogEntry,
   type LogSink,
   type Servable,
+  type Verification,
   type WorkflowRef,
 } from "@holdfast/protocol";

@@ -77,6 +77,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["portable-exports.ts", "The names that both entry points export"],
     ["node-options.ts", "The types of `node`, which the portable entry point also exports"],
     ["services", "The definition functions `service`, `object` and `workflow`"],
+    ["webhooks", "Signature verifiers for webhook providers"],
     ["endpoint", "Serves definitions in process, over the native transport, or by request and response"],
     ["transactions", "`transaction`, a step that commits its result in the application's database"],
     ["context", "The functions of `ctx`"],

@@ -105,8 +105,13 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly inputSchema?: unknown;
-  /** The media type that a Restate SDK handler expects, such as "application/*". */
+  /** The media type that a Restate SDK handler expects, such as "application/*". A raw handler accepts any type. */
   readonly inputContentType?: string;
+  /** Set if the handler has `input: raw`. */
+  readonly raw?: true;
+  /** Set if the handler verifies signatures, and therefore needs no ingress token. */
+  readonly verifies?: true;
+  readonly idempotencyHeader?: string;
   readonly outputSchema?: unknown;
   readonly promises?: Readonly<Record<string, unknown>>;
   readonly workflowRetentionMs?: number;

@@ -35,6 +35,11 @@ export function addressOf<Options extends FlowControl & QueueOptions>(
 ): CallAddress<Options> {
   requireReference(handler, "a call");
   const { service, handler: name, kind } = handler;
+  if (handler.verifies === true) {
+    throw new UsageError(
+      `${service}/${name} accepts only signed requests, so another handler cannot call it. Move the shared logic to a handler without verify.`,
+    );
+  }
   const keyOf = handler.keyOf as ((input: unknown) => string) | undefined;
   if (kind === "plain" || keyOf !== undefined) {
     const [input, options] = args as readonly [unknown, Options?];

@@ -53,6 +53,7 @@ import { SeededRandom } from "./random.ts";
 import { withRecordedDurations } from "./recorded-durations.ts";
 import { SinceAnswers } from "./since.ts";
 import { StateOfKey } from "./state.ts";
+import { rawInputOf } from "./stored-input.ts";
 import { Waits } from "./waits.ts";
 
 let requireItself: (context: HandlerContext | undefined, what: string) => Session;
@@ -86,6 +87,7 @@ export class HandlerContext implements Context {
   #nextSignal: number;
   #random: SeededRandom | undefined = undefined;
   #headers: ReadonlyMap<string, string> | undefined = undefined;
+  #rawInput: Uint8Array | undefined = undefined;
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
   #checked: CheckedWaits | undefined = undefined;
@@ -140,6 +142,11 @@ export class HandlerContext implements Context {
   get headers(): ReadonlyMap<string, string> {
     this.#headers ??= new Map(this.#input.headers.map(([name, value]) => [name.toLowerCase(), value]));
     return this.#headers;
+  }
+
+  get rawInput(): Uint8Array {
+    this.#rawInput ??= rawInputOf(this.#session, this.#handler, this.#input);
+    return this.#rawInput;
   }
 
   get schedule(): { readonly name: string; readonly due: Date } | undefined {

@@ -20,9 +20,11 @@ import { certainSchemaOf } from "./certain-schema.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
+import { isRaw } from "./raw.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 import { sinceNamesIn } from "./since-names.ts";
 import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
+import { checkWebhookOptions, webhookManifest, type WebhookOptions } from "./webhook-options.ts";
 
 /** The property in which a definition stores its runtime form. Not part of the public API. */
 export const definitionOf: unique symbol = Symbol.for("holdfast.definition") as never;
@@ -38,8 +40,10 @@ export interface DefinedHandler {
   readonly service: string;
   readonly name: string;
   readonly kind: HandlerKind;
-  readonly options: ExecutionOptions & { readonly schedule?: HandlerSchedule | readonly HandlerSchedule[] };
+  readonly options: ExecutionOptions &
+    WebhookOptions & { readonly schedule?: HandlerSchedule | readonly HandlerSchedule[] };
   readonly input: StandardSchema | undefined;
+  readonly isRaw: boolean;
   readonly output: StandardSchema | undefined;
   readonly tags: TagsFunction | undefined;
   /** The durable promises of the handler's workflow. */
@@ -55,11 +59,12 @@ export type WrittenHandler =
   | AnySharedHandler<never>
   | ((context: never, input: never) => unknown);
 
-type SpecWithSchemas = ExecutionOptions & {
-  readonly input?: StandardSchema;
-  readonly output?: StandardSchema;
-  readonly tags?: TagsFunction;
-};
+type SpecWithSchemas = ExecutionOptions &
+  WebhookOptions & {
+    readonly input?: StandardSchema;
+    readonly output?: StandardSchema;
+    readonly tags?: TagsFunction;
+  };
 
 /** Returns the handlers that a user passed. Throws a TypeError if they are not an object that maps names to handlers. */
 export function handlersIn(service: string, handlers: unknown): Readonly<Record<string, WrittenHandler>> {
@@ -97,12 +102,15 @@ export function defineHandler(
       `The tags option of ${what} must be a function, but is ${shown(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
     );
   }
+  checkWebhookOptions(spec, place.kind, what);
+  const input = requireSchema(spec.input, `input of ${what}`);
   return {
     service,
     name,
     kind: run === undefined ? "shared" : place.kind,
     options: spec,
-    input: requireSchema(spec.input, `input of ${what}`),
+    input,
+    isRaw: isRaw(input),
     output: requireSchema(spec.output, `output of ${what}`),
     tags,
     promises: place.promises,
@@ -161,6 +169,8 @@ export function referenceTo(handler: DefinedHandler, keyOf?: (input: never) => s
     handler: name,
     kind,
     ...(keyOf === undefined ? {} : { keyOf }),
+    ...(handler.isRaw ? { isRaw: true } : {}),
+    ...(handler.options.verify === undefined ? {} : { verifies: true }),
   };
   return reference as AnyHandlerRef;
 }
@@ -194,9 +204,10 @@ export function definitionsIn(servables: readonly Servable[]): readonly Definiti
 
 export function serviceManifest(definition: Definition): ServiceManifest {
   const { documentation, metadata } = definition.options;
-  if ("schedule" in definition.options)
+  const misplaced = ["schedule", "verify", "idempotencyHeader"].find((name) => name in definition.options);
+  if (misplaced !== undefined)
     throw new TypeError(
-      `"${definition.name}" has a schedule option, which is valid only on a handler: handler({ schedule }, …).`,
+      `"${definition.name}" has ${misplaced.startsWith("i") ? "an" : "a"} ${misplaced} option, which is valid only on a handler: handler({ ${misplaced} }, …).`,
     );
   return {
     ...manifestOptions(definition.options),
@@ -204,18 +215,20 @@ export function serviceManifest(definition: Definition): ServiceManifest {
     kind: definition.kind,
     ...(documentation === undefined ? {} : { documentation }),
     ...(metadata === undefined ? {} : { metadata }),
-    handlers: [...definition.handlers.values()].map(handlerManifest),
+    handlers: [...definition.handlers.values()].map((handler) => handlerManifest(handler, definition)),
   };
 }
 
-function handlerManifest(handler: DefinedHandler): HandlerManifest {
+function handlerManifest(handler: DefinedHandler, service: Definition): HandlerManifest {
   const { documentation, metadata } = handler.options;
   const inputSchema = jsonSchemaOf(handler.input, "input");
   const outputSchema = jsonSchemaOf(handler.output, "output");
   const certain = certainSchemas(handler);
   const schedules = [handler.options.schedule ?? []].flat().map(declaredSchedule);
   return {
+    ...webhookManifest(handler, service.options),
     ...manifestOptions(handler.options),
+    ...(handler.isRaw ? { isRaw: true } : {}),
     name: handler.name,
     kind: handler.kind,
     ...(documentation === undefined ? {} : { documentation }),

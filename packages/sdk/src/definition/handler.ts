@@ -3,6 +3,7 @@ import type { ScheduleOptions } from "@holdfast/protocol";
 
 import type { StandardSchema } from "../standard-schema.ts";
 import type { ExecutionOptions } from "./options.ts";
+import type { WebhookOptions } from "./webhook-options.ts";
 
 /**
  * The options of a handler.
@@ -10,8 +11,9 @@ import type { ExecutionOptions } from "./options.ts";
  * `CallerInput` is the type that callers pass, and `Input` is the type that the schema produces for the handler. Likewise,
  * `Output` is the type that the handler returns, and `CallerOutput` is the type that callers receive.
  */
-export interface HandlerSpec<CallerInput, Input, Output, CallerOutput> extends ExecutionOptions {
-  /** The input schema, checked before the handler runs. An invalid input fails the call with code 400. */
+export interface HandlerSpec<CallerInput, Input, Output, CallerOutput>
+  extends ExecutionOptions, WebhookOptions {
+  /** The input schema, checked before the handler runs. An invalid input fails the call with code 400. See also `raw`. */
   readonly input?: StandardSchema<CallerInput, Input>;
   /** The result schema, checked when the handler returns. An invalid result pauses the invocation. */
   readonly output?: StandardSchema<Output, CallerOutput>;

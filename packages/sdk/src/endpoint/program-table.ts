@@ -1,7 +1,9 @@
 /** Looks up the handler for an attempt and calls it with its validated input. */
 import {
+  decodeValue,
   handlerGone,
   INPUT_REFUSED,
+  VERIFY_SUFFIX,
   type EngineEnd,
   type EngineMessage,
   type InputCommand,
@@ -12,8 +14,10 @@ import {
 
 import { HandlerContext } from "../context/handler-context.ts";
 import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
+import { bypassesCodec } from "../context/stored-input.ts";
 import type { DefinedHandler, Definition } from "../definition/definition.ts";
 import { traitsOf } from "../definition/schema-traits.ts";
+import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/commands.ts";
@@ -26,9 +30,12 @@ import { reportTags } from "./report-tags.ts";
 import { warnOfRoundedInput } from "./rounded-input.ts";
 import { decodeScheduledInput } from "./scheduled-input.ts";
 import { openTrial, verdictOf, type Trial } from "./trial.ts";
+import { openVerification, requireVerified } from "./verification.ts";
 
 export class ProgramTable {
   readonly #programs = new Map<string, Map<string, Trial["program"]>>();
+  /** Keyed by "service/handler", followed by `VERIFY_SUFFIX`. */
+  readonly #verifiers = new Map<string, Verifier>();
 
   constructor(definitions: readonly Definition[]) {
     guardRejections();
@@ -37,6 +44,9 @@ export class ProgramTable {
         (handler: DefinedHandler) => [handler.name, programOf(handler)] as const,
       );
       this.#programs.set(name, new Map(programs));
+      for (const { name: handler, options } of handlers.values())
+        if (options.verify !== undefined)
+          this.#verifiers.set(`${name}/${handler}${VERIFY_SUFFIX}`, options.verify);
     }
   }
 
@@ -49,6 +59,13 @@ export class ProgramTable {
   ): SdkEnd {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) return new Session(start, engine, environment, program ?? absent(start));
+    if (start.handler.endsWith(VERIFY_SUFFIX))
+      return openVerification(
+        start,
+        engine,
+        environment,
+        this.#verifiers.get(`${start.service}/${start.handler}`),
+      );
     const decide = async (journal: readonly EngineMessage[]): Promise<Verdict> =>
       program === undefined
         ? handlerGone(start)
@@ -81,6 +98,7 @@ function programOf(handler: DefinedHandler): Trial["program"] {
     handler: handler.run,
     input: handler.input,
     invoke(session, input): unknown {
+      if (handler.options.verify !== undefined) requireVerified(session, input);
       const { service, handler: name, key } = session.start;
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
       const { input: schema } = handler;
@@ -151,6 +169,7 @@ function decodeInput(
   place: ValuePlace,
 ): unknown {
   try {
+    if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
     return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {
     // The decryption key may be missing only temporarily, so pause the invocation instead of failing the call.

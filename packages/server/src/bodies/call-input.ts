@@ -13,6 +13,8 @@ export type ValueCheck = CheckedInput & {
 export type InputRequest = {
   /** Undefined if the handler validates the body itself. */
   readonly check: ValueCheck | undefined;
+  /** If true, the body is stored as a bytes value. */
+  readonly isRaw?: boolean;
   readonly headers: InputCommand["headers"];
   /** Undefined for a small body, from which the state machine derives only what it needs. */
   readonly digest: DigestRequest | undefined;
@@ -32,12 +34,24 @@ export function checkValue(body: Uint8Array, check: ValueCheck): void {
   checkInput(body, check.contentType, check, check.depthMax);
 }
 
-export function prepareInput(body: Uint8Array, { check, headers, digest }: InputRequest): PreparedInput {
+export function prepareInput(
+  body: Uint8Array,
+  { check, isRaw, headers, digest }: InputRequest,
+): PreparedInput {
   if (check !== undefined) checkValue(body, check);
+  const value = isRaw === true ? bytesValue(body) : body;
   return {
-    input: encodeMessage({ type: MessageType.Input, headers, value: body }),
-    digest: digest === undefined ? undefined : digestInput(body, digest),
+    input: encodeMessage({ type: MessageType.Input, headers, value }),
+    digest: digest === undefined ? undefined : digestInput(value, digest),
   };
+}
+
+/** Has the same result as `encodeValue` for a Uint8Array, but uses Node's faster Base64 encoder. */
+function bytesValue({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
+  return Buffer.from(
+    `{"$bytes":"${Buffer.from(buffer, byteOffset, byteLength).toString("base64")}"}`,
+    "latin1",
+  );
 }
 
 export function digestRequest(

@@ -27,7 +27,6 @@ import {
   type FlowControl,
   type QueueOptions,
   type HandlerKind,
-  type Header,
   type InvocationAction,
   type InvocationActionRequest,
   type InvocationActionResponse,
@@ -56,10 +55,12 @@ import {
 } from "../engine/limit-rule-changes.ts";
 import { newRuleWarning } from "../engine/limit-rule-warning.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
+import { joinRedelivery } from "../ingress/deliveries.ts";
 import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
+import { prepareLocalInput } from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { localSchedules } from "./local-schedules.ts";
 
@@ -413,8 +414,8 @@ export class LocalClient {
   /** Starts an invocation and returns its ID. Throws if the target is a workflow that was already started for this key. */
   async #start(ref: AnyHandlerRef, args: readonly unknown[]): Promise<string> {
     const addressed = address(ref, args);
-    const { id, isNew } = await this.#submit(ref, addressed);
-    if (isNew || ref.kind !== "run") return id;
+    const { id, isNew, isDelivery } = await this.#submit(ref, addressed);
+    if (isNew || isDelivery || ref.kind !== "run") return id;
     throw new HoldfastError("workflow-already-started", {
       service: ref.service,
       key: addressed.key,
@@ -424,18 +425,24 @@ export class LocalClient {
 
   async #submit(
     { service, handler, kind }: AnyHandlerRef,
-    { key, input, options }: Addressed,
-  ): Promise<{ readonly id: string; readonly isNew: boolean }> {
-    const value = encodeValue(input, "input");
-    const headers: Header[] = Object.entries(options.headers ?? {})
-      .filter(([, value]) => value !== undefined && value !== null)
-      .map(([name, value]) => [name, String(value)]);
-    const { idempotencyKey } = options;
+    { key: given, input, options }: Addressed,
+  ): Promise<{ readonly id: string; readonly isNew: boolean; readonly isDelivery: boolean }> {
+    const manifest = this.#engine.tables.service(service)?.handlers.get(handler);
+    const isDelivery = manifest?.verifies === true;
+    const prepared = prepareLocalInput(this.#engine, manifest, {
+      service,
+      key: isDelivery ? given.toWellFormed() : given,
+      input,
+      idempotencyKey: options.idempotencyKey,
+      headers: options.headers,
+    });
+    // Await only if necessary, so that other calls are proposed in the order in which they were made.
+    const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
     const flow = requireFlow(flowOf(options));
     const target = { service, handler, kind, ...flow, key: this.#storedKey({ service, key, ...flow }) };
     const id = this.#engine.invocationIdFor({ ...target, idempotencyKey, isRun: kind === "run" });
     refuseIfPaused(this.#engine.tables, { id, target });
-    const outcome = await this.#engine.propose({
+    const record: RecordBody = {
       kind: "invoke",
       id,
       target,
@@ -445,9 +452,12 @@ export class LocalClient {
       startAt: startTime(this.#engine.now(), options.delay),
       source: { kind: "ingress", id: "" },
       ...requireQueueing(readQueueOptions(options)),
-    });
+    };
+    const outcome = await this.#engine.propose(
+      isDelivery ? joinRedelivery(this.#engine.tables, record) : record,
+    );
     if (!outcome.ok) throw outcomeError(outcome);
-    return { id: outcome.detail?.id ?? id, isNew: outcome.detail?.existed !== true };
+    return { id: outcome.detail?.id ?? id, isNew: outcome.detail?.existed !== true, isDelivery };
   }
 
   async #outcome(id: string): Promise<unknown> {

@@ -15,6 +15,7 @@ import type { BodyProcessor } from "../bodies/body-processor.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import type { Trials } from "../invoker/trials.ts";
+import type { Verifications } from "../invoker/verifications.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
@@ -30,6 +31,7 @@ export interface EngineAccess {
    */
   readonly tables: Tables;
   readonly bodies: BodyProcessor;
+  readonly verifications: Verifications;
   readonly meters: Pick<HandlerMeters, "rejected" | "count">;
   /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;

@@ -39,6 +39,7 @@ import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
 import { askOnWire, RestateWire } from "../invoker/restate/restate-wire.ts";
 import type { WholeAnswer } from "../invoker/restate/whole-answer.ts";
 import { Trials } from "../invoker/trials.ts";
+import { Verifications } from "../invoker/verifications.ts";
 import type { NoWire, WhenLeading, Wire } from "../invoker/wire.ts";
 import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import { sample, type Sample } from "../metrics/sample.ts";
@@ -84,6 +85,7 @@ export class Engine implements EngineAccess {
   readonly #retention: Retention;
   readonly #spareTime: SpareTime;
   readonly checkedRelease: CheckedRelease;
+  readonly verifications: Verifications = new Verifications(this, (id) => this.#wireFor(id));
   readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
   readonly #addresses: EndpointAddresses;
   readonly #signer: RequestSigner | undefined;

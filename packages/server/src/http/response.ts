@@ -27,6 +27,7 @@ const LATER = new Set([
   "shutting-down",
   "rate-limited",
   "authentication-unavailable",
+  "verification-unavailable",
 ]);
 
 export function sendJson(res: HttpResponse, status: number, value: unknown, headers: RawHeaders = []): void {

@@ -34,6 +34,14 @@ import { splitTarget } from "../http/request-path.ts";
 import { sendError, sendJson } from "../http/response.ts";
 import type { HeaderFilter } from "../http/stored-headers.ts";
 import { requireKey, requirePublic, type CallAddress } from "./addressing.ts";
+import {
+  joinRedelivery,
+  missingKeyHeader,
+  refuseCallOptions,
+  VERIFIED,
+  verifyDelivery,
+  type Delivery,
+} from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
@@ -72,8 +80,12 @@ export function handleCall(
   const { service, handler, key, mode } = address;
   requirePublic(address.row, handler);
   if (handler.kind !== "plain") requireKey(service, key, settings.keyBytesMax);
+  const isDelivery = handler.verifies === true;
+  if (isDelivery) refuseCallOptions(req, address, query);
   const flow = flowOfRequest(req, address.scope, query);
-  const idempotencyKey = idempotencyKeyOf(req, address, settings.idempotencyKeyBytesMax);
+  const idempotencyKey = isDelivery
+    ? undefined
+    : idempotencyKeyOf(req, address, settings.idempotencyKeyBytesMax);
   const startAt = query === "" ? 0 : startOf(query, mode, engine.now());
   if (mode === "call") context.waiting.requirePlace();
   const refuse = (error: unknown): void => {
@@ -84,19 +96,38 @@ export function handleCall(
     const isRepeated = req.forwarded?.isRepeated === true;
     refuseIfPaused(engine.tables, record, isRepeated);
     if (mode === "call")
-      call(context, res, record, { ...outputTypeOf(address.row, handler.name), isRepeated });
+      call(context, res, record, {
+        ...outputTypeOf(address.row, handler.name),
+        isRepeated: isRepeated || isDelivery,
+      });
     else send(context, res, record);
+  };
+  const start = (body: Uint8Array, delivery?: Delivery): MaybePromise<void> => {
+    const request = {
+      idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
+      startAt,
+      body,
+      flow,
+      depthMax: settings.jsonDepthMax,
+      isRaw: handler.isRaw === true,
+      isVerified: delivery !== undefined,
+    };
+    // A delivery has no principal, so that a token cannot change which deliveries are duplicates.
+    const caller = delivery === undefined ? context : { ...context, principal: undefined };
+    const target = delivery === undefined ? address : { ...address, key: delivery.key };
+    return andThen(prepareCall(caller, req, target, request), (prepared) => {
+      const record = invokeRecord(caller, req, target, request, prepared);
+      propose(delivery === undefined ? record : joinRedelivery(engine.tables, record));
+      // The record contains a copy.
+      releaseBody(req, body);
+    });
   };
   const accept = (body: Uint8Array): void =>
     catchErrors(
-      () => {
-        const request = { idempotencyKey, startAt, body, flow, depthMax: settings.jsonDepthMax };
-        return andThen(prepareCall(context, req, address, request), (prepared) => {
-          propose(invokeRecord(context, req, address, request, prepared));
-          // The record contains a copy.
-          releaseBody(req, body);
-        });
-      },
+      () =>
+        isDelivery
+          ? verifyDelivery(engine, address, req.headers, body).then((delivery) => start(body, delivery))
+          : start(body),
       (error) => {
         engine.meters.rejected.note(error, { body, contentType: req.headers["content-type"] });
         refuse(error);
@@ -111,6 +142,9 @@ type CallRequest = {
   readonly body: Uint8Array;
   readonly flow: FlowControl;
   readonly depthMax: number;
+  /** If true, the body is opaque bytes. Otherwise it is an encoded value, even for a raw handler. */
+  readonly isRaw?: boolean;
+  readonly isVerified?: boolean;
 };
 
 /** Validates and encodes the input of a call. */
@@ -118,7 +152,7 @@ export function prepareCall(
   { engine, principal, storedHeaders }: Pick<IngressContext, "engine" | "principal" | "storedHeaders">,
   req: Pick<HttpRequest, "headers" | "url">,
   { row, service, handler }: CallAddress,
-  { body, idempotencyKey, depthMax }: CallRequest,
+  { body, idempotencyKey, depthMax, isRaw = false, isVerified }: CallRequest,
 ): MaybePromise<PreparedInput> {
   const what = { service, handler: handler.name };
   const contentType = req.headers["content-type"];
@@ -128,12 +162,16 @@ export function prepareCall(
     headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
   }
   if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
-  const check = row.usesRestateSdk
-    ? undefined
-    : { what, certain: handler.certain?.input, contentType, depthMax };
+  if (isVerified === true) headers.push(VERIFIED);
+  const check =
+    row.usesRestateSdk || isRaw
+      ? undefined
+      : { what, certain: handler.certain?.input, contentType, depthMax };
   const cost = costOfCheck(body, check);
-  const digest = engine.bodies.isLarge(cost) ? digestRequest(engine.tables, what, idempotencyKey) : undefined;
-  return engine.bodies.runOrReject("prepareInput", body, { check, headers, digest }, cost);
+  // The stored value of a raw body differs from the body, so its hashes must come from the digest.
+  const digest =
+    isRaw || engine.bodies.isLarge(cost) ? digestRequest(engine.tables, what, idempotencyKey) : undefined;
+  return engine.bodies.runOrReject("prepareInput", body, { check, isRaw, headers, digest }, cost);
 }
 
 /** Propose the record in the same tick, because its ID can depend on the tables. */
@@ -256,8 +294,8 @@ export function sendResponse(
  * Returns the error for a rejected call, or undefined if the call was accepted. A second call to a workflow's `run` is
  * rejected, and its caller can attach to get the result of the first.
  *
- * `isRepeated` is true if this request was already sent to a server that has since died. In that case, an existing run whose
- * ID was derived from this request belongs to this call and is not a conflict.
+ * `isRepeated` is true if this request was already sent to a server that has since died, or may be a redelivery. In that
+ * case, an existing run that has the record's ID belongs to this call and is not a conflict.
  */
 function refusalOfCall(
   outcome: Outcome,
@@ -297,7 +335,10 @@ export function expiryHeader(engine: EngineAccess, id: string): string[] {
 }
 
 function idempotencyKeyOf(req: HttpRequest, address: CallAddress, bytesMax: number): string | undefined {
-  const sent = req.headers[IngressHeader.idempotencyKey];
+  const { idempotencyHeader: named } = address.handler;
+  const sent =
+    (named === undefined ? undefined : req.headers[named]) ?? req.headers[IngressHeader.idempotencyKey];
+  if (typeof sent !== "string" && named !== undefined) throw missingKeyHeader(named);
   if (typeof sent !== "string") return undefined;
   refuseKeyOfRun(address.service, address.handler);
   // Node decodes header bytes as Latin-1, but the same key in a path is UTF-8.

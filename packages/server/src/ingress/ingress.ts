@@ -11,6 +11,7 @@ import { sendEmpty, sendError } from "../http/response.ts";
 import { headerFilter } from "../http/stored-headers.ts";
 import { addressOfPath } from "./addressing.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
+import { exemptAddress } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { handleRestatePath, requireMethod } from "./restate-routes.ts";
 import { WaitingRequests } from "./waiting.ts";
@@ -56,6 +57,8 @@ export function createIngress(
       if (res.destroyed) return;
       catchErrors(() => {
         if (authenticate === undefined) return route(context, req, res);
+        const exempt = exemptAddress(engine.tables, req);
+        if (exempt !== undefined) return handleCall(context, req, res, exempt, exempt.query);
         // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.
         return andThen(authenticate(req), (principal) => route({ ...context, principal }, req, res));
       }, refuse);

@@ -18,6 +18,7 @@ import {
   sendResponse,
   startAfter,
 } from "./call.ts";
+import { refuseUnsigned } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { requireFlow } from "./scopes.ts";
 
@@ -41,6 +42,7 @@ export async function operatorSend(
 ): Promise<SendResponse> {
   const row = findService(engine.tables, service);
   const handler = findHandler(row, name);
+  refuseUnsigned(handler);
   const isKeyed = handler.kind !== "plain";
   if (isKeyed) requireKey(service, key ?? "", settings.keyBytesMax);
   if (idempotencyKey !== undefined) {

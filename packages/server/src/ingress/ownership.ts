@@ -12,13 +12,14 @@ const DEPTH_MAX = 100;
 
 /**
  * Returns true if the caller may read an invocation's result. The caller must own the invocation, and be allowed to call its
- * handler. If `principal` is undefined, authentication is disabled, and knowing the ID is enough.
+ * handler. If `principal` is undefined, authentication is disabled, and knowing the ID is enough, except for a
+ * webhook delivery: its ID follows from a provider's ID, which is not a secret.
  */
 export function mayRead(tables: Tables, row: Readonly<Invocation>, principal: string | undefined): boolean {
-  if (principal === undefined) return true;
   const { service, handler, kind } = row.target;
   const known = tables.service(service);
   const manifest = known?.handlers.get(handler);
+  if (principal === undefined) return manifest?.verifies !== true;
   if (known === undefined || manifest === undefined || !isPublic(known, manifest)) return false;
   return kind === "run" || ownerOf(tables, row) === principal;
 }

@@ -4,6 +4,7 @@ import {
   DURATIONS,
   FLAG_OPTIONS,
   HANDLER_NAME,
+  HEADER_NAME,
   HoldfastError,
   isReleaseName,
   RELEASE_NAME_RULE,
@@ -139,9 +140,18 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   const owner = `handler "${service}/${name}"`;
   return (
     tagsProblem(owner, handler["tags"]) ??
+    webhookProblem(owner, handler) ??
     optionsProblem(owner, handler) ??
     declaredProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
   );
+}
+
+function webhookProblem(owner: string, handler: Json): string | undefined {
+  const flag = ["isRaw", "verifies"].find((name) => handler[name] !== undefined && handler[name] !== true);
+  if (flag !== undefined) return `${flag} of ${owner} must be true or absent`;
+  const { idempotencyHeader: header } = handler;
+  if (header === undefined || (typeof header === "string" && HEADER_NAME.test(header))) return undefined;
+  return `idempotencyHeader of ${owner} must be a lowercase header name`;
 }
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {

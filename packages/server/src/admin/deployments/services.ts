@@ -69,7 +69,7 @@ function serviceInfo(engine: EngineAccess, row: ServiceRow): ServiceInfo {
 
 function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerManifest): HandlerInfo {
   const settings = engine.tables.handlerSettings(row.deployment, row.manifest.name, handler.name);
-  const { documentation, metadata, inputRule, outputRule, promises } = handler;
+  const { documentation, metadata, inputRule, outputRule, promises, idempotencyHeader } = handler;
   const { inputSchema = inputRule?.jsonSchema, outputSchema = outputRule?.jsonSchema } = handler;
   return {
     name: handler.name,
@@ -79,6 +79,9 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
     ...(metadata === undefined ? {} : { metadata }),
     ...(inputSchema === undefined ? {} : { inputSchema }),
     ...(inputRule?.contentType === undefined ? {} : { inputContentType: inputRule.contentType }),
+    ...(handler.isRaw === true ? { raw: true, inputContentType: "*/*" } : {}),
+    ...(handler.verifies === true ? { verifies: true } : {}),
+    ...(idempotencyHeader === undefined ? {} : { idempotencyHeader }),
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(promises === undefined ? {} : { promises }),
     ...durationsOf(handler, settings),

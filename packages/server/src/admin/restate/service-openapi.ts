@@ -142,7 +142,8 @@ function parametersOf({ manifest }: ServiceRevision, { kind }: HandlerManifest):
 
 function requestOf({ usesRestateSdk }: ServiceRevision, handler: HandlerManifest): object {
   const { inputRule, inputSchema } = handler;
-  const contentType = usesRestateSdk ? (inputRule?.contentType ?? ANY_TYPE) : JSON_TYPE;
+  const contentType =
+    usesRestateSdk || handler.isRaw === true ? (inputRule?.contentType ?? ANY_TYPE) : JSON_TYPE;
   const content = { [contentType]: { schema: schemaOf(inputSchema ?? inputRule?.jsonSchema) } };
   return { requestBody: { required: inputRule?.isRequired ?? false, content } };
 }

@@ -113,7 +113,11 @@ export function restateHandler(
 }
 
 /** Returns a human-readable description of the input that a handler accepts. */
-function inputDescription(usesRestateSdk: boolean, { inputRule, inputSchema }: HandlerManifest): string {
+function inputDescription(
+  usesRestateSdk: boolean,
+  { inputRule, inputSchema, isRaw }: HandlerManifest,
+): string {
+  if (isRaw === true) return "anything";
   if (!usesRestateSdk) return inputSchema === undefined ? "JSON or nothing" : "JSON that matches its schema";
   if (inputRule === undefined) return "anything";
   const { isRequired = false, contentType } = inputRule;

@@ -29,6 +29,7 @@ import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage"
 import { BodyProcessor } from "../../bodies/body-processor.ts";
 import type { WholeAnswer } from "../../invoker/restate/whole-answer.ts";
 import { Trials } from "../../invoker/trials.ts";
+import { Verifications } from "../../invoker/verifications.ts";
 import { HandlerMeters } from "../../metrics/handler-meters.ts";
 import type { Sample } from "../../metrics/sample.ts";
 import type { Urgency } from "../../partition/batcher.ts";
@@ -187,6 +188,9 @@ export class FakeEngine implements EngineAccess {
     this.asked.push(asked);
     return this.answerAsked(...asked);
   }
+
+  /** Fake handlers have no verifiers. */
+  readonly verifications: Verifications = new Verifications(this, () => ({ isGone: true, reason: "fake" }));
 
   /** Fake handlers are plain functions, and do not support replay checks. */
   trialsOn(): Trials {

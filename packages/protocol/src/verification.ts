@@ -1,0 +1,70 @@
+/**
+ * Before the server records a request to a handler that has a verifier, it asks the deployment to verify the request. The
+ * exchange is a session whose Start has `isTrial` and whose journal is one Input with the request's headers and body. The SDK
+ * responds with one message. Nothing of the session is stored.
+ */
+
+import { ErrorBehavior, MessageType, type ErrorMessage, type SdkMessage } from "./message.ts";
+
+/**
+ * Appended to the handler's name in Start. No handler can have the resulting name, so an SDK without support for verifiers
+ * reports a missing handler instead of replaying the handler with an unverified input.
+ */
+export const VERIFY_SUFFIX = ".verify";
+/** In the Input of a verification: the server's time when it received the request, in epoch milliseconds. */
+export const RECEIVED_AT_HEADER = "x-holdfast-received-at";
+/** In the Input of an invocation: the request passed verification. The ingress strips this header from requests. */
+export const VERIFIED_HEADER = "x-holdfast-verified";
+
+/** The result of a verifier. */
+export type Verification =
+  | {
+      readonly ok: true;
+      /** Identifies the delivery, in up to 256 characters. Deliveries with the same ID run once. */
+      readonly id?: string | undefined;
+    }
+  | {
+      readonly ok: false;
+      /** Sent to the caller, so it must not contain a secret or the expected signature. */
+      readonly reason: string;
+    };
+
+const VERIFICATION_CODE = 573;
+const ID_LENGTH_MAX = 256;
+const REASON_LENGTH_MAX = 200;
+
+/** The ID becomes part of a key, so it must not contain the separators of table keys. */
+export function isDeliveryId(id: unknown): id is string {
+  return (
+    typeof id === "string" && id !== "" && id.length <= ID_LENGTH_MAX && !/[\p{Cc}\p{Cs}\uffff]/u.test(id)
+  );
+}
+
+/** Returns only the known fields of a verifier's result, or undefined if the result is malformed. */
+export function verificationOf(result: unknown): Verification | undefined {
+  const { ok, id, reason } = (result ?? {}) as Readonly<Record<string, unknown>>;
+  if (ok === true && (id === undefined || isDeliveryId(id))) return { ok, id };
+  if (ok === false && typeof reason === "string") return { ok, reason: reason.slice(0, REASON_LENGTH_MAX) };
+  return undefined;
+}
+
+/** `verification` is undefined if the verifier failed. */
+export function verificationMessage(verification: Verification | undefined): ErrorMessage {
+  return {
+    type: MessageType.Error,
+    code: VERIFICATION_CODE,
+    message: JSON.stringify(verification ?? {}),
+    stacktrace: "",
+    behavior: ErrorBehavior.Retry,
+  };
+}
+
+/** Reads the response to a verification, which comes from another program. Returns undefined if it contains no result. */
+export function verificationIn(message: SdkMessage): Verification | undefined {
+  if (message.type !== MessageType.Error || message.code !== VERIFICATION_CODE) return undefined;
+  try {
+    return verificationOf(JSON.parse(message.message));
+  } catch {
+    return undefined; // The message is not JSON.
+  }
+}

@@ -1,0 +1,49 @@
+/** Prepares the input of an in-process call, with the same rules for raw input and verifiers as the ingress. */
+
+import { encodeValue, requireRawBytes, type HandlerManifest, type Header } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../engine/engine-access.ts";
+import {
+  deliveryHeaders,
+  missingKeyHeader,
+  VERIFIED,
+  verifyDelivery,
+  type Delivery,
+} from "../ingress/deliveries.ts";
+
+export type LocalInput = Delivery & { readonly value: Uint8Array; readonly headers: readonly Header[] };
+
+type LocalCall = Delivery & {
+  readonly service: string;
+  readonly input: unknown;
+  readonly headers: Readonly<Record<string, string>> | undefined;
+};
+
+/** Returns a promise only if the handler has a verifier. `handler` is undefined if it is not registered. */
+export function prepareLocalInput(
+  engine: EngineAccess,
+  handler: HandlerManifest | undefined,
+  { service, key, idempotencyKey, input, headers: given }: LocalCall,
+): LocalInput | Promise<LocalInput> {
+  const bytes = handler?.isRaw === true ? requireRawBytes(input) : undefined;
+  const value = encodeValue(bytes ?? input, "input");
+  const headers: Header[] = Object.entries(given ?? {})
+    .filter(([, text]) => text !== undefined && text !== null)
+    .map(([name, text]) => [name, String(text)]);
+  if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
+    return { key, idempotencyKey, value, headers };
+  const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
+  if (handler.verifies === true) {
+    return verifyDelivery(engine, { service, handler, key }, byName, bytes ?? value).then((delivery) => ({
+      key: delivery.key,
+      idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
+      value,
+      // The application usually forwards the headers of its own request, which may contain credentials.
+      headers: [...deliveryHeaders(byName), VERIFIED],
+    }));
+  }
+  const { idempotencyHeader: name = "" } = handler;
+  const named = byName[name] ?? idempotencyKey;
+  if (typeof named !== "string" || named === "") throw missingKeyHeader(name);
+  return { key, idempotencyKey: named, value, headers };
+}
