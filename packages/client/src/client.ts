@@ -25,7 +25,7 @@ import {
   type PayloadOf,
 } from "./promise-handle.ts";
 import { Servers } from "./servers.ts";
-import { bodyOf, Transport, utf8Header, type RequestOptions } from "./transport.ts";
+import { bodyOf, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
 
 /** Options for `connect`. */
 export interface ConnectOptions {
@@ -135,7 +135,10 @@ export class Client {
     ...args: [...ArgsOf<Ref>, options?: CallOptions]
   ): Promise<OutputOfRef<Ref>> {
     const { segments, input, options } = addressOf<CallOptions>(handler, args);
-    const value = await this.#transport.value(callPath("call", segments, options), requestOf(input, options));
+    const value = await this.#transport.value(
+      callPath("call", segments, options),
+      requestOf(handler, input, options),
+    );
     return value as OutputOfRef<Ref>;
   }
 
@@ -151,7 +154,7 @@ export class Client {
   ): Promise<InvocationHandle<OutputOfRef<Ref>>> {
     const { segments, input, options } = addressOf<SendOptions>(handler, args);
     const response = await this.#transport.json<SendResponse>(callPath("send", segments, options), {
-      ...requestOf(input, options),
+      ...requestOf(handler, input, options),
       query: { delay: delayOf(options) },
     });
     return new InvocationHandle(this.#transport, this.admin, response);
@@ -218,13 +221,13 @@ function delayOf(options: SendOptions | undefined): string | undefined {
 }
 
 /** Builds the request options that calls and sends share. */
-function requestOf(input: unknown, options: CallOptions = {}): RequestOptions {
+function requestOf(handler: AnyHandlerRef, input: unknown, options: CallOptions = {}): RequestOptions {
   const { headers, signal } = options;
   const idempotencyKey = options.idempotencyKey ?? undefined;
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",
-    body: bodyOf(input, "input"),
+    ...inputBody(handler, input),
     headers: {
       ...headers,
       ...(isRepeatable ? { [IngressHeader.idempotencyKey]: utf8Header(idempotencyKey) } : {}),

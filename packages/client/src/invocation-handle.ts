@@ -11,7 +11,7 @@ import {
   type PayloadOf,
   type PromiseNames,
 } from "./promise-handle.ts";
-import { bodyOf, type Transport } from "./transport.ts";
+import { inputBody, type Transport } from "./transport.ts";
 
 /** Options for `attach`. */
 export interface AttachOptions {
@@ -85,7 +85,7 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
     return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {
       method: "POST",
       headers: limitHeader(this.#flow),
-      body: bodyOf(args[0], "input"),
+      ...inputBody(this.#workflow, args[0]),
       isRepeatable: true,
     });
   }

@@ -1,5 +1,5 @@
 /** Sends requests. Builds URLs and headers, and converts unsuccessful responses to errors. */
-import { decodeValue, encodeValue } from "@holdfast/protocol";
+import { decodeValue, encodeValue, requireRawBytes, type AnyHandlerRef } from "@holdfast/protocol";
 
 import { errorFromResponse } from "./errors.ts";
 import { retryOverloaded } from "./overload.ts";
@@ -18,8 +18,10 @@ export interface RequestOptions {
   /** The query parameters. Undefined values are omitted. */
   readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A value in its stored form, which is JSON. */
+  /** A value in its stored form, which is JSON, or the input of a raw handler. */
   readonly body?: Uint8Array;
+  /** The content type of the body, unless `headers` has one. Default: JSON. */
+  readonly contentType?: string;
   /** Stops waiting when aborted. Work that has already started continues. */
   readonly signal?: AbortSignal | undefined;
   /** True if the request is idempotent. Default: true for GET. */
@@ -48,9 +50,13 @@ export class Transport {
   /** Sends a request and returns the response, regardless of its status. Throws HoldfastClientError if there is no response. */
   async receive(segments: readonly string[], request: RequestOptions = {}): Promise<Response> {
     const { method = "GET", body, signal, isRepeatable = method === "GET" } = request;
+    const { contentType = "application/json" } = request;
+    const hasType = Object.keys(request.headers ?? {}).some(
+      (name) => /^content-type$/i.test(name) && request.headers?.[name],
+    );
     const headers = sendable({
       ...this.#options.headers,
-      ...(body === undefined || body.length === 0 ? {} : { "content-type": "application/json" }),
+      ...(body === undefined || body.length === 0 || hasType ? {} : { "content-type": contentType }),
       ...request.headers,
     });
     const init = {
@@ -107,6 +113,16 @@ function sendable(headers: Readonly<Record<string, string>>): Record<string, str
 /** Encodes an input or payload. Throws UnstorableValueError. */
 export function bodyOf(value: unknown, what: string): Uint8Array {
   return encodeValue(value, what);
+}
+
+/** Returns the body of a call to the handler. A raw handler receives the input's bytes without encoding. */
+export function inputBody(
+  { isRaw }: AnyHandlerRef,
+  input: unknown,
+): Pick<RequestOptions, "body" | "contentType"> {
+  if (isRaw !== true) return { body: bodyOf(input, "input") };
+  const contentType = typeof input === "string" ? "text/plain; charset=utf-8" : "application/octet-stream";
+  return { body: requireRawBytes(input), contentType };
 }
 
 function pathOf(segments: readonly string[]): string {

@@ -3,7 +3,7 @@ import { flowOf, flowProblem, type FlowControl } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import type { ArgumentSpec, Context, OptionSpecs } from "../command.ts";
-import { JSON_HELP, readValue } from "../shared/json-input.ts";
+import { JSON_HELP, readBytes, readValue } from "../shared/json-input.ts";
 import { queueOptions, readQueue } from "../shared/queue-options.ts";
 import { readHeaders } from "../shared/read-option.ts";
 import { callTarget, TARGET_HELP } from "./call-target.ts";
@@ -23,6 +23,7 @@ export function callOptions(verb: "call" | "send") {
     },
     "idempotency-key": { type: "string", value: "KEY", help },
     header: { type: "string", value: "NAME:VALUE", multiple: true, help: "add a request header" },
+    raw: { type: "boolean", help: "send the input's bytes unchanged instead of parsing it as JSON" },
     scope: { type: "string", value: "SCOPE", help: "scope of the call, e.g. a tenant" },
     "limit-key": { type: "string", value: "KEY", help: "limit key within the scope: a or a/b" },
     ...queueOptions,
@@ -36,8 +37,10 @@ export function callOptions(verb: "call" | "send") {
 
 /** Parses the target, input and options of a call. `given` holds the options for the client's `call` or `send`. */
 export async function readCall({ args, options, environment }: Context<ReturnType<typeof callOptions>>) {
-  const target = callTarget(args[0] ?? "", options.key);
-  const input = await readValue(args[1], "input", environment);
+  const isRaw = options.raw === true;
+  const named = callTarget(args[0] ?? "", options.key);
+  const target = { ...named, ref: { ...named.ref, isRaw } };
+  const input = await (isRaw ? readBytes : readValue)(args[1], "input", environment);
   const idempotencyKey = options["idempotency-key"];
   const given = {
     headers: readHeaders(options.header),

@@ -10,11 +10,12 @@ const TAKES_JSON = /^(?:\*\/\*|application\/(?:\*|json))\s*(?:;|$)/i;
 export function curlLine(
   ingressUrl: string,
   service: Pick<ServiceInfo, "name" | "kind">,
-  handler: Pick<HandlerInfo, "name" | "inputSchema" | "inputContentType">,
+  handler: Pick<HandlerInfo, "name" | "inputSchema" | "inputContentType" | "raw">,
 ): string {
   const key = service.kind === "service" ? [] : [KEY];
   const path = [service.name, ...key, handler.name].map(encodeURIComponent).join("/");
   const url = `${ingressUrl}/${path}`;
+  if (handler.raw === true) return `curl ${url} --data-binary @FILE`;
   const body = handler.inputSchema === undefined ? "{}" : JSON.stringify(sampleOf(handler.inputSchema));
   if (body === undefined) return `curl -X POST ${url}`;
   const type = handler.inputContentType ?? "application/json";

@@ -82,22 +82,28 @@ async function readText(
   environment: Environment,
 ): Promise<string | undefined> {
   if (given === undefined) return undefined;
-  const text = given === "-" ? await readAll(what, environment) : await readIfFile(given, what, environment);
+  const isInline = given !== "-" && !given.startsWith("@");
+  const text = isInline ? given : textOf(await readBytes(given, what, environment), what);
   return text.trim() === "" ? undefined : text;
 }
 
-async function readIfFile(given: string, what: string, environment: Environment): Promise<string> {
-  if (!given.startsWith("@")) return given;
-  const bytes = await readFile(resolve(environment.directory, given.slice(1))).catch((error: unknown) => {
+/** Returns the bytes of the argument itself, of the file for "@FILE", or of stdin for "-". */
+export async function readBytes(
+  given: string | undefined,
+  what: string,
+  environment: Environment,
+): Promise<Uint8Array> {
+  if (given === "-") return await readAll(environment);
+  if (given?.startsWith("@") !== true) return Buffer.from(given ?? "");
+  return await readFile(resolve(environment.directory, given.slice(1))).catch((error: unknown) => {
     throw usageError(`The ${what} cannot be read: ${messageOf(error)}`);
   });
-  return textOf(bytes, what);
 }
 
-async function readAll(what: string, { stdin }: Environment): Promise<string> {
+async function readAll({ stdin }: Environment): Promise<Uint8Array> {
   const chunks: Buffer[] = [];
   for await (const chunk of stdin) chunks.push(Buffer.from(chunk));
-  return textOf(Buffer.concat(chunks), what);
+  return Buffer.concat(chunks);
 }
 
 function textOf(bytes: Uint8Array, what: string): string {
