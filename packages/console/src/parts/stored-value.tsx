@@ -1,5 +1,5 @@
 /** Shows the server's preview of an input or a result, which may be truncated or hidden. */
-import { counted, type ValuePreview } from "@holdfast/protocol";
+import { counted, decodeBase64, type ValuePreview } from "@holdfast/protocol";
 import { shownLine, shownLines } from "@holdfast/protocol";
 import type { JSX } from "preact";
 
@@ -7,13 +7,15 @@ type StoredValueProps = { readonly label: string; readonly value: ValuePreview }
 
 export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
   const { bytes, json, text, base64, truncated, hidden } = value;
-  const shown = text ?? base64 ?? (json === undefined ? "" : JSON.stringify(json, null, 2));
+  const content = textOfBytes(json);
+  const shown = content ?? text ?? base64 ?? (json === undefined ? "" : JSON.stringify(json, null, 2));
   return (
     <figure class="value">
       <figcaption>
         <bdi>{shownLine(label)}</bdi>
         <span>
           {counted(bytes, "byte")}
+          {content !== undefined && ", bytes shown as UTF-8"}
           {base64 !== undefined && ", base64"}
           {truncated === true && ", truncated"}
         </span>
@@ -27,4 +29,16 @@ export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
       )}
     </figure>
   );
+}
+
+/** Returns the text of a bytes value, such as the input of a raw handler. Returns undefined for other values and binary data. */
+function textOfBytes(json: unknown): string | undefined {
+  const [only, ...others] = typeof json === "object" && json !== null ? Object.entries(json) : [];
+  if (only?.[0] !== "$bytes" || typeof only[1] !== "string" || others.length > 0) return undefined;
+  const bytes = decodeBase64(only[1]);
+  try {
+    return bytes && new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return undefined; // The bytes are not UTF-8.
+  }
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 
-import { handler, object, service, workflow, type ServedEndpoint, TerminalError } from "@holdfast/sdk";
+import { handler, object, raw, service, workflow, type ServedEndpoint, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
@@ -26,10 +26,11 @@ const mail = (version: string) =>
     ...(version === "new" ? { extra: async () => HOSTILE } : {}),
   });
 const box = object("box", { open: async (ctx) => ctx.key });
+const files = service("files", { echo: handler({ input: raw }, async (_ctx, body) => body) });
 const flow = workflow("flow", async (_ctx, text: string) => text);
 
 describe("services in the console", IN_BROWSER, () => {
-  const harness = new ConsoleHarness([mail("old"), box, flow, ...sampleServices]);
+  const harness = new ConsoleHarness([mail("old"), box, flow, files, ...sampleServices]);
   let newer: ServedEndpoint;
   before(async () => {
     newer = await harness.serve([mail("new")]);
@@ -172,6 +173,16 @@ describe("services in the console", IN_BROWSER, () => {
     assert.equal(key, HOSTILE);
     await press(page, "Start now");
     await summary(page, /^Succeeded after/);
+  });
+
+  test("a raw handler can be called with text, and bytes are displayed as text", async () => {
+    const page = await harness.open("/services/files");
+    const form = page.getByRole("form", { name: "Call echo" });
+    await form.getByLabel("Input").fill("<img src=x>");
+    await press(form, "Call");
+    await page.getByText("bytes shown as UTF-8").waitFor();
+    assert.equal(await page.getByLabel("Result").innerText(), "<img src=x>");
+    assert.equal(await page.locator("img").count(), 0);
   });
 
   test("an input of nine million characters reaches the handler", async () => {
