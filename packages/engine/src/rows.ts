@@ -74,10 +74,10 @@ export type Waiter = {
 };
 
 export type InvocationSource = {
-  readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox";
+  readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox" | "subscription";
   /**
    * The id of the calling invocation, the restarted invocation, the schedule or the outbox row. For the ingress, the
-   * principal, or "" without authentication.
+   * principal, or "" without authentication. For a Kafka subscription, "SUBSCRIPTION/TOPIC/PARTITION/OFFSET".
    */
   readonly id: string;
 };

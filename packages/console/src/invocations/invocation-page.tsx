@@ -197,6 +197,12 @@ function factsOf(detail: InvocationDetail, now: number): readonly Fact[] {
         <a href={linkTo(["schedules", invokedBy.name])}>{invokedBy.name}</a>
       ) : undefined,
     ],
+    [
+      "Kafka record",
+      invokedBy?.kind === "subscription"
+        ? `${invokedBy.topic}, partition ${invokedBy.partition}, offset ${invokedBy.offset}`
+        : undefined,
+    ],
     ["Outbox row", invokedBy?.kind === "outbox" ? invokedBy.row : undefined],
     ["Restarted from", restartedFrom === undefined ? undefined : <Link id={restartedFrom} />],
     ["Restarted as", detail.restartedAs === undefined ? undefined : <Link id={detail.restartedAs} />],

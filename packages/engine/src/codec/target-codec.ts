@@ -13,6 +13,7 @@ const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
   "restart",
   "schedule",
   "outbox",
+  "subscription",
 ];
 
 /** Writes a string as its index in a fixed, append-only list. */

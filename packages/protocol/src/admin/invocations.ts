@@ -69,6 +69,13 @@ export type InvokedBy =
     }
   | { readonly kind: "restart"; readonly id: string }
   | { readonly kind: "schedule"; readonly name: string }
+  | {
+      readonly kind: "subscription";
+      readonly id: string;
+      readonly topic: string;
+      readonly partition: number;
+      readonly offset: string;
+    }
   | { readonly kind: "outbox"; readonly row: string };
 
 export type InvocationSummary = {

@@ -189,6 +189,8 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
       return `a restart of ${invokedBy.id}`;
     case "schedule":
       return `schedule ${invokedBy.name}`;
+    case "subscription":
+      return `subscription ${invokedBy.id} (topic ${invokedBy.topic}, partition ${invokedBy.partition}, offset ${invokedBy.offset})`;
     case "outbox":
       return `outbox row ${invokedBy.row}`;
     case "ingress":

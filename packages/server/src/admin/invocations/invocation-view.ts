@@ -142,6 +142,10 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
       return { kind: "restart", id: source.id };
     case "schedule":
       return { kind: "schedule", name: source.id };
+    case "subscription": {
+      const [id = "", topic = "", partition = "", offset = ""] = source.id.split("/");
+      return { kind: "subscription", id, topic, partition: Number(partition), offset };
+    }
     case "outbox":
       return { kind: "outbox", row: source.id };
   }

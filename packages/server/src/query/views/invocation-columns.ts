@@ -93,7 +93,7 @@ const origin: readonly Column[] = [
   read(
     "invoked_by",
     "text",
-    "Origin of the invocation: ingress, service (a handler), schedule, outbox or restart_as_new",
+    "Origin of the invocation: ingress, service (a handler), schedule, outbox, subscription or restart_as_new",
     ({ source }) =>
       source.kind === "invocation" ? "service" : source.kind === "restart" ? "restart_as_new" : source.kind,
   ),
@@ -106,7 +106,9 @@ const origin: readonly Column[] = [
   read("invoked_by_id", "text", "ID of the calling invocation", ({ source }) =>
     source.kind === "invocation" ? source.id : undefined,
   ),
-  never("invoked_by_subscription_id", "text"),
+  read("invoked_by_subscription_id", "text", "ID of the Kafka subscription", ({ source }) =>
+    source.kind === "subscription" ? source.id.split("/")[0] : undefined,
+  ),
   read(
     "invoked_by_target",
     "text",
