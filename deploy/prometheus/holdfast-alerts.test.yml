@@ -155,6 +155,7 @@ tests:
       - { series: 'holdfast_problems{instance="a",code="degraded"}', values: "1x20" }
       - { series: 'holdfast_problems{instance="a",code="outbox-unreachable"}', values: "1x20" }
       - { series: 'holdfast_heap_used_bytes{instance="a"}', values: "90x20" }
+      - { series: 'holdfast_problems{instance="a",code="subscription-failing"}', values: "1x20" }
       - { series: 'holdfast_heap_limit_bytes{instance="a"}', values: "100x20" }
       - { series: 'holdfast_cluster_leading{job="holdfast",instance="a"}', values: "1x5 0x15" }
       - { series: 'holdfast_cluster_leading{job="holdfast",instance="b"}', values: "0x20" }
@@ -164,5 +165,6 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastDegraded"}', value: 1 }
           - { labels: '{alertname="HoldfastOutboxStuck"}', value: 1 }
+          - { labels: '{alertname="HoldfastSubscriptionFailing"}', value: 1 }
           - { labels: '{alertname="HoldfastMemoryLow"}', value: 1 }
           - { labels: '{alertname="HoldfastNobodyLeads"}', value: 1 }

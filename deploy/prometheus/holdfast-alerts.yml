@@ -167,6 +167,14 @@ groups:
           summary: "{{ $labels.instance }} is not processing the pending rows in its outbox"
           action: "Run `holdfast health` to find the cause. No work is lost, because the rows remain in the outbox table."
 
+      - alert: HoldfastSubscriptionFailing
+        expr: holdfast_problems{code="subscription-failing"} > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} is not reading a Kafka topic"
+          action: "Run `holdfast subscriptions list` to find the cause. The records remain in Kafka until its retention deletes them."
+
       # These two alerts apply only to servers that share a log.
       - alert: HoldfastNobodyLeads
         expr: sum by (job) (holdfast_cluster_leading) == 0
@@ -195,7 +203,7 @@ groups:
 
       # A limit, budget, certificate or disk that will soon affect callers, or a clock that was set back.
       - alert: HoldfastProblem
-        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|version-unserved"} > 0
+        expr: holdfast_problems{code!~"degraded|failed|deployment-unavailable|outbox-unreachable|subscription-failing|version-unserved"} > 0
         for: 10m
         labels: { severity: ticket }
         annotations:

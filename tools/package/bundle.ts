@@ -35,8 +35,11 @@ export async function bundleProgram(): Promise<string> {
     metafile: true,
     write: false,
     logLevel: "silent",
+    // This entry point contains the WebAssembly module that the default one reads from a file.
+    alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" },
     plugins: [
       bodyInFunction(join(ROOT, MAIN)),
+      selfContainedKafka(),
       embedThreads(build, OPTIONS, inputs),
       embedConsole(await bundlePage(build, ROOT, CONSOLE)),
     ],
@@ -59,6 +62,19 @@ function bodyInFunction(entry: string): Plugin {
         if (path !== entry) return undefined;
         return { contents: wrapTopLevelAwait(path, readFileSync(path, "utf8")), loader: "ts" };
       });
+    },
+  };
+}
+
+/** Makes the Kafka client treat its optional packages as missing, because the executable cannot load files relative to itself. */
+function selfContainedKafka(): Plugin {
+  const missing = '((name) => { throw new Error(name + " is not bundled"); })';
+  return {
+    name: "self-contained-kafka",
+    setup: ({ onLoad }) => {
+      onLoad({ filter: /@platformatic[\\/]kafka[\\/].*\.js$/ }, ({ path }) => ({
+        contents: readFileSync(path, "utf8").replaceAll("createRequire(import.meta.url)", missing),
+      }));
     },
   };
 }

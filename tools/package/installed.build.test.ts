@@ -183,6 +183,14 @@ describe("the package from a tarball", { timeout: TIMEOUT_MS }, () => {
     assert.equal(await second.logged(), "switching traffic to image-of-shop-42");
   });
 
+  it("explains how to install the Kafka client if a cluster is configured", async () => {
+    const script = `import { Holdfast } from "holdfast/server";
+const kafka = { clusters: [{ name: "main", brokers: ["broker.invalid:9092"] }] };
+await Holdfast.open({ dir: "kafka-data", services: [], kafka }).catch((error) => console.log(error.code, error.hint));`;
+    const stdout = await run(process.execPath, "--input-type=module", "--eval", script);
+    assert.equal(stdout.trim(), "config-invalid Run: npm install @platformatic/kafka");
+  });
+
   it("can be bundled into a program that embeds the engine, without the shared log drivers", async () => {
     const bundle = { entryPoints: ["program.ts"], bundle: true, platform: "node", format: "esm" } as const;
     await build({ ...bundle, absWorkingDir: folder, outfile: "bundled.mjs" });

@@ -354,6 +354,52 @@ const tags: readonly CommandEntry[] = [
   },
 ];
 
+const subscriptions: readonly CommandEntry[] = [
+  {
+    name: "list",
+    summary: "list subscriptions with their lag and last error",
+    load: async () => (await import("./commands/kafka/subscriptions.ts")).list,
+  },
+  {
+    name: "create",
+    summary: "call a handler for each record of a Kafka topic",
+    load: async () => (await import("./commands/kafka/subscriptions.ts")).create,
+  },
+  {
+    name: "describe",
+    summary: "show the offsets and failed records of a subscription",
+    load: async () => (await import("./commands/kafka/subscriptions.ts")).describe,
+  },
+  {
+    name: "delete",
+    summary: "stop reading a topic",
+    load: async () => (await import("./commands/kafka/subscriptions.ts")).deleteSubscription,
+  },
+];
+
+const kafkaClusters: readonly CommandEntry[] = [
+  {
+    name: "list",
+    summary: "list the Kafka clusters",
+    load: async () => (await import("./commands/kafka/clusters.ts")).list,
+  },
+  {
+    name: "create",
+    summary: "define the brokers and credentials of a Kafka cluster",
+    load: async () => (await import("./commands/kafka/clusters.ts")).create,
+  },
+  {
+    name: "update",
+    summary: "replace the properties of a Kafka cluster",
+    load: async () => (await import("./commands/kafka/clusters.ts")).update,
+  },
+  {
+    name: "delete",
+    summary: "delete a Kafka cluster",
+    load: async () => (await import("./commands/kafka/clusters.ts")).deleteCluster,
+  },
+];
+
 export const commandGroups: readonly CommandGroup[] = [
   {
     title: "Run",
@@ -449,6 +495,8 @@ export const commandGroups: readonly CommandGroup[] = [
         subcommands: rules,
       },
       { name: "schedules", summary: "recurring calls", subcommands: schedules },
+      { name: "subscriptions", summary: "handlers that consume Kafka topics", subcommands: subscriptions },
+      { name: "kafka-clusters", summary: "Kafka brokers and their credentials", subcommands: kafkaClusters },
       { name: "tags", summary: "searchable fields of invocation inputs", subcommands: tags },
       { name: "cluster", summary: "servers that share a log", subcommands: cluster },
       {

@@ -403,6 +403,30 @@ export const errorCatalogue = {
     message: 'There is no schedule "{name}"',
     hint: "To list all schedules, run holdfast schedules list.",
   },
+  "subscription-invalid": {
+    status: 400,
+    source: "admin",
+    message: "The Kafka subscription or cluster is invalid: {reason}",
+    hint: "See docs/guides/kafka.md for the formats and the supported properties.",
+  },
+  "subscription-conflict": {
+    status: 409,
+    source: "admin",
+    message: "The Kafka subscription or cluster cannot be changed: {reason}",
+    hint: "To see what exists, run holdfast subscriptions list or holdfast kafka-clusters list.",
+  },
+  "subscription-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'There is no subscription "{id}"',
+    hint: "To list all subscriptions, run holdfast subscriptions list.",
+  },
+  "kafka-cluster-not-found": {
+    status: 404,
+    source: "admin",
+    message: 'There is no Kafka cluster "{name}"',
+    hint: "To list all clusters, run holdfast kafka-clusters list.",
+  },
   "incident-not-found": {
     status: 404,
     source: "admin",

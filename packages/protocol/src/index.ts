@@ -449,6 +449,15 @@ export {
   type JournalsOptions,
   TagTally,
 } from "./admin/check.ts";
+export type {
+  KafkaClusterInfo,
+  KafkaProperties,
+  RecordFailure,
+  SubscriptionDetail,
+  SubscriptionInfo,
+  SubscriptionRequest,
+  Subscriptions,
+} from "./admin/subscriptions.ts";
 export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
 export {

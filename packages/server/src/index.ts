@@ -7,6 +7,9 @@ export {
   type InvocationSummary,
   type ScheduleInfo,
   type Schedules,
+  type SubscriptionDetail,
+  type SubscriptionInfo,
+  type Subscriptions,
 } from "@holdfast/protocol";
 export {
   LogCorruptError,
@@ -37,6 +40,7 @@ export { writeBackupFile } from "./backup/backup-place.ts";
 export { backUpDirectory, restoreBackup } from "./backup/directory-backup.ts";
 export { openBucket, type S3Options } from "./backup/s3-address.ts";
 export { type S3Bucket, S3Error } from "./backup/s3.ts";
+export type { KafkaOptions } from "./embedded/embedded-kafka.ts";
 export type { OutboxOptions } from "./embedded/embedded-outbox.ts";
 export { Holdfast, type HoldfastOptions } from "./embedded/holdfast.ts";
 export {

@@ -23,6 +23,7 @@ export const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["alerts", "Storage and delivery of alerts to chat, PagerDuty and webhooks"],
     ["history", "Statistics of the last 30 days, for charts and analysis"],
     ["backup", "Online and scheduled backups to directories and S3-compatible stores"],
+    ["kafka", "Starts invocations from the records of Kafka topics"],
     ["outbox", "Starts invocations from a table in the application's database"],
     ["query", "SQL queries over documented views, in a separate process"],
     ["ingress", "The HTTP API for callers; `auth/` verifies their tokens"],

@@ -51,6 +51,7 @@ import { bodyOf, utf8Header, type Transport } from "../transport.ts";
 import { followChanges, type Change, type ChangeOptions } from "./changes.ts";
 import { handOver } from "./hand-over.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
+import { KafkaClusterAdmin, SubscriptionAdmin } from "./kafka-admin.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
 import { itemsOf, type Listed } from "./listed.ts";
 import { streamOf } from "./response-body.ts";
@@ -83,6 +84,8 @@ export class AdminClient {
   readonly limitRules: LimitRuleAdmin;
   readonly schedules: Schedules;
   readonly tags: TagAdmin;
+  readonly subscriptions: SubscriptionAdmin;
+  readonly kafkaClusters: KafkaClusterAdmin;
   readonly #transport: Transport;
 
   constructor(transport: Transport) {
@@ -94,6 +97,8 @@ export class AdminClient {
     this.limitRules = new LimitRuleAdmin(transport);
     this.schedules = scheduleAdmin(transport);
     this.tags = new TagAdmin(transport);
+    this.subscriptions = new SubscriptionAdmin(transport);
+    this.kafkaClusters = new KafkaClusterAdmin(transport);
   }
 
   /**

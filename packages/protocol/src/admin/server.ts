@@ -74,6 +74,8 @@ export type HealthInfo = {
     readonly certificate?: string;
     /** Name of the alert receiver that has the problem. */
     readonly receiver?: string;
+    /** Id of the Kafka subscription that has the problem. */
+    readonly subscription?: string;
   }>;
 };
 

@@ -17,6 +17,7 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 import type { Alerts } from "../alerts/alerts.ts";
 import type { EngineHistory } from "../history/engine-history.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
+import type { Kafka } from "../kafka/kafka.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { QueryHost } from "../query/query-host.ts";
 import type { AuditLimits } from "./audit/audit-log.ts";
@@ -69,6 +70,8 @@ export type AdminSettings = {
       removedBy?: string,
     ): Promise<Incident>;
   };
+  /** Absent if this engine runs no Kafka subscriptions. */
+  readonly kafka?: Kafka;
   /** Absent if this engine sends no alerts. */
   readonly alerts?: Pick<Alerts, "select" | "test">;
   /** Additional sources of samples for `/metrics`, besides the engine. */

@@ -43,6 +43,7 @@ import { listDecisions, settleAwakeable } from "./invocations/decisions.ts";
 import { getFailures } from "./invocations/failures.ts";
 import { getInvocationCounts } from "./invocations/invocation-counts.ts";
 import { getInvocation, getJournal, getPayload, listInvocations } from "./invocations/invocations.ts";
+import * as kafka from "./kafka-routes.ts";
 import { deleteLimitRule, listLimitRules, pauseLimitRule, resumeLimitRule } from "./limit-rules.ts";
 import { getMetrics } from "./metrics-route.ts";
 import { getQueue, listObjects } from "./objects.ts";
@@ -126,6 +127,15 @@ export const adminRoutes: Router<AdminRoute> = new Router<AdminRoute>()
   .on("POST", "/schedules/:name/resume", scheduleRoutes.resume)
   .on("POST", "/schedules/:name/run", scheduleRoutes.run)
   .on("POST", "/schedules/:name/backfill", scheduleRoutes.backfill)
+  .on("GET", "/subscriptions", kafka.listSubscriptions)
+  .on("POST", "/subscriptions", kafka.createSubscription)
+  .on("GET", "/subscriptions/:id", kafka.getSubscription)
+  .on("DELETE", "/subscriptions/:id", kafka.deleteSubscription)
+  .on("GET", "/kafka-clusters", kafka.listKafkaClusters)
+  .on("POST", "/kafka-clusters", kafka.createKafkaCluster)
+  .on("GET", "/kafka-clusters/:name", kafka.getKafkaCluster)
+  .on("PATCH", "/kafka-clusters/:name", kafka.updateKafkaCluster)
+  .on("DELETE", "/kafka-clusters/:name", kafka.deleteKafkaCluster)
   .on("GET", "/tags", listTags)
   .on("PUT", "/tags", putTags)
   .on("DELETE", "/tags", deleteTag)

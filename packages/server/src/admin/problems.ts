@@ -47,8 +47,9 @@ export function identityOf({
   deployment = "",
   certificate = "",
   receiver = "",
+  subscription,
 }: Problem): string {
-  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : receiver}`;
+  return `${code} ${deployment} ${certificate} ${code === "degraded" ? message : (subscription ?? receiver)}`;
 }
 
 /** Returns the number of problems with each code. */

@@ -111,9 +111,6 @@ const OPERATOR = [
   "POST /internal/invocations_batch_operations/{change}",
   "POST /subscriptions",
   "DELETE /subscriptions/{id}",
-  "POST /kafka-clusters",
-  "PATCH /kafka-clusters/{name}",
-  "DELETE /kafka-clusters/{name}",
   "POST /vqueues/{id}/pause",
   "POST /vqueues/{id}/resume",
 ] as const;
@@ -125,6 +122,10 @@ const ADMIN = [
   "PATCH /services/{service}",
   // This route takes `force` in the body, which the role check cannot see, so it always needs the admin role.
   "POST /deployments/bulk-delete",
+  // A cluster determines where stored credentials are sent, and which certificate files the server reads.
+  "POST /kafka-clusters",
+  "PATCH /kafka-clusters/{name}",
+  "DELETE /kafka-clusters/{name}",
 ] as const;
 
 const ROLES_OF: ReadonlyMap<string, Role> = new Map<string, Role>([

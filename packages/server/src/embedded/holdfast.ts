@@ -10,6 +10,7 @@ import {
   type LogSink,
   type Servable,
   type SinceName,
+  type Subscriptions,
 } from "@holdfast/protocol";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
@@ -25,10 +26,12 @@ import { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "../base/process-life.ts";
 import { Engine, type EngineLimits } from "../engine/engine.ts";
 import { identityKey, identityKeyPath } from "../invoker/identity-key.ts";
 import { embeddedFailures, endpointsOf } from "../invoker/own-endpoints.ts";
+import type { Kafka } from "../kafka/kafka.ts";
 import { writeMetrics, type MetricsFormat } from "../metrics/metrics-text.ts";
 import { ProcessMeter } from "../metrics/process-meter.ts";
 import type { Outbox } from "../outbox/outbox.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
+import { localSubscriptions, openKafka, type KafkaOptions } from "./embedded-kafka.ts";
 import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
 import { LocalClient } from "./local-client.ts";
 import { openConsole, type ConsoleOptions } from "./own-console.ts";
@@ -48,6 +51,8 @@ export type HoldfastOptions = {
   readonly limits?: Partial<EngineLimits>;
   /** A table in your database whose rows start invocations. See docs/guides/outbox.md. */
   readonly outbox?: OutboxOptions;
+  /** The Kafka clusters that `subscriptions` can read from. See docs/guides/kafka.md. */
+  readonly kafka?: KafkaOptions;
   /** How long `close` waits for running steps, as a duration such as "30s" or a number of milliseconds. Default: "10s". */
   readonly drainTimeout?: string | number;
   /**
@@ -69,6 +74,7 @@ type Parts = {
   readonly running: AsyncDisposableStack;
   readonly processMeter: ProcessMeter;
   readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
   readonly versions: VersionWatch;
   readonly consoleUrl: string | undefined;
   readonly onWarning: (message: string) => void;
@@ -79,6 +85,8 @@ export class Holdfast extends LocalClient {
   readonly engine: Engine;
   /** The URL of the console and the admin API. Undefined unless the `console` option is set. */
   readonly consoleUrl: string | undefined;
+  /** The Kafka subscriptions. They are durable, and resume when the engine is opened again. */
+  readonly subscriptions: Subscriptions;
   readonly #parts: Parts;
   #closed: Promise<void> | undefined;
 
@@ -86,6 +94,7 @@ export class Holdfast extends LocalClient {
     super(engine, parts.onWarning);
     this.engine = engine;
     this.consoleUrl = parts.consoleUrl;
+    this.subscriptions = localSubscriptions(parts.kafka);
     this.#parts = parts;
   }
 
@@ -130,12 +139,19 @@ export class Holdfast extends LocalClient {
     // Warn here only if there is no console. The console's server already reports every problem.
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());
-    await own?.serve(engine, { store: directory.store, processMeter, outbox, versions }, opened);
+    const kafka = await openKafka(
+      engine,
+      options.kafka,
+      { onWarning, hasConsole: own !== undefined },
+      opened,
+    );
+    await own?.serve(engine, { store: directory.store, processMeter, outbox, kafka, versions }, opened);
     return new Holdfast(engine, {
       dir: options.dir,
       running: opened.move(),
       processMeter,
       outbox,
+      kafka,
       versions,
       consoleUrl: own?.url,
       onWarning,
@@ -181,17 +197,19 @@ export class Holdfast extends LocalClient {
    * response.setHeader("content-type", "text/plain").end(await engine.metrics());
    */
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
-    const { processMeter, outbox, versions } = this.#parts;
+    const { processMeter, outbox, kafka, versions } = this.#parts;
     const problems = measureProblems([
       ...problemsOf(this.engine),
       ...versions.problems(),
       ...(outbox?.problems() ?? []),
+      ...kafka.problems(),
     ]);
     const around = [
       ...problems,
       ...versions.measure(),
       ...processMeter.measure(),
       ...(outbox?.measure() ?? []),
+      ...kafka.measure(),
     ];
     return writeMetrics([...(await this.engine.measure()), ...around], format);
   }

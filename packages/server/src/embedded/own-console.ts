@@ -5,6 +5,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { readAdminTokens } from "../admin/operators.ts";
 import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { Kafka } from "../kafka/kafka.ts";
 import { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
 import { loadConfig, type LoadedConfig } from "../server/config.ts";
@@ -42,6 +43,7 @@ export type OwnConsole = {
 
 type ServedWith = Pick<ServedParts, "store" | "processMeter"> & {
   readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
   readonly versions: VersionWatch;
 };
 

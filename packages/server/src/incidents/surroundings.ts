@@ -10,12 +10,16 @@ import type { Usual } from "./usual.ts";
 
 /** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */
 const OF_CALLS = new Set(["deployment-unavailable", "version-unserved"]);
-const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable"]);
+const NOTICED_BY_CALLERS = new Set(["degraded", "failed", "outbox-unreachable", "subscription-failing"]);
 /** Display names for the problem codes that are unclear in a title. */
 const PROBLEM_NAMES: Readonly<Record<string, string>> = {
   "certificate-ends": "certificate expiration",
   "outbox-rows-refused": "outbox rows rejected",
   "server-unfit": "unhealthy cluster member",
+  "subscription-commit-fails": "Kafka offset commits failing",
+  "subscription-failing": "Kafka subscription failing",
+  "subscription-records-failed": "Kafka records not delivered",
+  "subscription-throttled": "Kafka subscription throttled",
   "waiting-callers-nearly-used": "too many waiting callers",
   "webhook-fails": "alert delivery failure",
 };

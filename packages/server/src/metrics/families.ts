@@ -346,6 +346,28 @@ const process = {
     advice:
       "If the backup is older than `backup.interval`, run `holdfast health` to see why backups are failing",
   },
+  holdfast_kafka_started_total: {
+    kind: "counter",
+    labels: ["subscription", "topic"],
+    meaning: "Number of Kafka records that started an invocation. Reported for each subscription",
+    advice:
+      "If the counter stops growing while there is lag, run `holdfast subscriptions list` for the reason",
+  },
+  holdfast_kafka_failures_total: {
+    kind: "counter",
+    labels: ["subscription", "topic"],
+    meaning:
+      "Number of Kafka records that could not be delivered, plus the gaps in the topic. Reported for each subscription",
+    advice:
+      "Run `holdfast subscriptions describe ID` for the offsets and reasons. See [Kafka](../guides/kafka.md)",
+  },
+  holdfast_kafka_lag: {
+    kind: "gauge",
+    labels: ["subscription", "topic"],
+    meaning: "Number of offsets that a subscription has not read, as of the broker's last response",
+    advice:
+      "An increase means that records arrive faster than the handler processes them, or that the subscription is failing",
+  },
   holdfast_outbox_started_total: {
     kind: "counter",
     meaning: "Number of outbox rows whose invocations were started. Reported only with `outbox.url`",

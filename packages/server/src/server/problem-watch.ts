@@ -7,6 +7,7 @@ import { problemsOf, type Problem } from "../admin/problems.ts";
 import type { VersionWatch } from "../admin/versions/version-watch.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { Kafka } from "../kafka/kafka.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { Outbox } from "../outbox/outbox.ts";
 import type { Config } from "./config.ts";
@@ -28,6 +29,7 @@ export type WatchedParts = {
   readonly tls: ListenerTls;
   readonly backups: ServerBackups;
   readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
   readonly versions: VersionWatch;
   readonly alerts: Alerts;
   readonly cluster: ClusterAccess | undefined;
@@ -40,7 +42,7 @@ export type ProblemWatch = {
 
 /** Watches for problems until `opened` is disposed. */
 export async function watchProblems(
-  { engine, listeners, store, tls, backups, outbox, versions, alerts, cluster }: WatchedParts,
+  { engine, listeners, store, tls, backups, outbox, kafka, versions, alerts, cluster }: WatchedParts,
   {
     values,
     log,
@@ -59,6 +61,7 @@ export async function watchProblems(
     ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...backups.problems(),
     ...(outbox?.problems() ?? []),
+    ...kafka.problems(),
     ...alerts.problems(),
     ...(cluster?.problems() ?? []),
   ];

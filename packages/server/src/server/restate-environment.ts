@@ -15,6 +15,7 @@ const PREFIX = "RESTATE_";
 const TRANSLATIONS = new Map<string, Translation>([
   ["RESTATE_BASE_DIR", "data"],
   ["RESTATE_INGRESS__BIND_ADDRESS", bindAddress("ingress.host", "ingress.port")],
+  ["RESTATE_INGRESS__KAFKA_CLUSTERS", "kafka.clusters"],
   ["RESTATE_ADMIN__BIND_ADDRESS", bindAddress("admin.host", "admin.port")],
   ["RESTATE_WORKER__INVOKER__INACTIVITY_TIMEOUT", "session.inactivityTimeout"],
   ["RESTATE_WORKER__INVOKER__ABORT_TIMEOUT", "session.abortTimeout"],

@@ -22,6 +22,8 @@ import { Admission } from "../ingress/admission.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
+import { parseClusters } from "../kafka/configured-clusters.ts";
+import { Kafka } from "../kafka/kafka.ts";
 import type { ServerLog } from "../logging/server-log.ts";
 import type { ProcessMeter } from "../metrics/process-meter.ts";
 import { Outbox } from "../outbox/outbox.ts";
@@ -47,6 +49,7 @@ export type ServedParts = {
 
 type OperatedParts = Omit<ServedParts, "authenticate"> & {
   readonly outbox: Outbox | undefined;
+  readonly kafka: Kafka;
   readonly versions: VersionWatch;
 };
 
@@ -67,7 +70,13 @@ export async function serveEngine(
   opened.use(warnOfStoredSchedules(engine, log.warn));
   const outbox = await outboxOf(engine, config.values);
   opened.defer(() => outbox?.close());
-  const admin = await serveOperators(engine, { ...parts, outbox, versions }, opened);
+  const kafka = new Kafka(engine, {
+    clusters: parseClusters(config.values["kafka.clusters"]),
+    limits: ingressSettings(config.values),
+    onWarning: log.warn,
+  });
+  opened.defer(() => kafka.close());
+  const admin = await serveOperators(engine, { ...parts, outbox, kafka, versions }, opened);
   const { budget } = listeners;
   const admission = new Admission(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
   opened.defer(() => admission.close());
@@ -85,7 +94,7 @@ export async function serveEngine(
  */
 export async function serveOperators(
   engine: Engine,
-  { config, store, listeners, tls, log, processMeter, outbox, versions, cluster }: OperatedParts,
+  { config, store, listeners, tls, log, processMeter, outbox, kafka, versions, cluster }: OperatedParts,
   opened: AsyncDisposableStack,
   shows: (key: string) => boolean = () => true,
 ): Promise<HttpHandler> {
@@ -104,7 +113,7 @@ export async function serveOperators(
     (part) => part.close(),
   );
   const watch = await watchProblems(
-    { engine, listeners, store, tls, backups, outbox, versions, alerts, cluster },
+    { engine, listeners, store, tls, backups, outbox, kafka, versions, alerts, cluster },
     { values, log, opened },
   );
   const history = opened.adopt(
@@ -137,10 +146,11 @@ export async function serveOperators(
       history,
       incidents,
       alerts,
+      kafka,
       ...watch,
       versions,
       backup: () => backups.make(),
-      meters: [listeners, processMeter, backups, outbox, versions, incidents, cluster].filter(
+      meters: [listeners, processMeter, backups, outbox, kafka, versions, incidents, cluster].filter(
         (part) => part !== undefined,
       ),
       onAction: (action) => logOperator(log, action),

@@ -9,6 +9,8 @@ import { readAdminTokens } from "../admin/operators.ts";
 import { systemClock } from "../base/clock.ts";
 import { Engine } from "../engine/engine.ts";
 import { isLoopbackAddress } from "../http/access.ts";
+import { parseClusters } from "../kafka/configured-clusters.ts";
+import { requireKafkaClient } from "../kafka/topic-client.ts";
 import { logTo, standardError } from "../logging/line-writer.ts";
 import type { LogLevel, LogLine } from "../logging/log-line.ts";
 import { ServerLog } from "../logging/server-log.ts";
@@ -36,6 +38,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
   // leader.
   if (url !== "") await checkOutbox({ url, table });
+  if (parseClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
   return await (log === "" ? startAlone(options) : startInCluster(options, prepare(options)));
 }
 

@@ -421,6 +421,13 @@ export const settings = {
       "stored in the system that holds the shared log",
   ),
 
+  "kafka.clusters": secret(
+    text(
+      "",
+      'Kafka clusters that subscriptions can read from, such as `[{"name": "main", "brokers": ["broker:9092"]}]` (docs/guides/kafka.md)',
+    ),
+  ),
+
   "outbox.url": secret(
     text(
       "",

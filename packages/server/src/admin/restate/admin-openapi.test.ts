@@ -157,7 +157,15 @@ describe("responses match the document", () => {
     ["upsert_rules", "PUT /limits/rules", [{ pattern: "a", precondition: { type: "does_not_exist" } }]],
     ["delete_rules", "POST /limits/rules/bulk-delete", [{ pattern: "b" }]],
     ["list_subscriptions", "GET /subscriptions"],
+    [
+      "create_kafka_cluster",
+      "POST /kafka-clusters",
+      { name: "main", properties: { "bootstrap.servers": "a:1" } },
+    ],
+    ["update_kafka_cluster", "PATCH /kafka-clusters/main", { properties: { "bootstrap.servers": "b:1" } }],
+    ["get_kafka_cluster", "GET /kafka-clusters/main"],
     ["list_kafka_clusters", "GET /kafka-clusters"],
+    ["delete_kafka_cluster", "DELETE /kafka-clusters/main"],
   ];
   for (const [id, request, body] of rows) {
     it(`${request} ${body === undefined ? "" : JSON.stringify(body)}`, async () => {
@@ -173,7 +181,10 @@ describe("responses match the document", () => {
 
   it("unsupported operations return 501", async () => {
     const refused = operations.filter(({ operation }) => "501" in operation.responses);
-    assert.ok(refused.length > 5);
+    assert.deepEqual(
+      refused.map(({ operation }) => operation.operationId),
+      ["pause_vqueue", "resume_vqueue"],
+    );
     for (const { method, path, operation } of refused) {
       const filled = path.replaceAll(/\{\w+\}/g, "some");
       const answer = await harness.send(method, `/v5${filled}`, method === "GET" ? undefined : {});

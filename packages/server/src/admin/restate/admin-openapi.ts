@@ -38,7 +38,13 @@ const ERROR = { $ref: "#/components/responses/error" };
 
 const QUERY_PARAMETERS = {
   force: {
-    description: "Remove the deployment even if it receives new calls or has pinned invocations.",
+    description: "Remove the deployment or Kafka cluster even if it is in use.",
+    schema: { type: "boolean" },
+  },
+  source: { description: "List only the subscriptions with this source.", schema: { type: "string" } },
+  sink: { description: "List only the subscriptions with this sink.", schema: { type: "string" } },
+  include_subscriptions: {
+    description: "Also return the cluster's subscriptions.",
     schema: { type: "boolean" },
   },
   mode: { description: "The action to perform.", schema: { enum: ["Cancel", "Kill", "Purge"] } },

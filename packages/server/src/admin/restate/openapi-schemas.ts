@@ -79,6 +79,28 @@ const ruleLimits: Schema = object(
 );
 const ruleOptions: Properties = { description: text };
 
+const subscription = object(
+  {
+    id: text,
+    source: text,
+    sink: text,
+    options: headers,
+    status: oneOf("starting", "consuming", "throttled", "failing"),
+    failureCount: count,
+    warnings: listOf(text),
+  },
+  {
+    lag: count,
+    lastError: object({ at: instant, message: text }),
+    partitions: listOf(object({ partition: count, offset: text }, { lag: count })),
+    failures: listOf(object({ topic: text, partition: count, offset: text, at: instant, message: text })),
+  },
+);
+const kafkaCluster = object(
+  { name: text, properties: headers, created_at: instant, info: listOf(object({ message: text })) },
+  { subscriptions: listOf(subscription) },
+);
+
 const NAMES = [
   "Error",
   "Version",
@@ -106,6 +128,11 @@ const NAMES = [
   "RuleRemovals",
   "RulePatterns",
   "SubscriptionList",
+  "Subscription",
+  "NewSubscription",
+  "KafkaCluster",
+  "NewKafkaCluster",
+  "KafkaClusterUpdate",
   "KafkaClusterList",
   "Query",
   "Rows",
@@ -291,8 +318,13 @@ export const SCHEMAS: Readonly<Record<SchemaName, Schema>> = {
   ),
   RuleRemovals: listOf(object({ pattern: rulePattern }, { expected_version: ruleVersion })),
   RulePatterns: listOf(text),
-  SubscriptionList: object({ subscriptions: { type: "array", maxItems: 0 } }),
-  KafkaClusterList: object({ clusters: { type: "array", maxItems: 0 } }),
+  SubscriptionList: object({ subscriptions: listOf(subscription) }),
+  Subscription: subscription,
+  NewSubscription: object({ source: text, sink: text }, { options: headers }),
+  KafkaClusterList: object({ clusters: listOf(kafkaCluster) }),
+  KafkaCluster: kafkaCluster,
+  NewKafkaCluster: object({ name: text, properties: headers }),
+  KafkaClusterUpdate: object({ properties: headers }),
   Query: object({ query: text }, { parameters: listOf({ type: ["string", "number", "null"] }) }),
   Rows: object({ rows: listOf({ type: "object" }) }),
 };

@@ -28,6 +28,7 @@ const SHOWN: Readonly<Partial<Record<ErrorCode, Shown>>> = {
   "service-name-invalid": { status: 400, restateCode: "META0005" },
   "breaking-change": { status: 409, restateCode: "META0006" },
   "limit-rule-invalid": { status: 422 },
+  "subscription-invalid": { restateCode: "META0009" },
   // Restate's routes do not distinguish between a missing method and a missing field.
   "state-not-allowed": { status: 400 },
 };

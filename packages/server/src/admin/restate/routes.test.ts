@@ -71,10 +71,10 @@ describe("paths", () => {
     ["GET /v3", 404],
     ["PUT /v3/services/Counter", 405],
     ["GET /v3/invocations", 404],
-    ["POST /subscriptions", 501],
-    ["DELETE /v3/subscriptions/sub_1", 501],
-    ["POST /kafka-clusters", 501],
-    ["PATCH /kafka-clusters/main", 501],
+    ["POST /v3/subscriptions", 422],
+    ["DELETE /v3/subscriptions/sub_1", 404],
+    ["POST /v4/kafka-clusters", 422],
+    ["GET /v4/kafka-clusters/main", 404],
     ["POST /vqueues/some/pause", 501],
   ];
   for (const [request, status] of rows) {

@@ -4,6 +4,7 @@
  */
 
 import { Router } from "../../http/router.ts";
+import * as kafkaRoutes from "../kafka-routes.ts";
 import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
 import { removeDeployments } from "./deployment-removals.ts";
 import { updateDeployment } from "./deployment-update.ts";
@@ -13,6 +14,7 @@ import type { Change } from "./invocation-changes.ts";
 import { changeMany, deleteInvocation, patchesInvocation } from "./invocations.ts";
 import { deleteRules, upsertRules } from "./limit-rules.ts";
 import { refuses } from "./not-offered.ts";
+import { asUnprocessable } from "./request.ts";
 import { convertValue } from "./serdes.ts";
 import { getClusterHealth, getHealth, getVersion } from "./server-info.ts";
 import { getHandler, getOpenApi, getService, listHandlers, listServices, patchService } from "./services.ts";
@@ -45,8 +47,6 @@ function lacking(methods: string, pattern: string, id: string, what: string): Ro
   });
 }
 
-const SUBSCRIPTIONS = "Kafka subscriptions";
-const CLUSTERS = "Kafka clusters";
 const QUEUES = "vqueues";
 const LATER = { answers: { 200: null, 202: null } };
 
@@ -224,23 +224,89 @@ const limits: readonly Row[] = [
   }),
 ];
 
-const notOffered: readonly Row[] = [
-  row("GET", "/subscriptions", () => ({ body: { subscriptions: [] } }), {
+/** Restate responds with 422 to a body that has the wrong shape. */
+function readingBody(route: RestateRoute): RestateRoute {
+  return async (exchange) => {
+    try {
+      return await route(exchange);
+    } catch (error) {
+      throw asUnprocessable(error);
+    }
+  };
+}
+
+/** Restate's deletions respond with an empty body. */
+function withoutBody(route: RestateRoute): RestateRoute {
+  return async (exchange) => {
+    await route(exchange);
+    return { status: 202 };
+  };
+}
+
+const kafka: readonly Row[] = [
+  row("GET", "/subscriptions", kafkaRoutes.listSubscriptions, {
     id: "list_subscriptions",
-    tag: "not supported",
-    summary: "List subscriptions (always empty)",
+    tag: "kafka",
+    summary: "List subscriptions",
+    query: ["source", "sink"],
     answers: { 200: "SubscriptionList" },
   }),
-  lacking("POST", "/subscriptions", "create_subscription", SUBSCRIPTIONS),
-  lacking("GET DELETE", "/subscriptions/:id", "subscription", SUBSCRIPTIONS),
-  row("GET", "/kafka-clusters", () => ({ body: { clusters: [] } }), {
+  row("POST", "/subscriptions", readingBody(kafkaRoutes.createSubscription), {
+    id: "create_subscription",
+    tag: "kafka",
+    summary: "Subscribe a handler to a Kafka topic",
+    body: "NewSubscription",
+    answers: { 201: "Subscription" },
+  }),
+  row("GET", "/subscriptions/:id", kafkaRoutes.getSubscription, {
+    id: "get_subscription",
+    tag: "kafka",
+    summary: "Get a subscription",
+    answers: { 200: "Subscription" },
+  }),
+  row("DELETE", "/subscriptions/:id", withoutBody(kafkaRoutes.deleteSubscription), {
+    id: "delete_subscription",
+    tag: "kafka",
+    summary: "Delete a subscription",
+    answers: { 202: null },
+  }),
+  row("GET", "/kafka-clusters", kafkaRoutes.listKafkaClusters, {
     id: "list_kafka_clusters",
-    tag: "not supported",
-    summary: "List Kafka clusters (always empty)",
+    tag: "kafka",
+    summary: "List Kafka clusters",
     answers: { 200: "KafkaClusterList" },
   }),
-  lacking("POST", "/kafka-clusters", "create_kafka_cluster", CLUSTERS),
-  lacking("GET PATCH DELETE", "/kafka-clusters/:name", "kafka_cluster", CLUSTERS),
+  row("POST", "/kafka-clusters", readingBody(kafkaRoutes.createKafkaCluster), {
+    id: "create_kafka_cluster",
+    tag: "kafka",
+    summary: "Create a Kafka cluster",
+    body: "NewKafkaCluster",
+    answers: { 201: "KafkaCluster" },
+  }),
+  row("GET", "/kafka-clusters/:name", kafkaRoutes.getKafkaCluster, {
+    id: "get_kafka_cluster",
+    tag: "kafka",
+    summary: "Get a Kafka cluster",
+    query: ["include_subscriptions"],
+    answers: { 200: "KafkaCluster" },
+  }),
+  row("PATCH", "/kafka-clusters/:name", readingBody(kafkaRoutes.updateKafkaCluster), {
+    id: "update_kafka_cluster",
+    tag: "kafka",
+    summary: "Replace the properties of a Kafka cluster",
+    body: "KafkaClusterUpdate",
+    answers: { 200: "KafkaCluster" },
+  }),
+  row("DELETE", "/kafka-clusters/:name", withoutBody(kafkaRoutes.deleteKafkaCluster), {
+    id: "delete_kafka_cluster",
+    tag: "kafka",
+    summary: "Delete a Kafka cluster",
+    query: ["force"],
+    answers: { 202: null },
+  }),
+];
+
+const notOffered: readonly Row[] = [
   lacking("POST", "/vqueues/:id/pause", "pause_vqueue", QUEUES),
   lacking("POST", "/vqueues/:id/resume", "resume_vqueue", QUEUES),
 ];
@@ -251,6 +317,7 @@ const TABLE: readonly Row[] = [
   ...services,
   ...invocations,
   ...limits,
+  ...kafka,
   ...notOffered,
 ];
 

@@ -14,6 +14,7 @@ import {
   type Answer,
   type HarnessRequest,
 } from "../../ingress/testing/ingress-harness.ts";
+import { Kafka } from "../../kafka/kafka.ts";
 import type { AdminSettings } from "../admin-settings.ts";
 import { createAdmin, STREAMED_PATHS } from "../admin.ts";
 
@@ -42,8 +43,10 @@ export class AdminHarness {
   readonly engine: FakeEngine;
   readonly server: HttpServer;
   readonly #defects: readonly unknown[];
+  readonly #kafka: Kafka;
 
-  private constructor(engine: FakeEngine, server: HttpServer, defects: readonly unknown[]) {
+  private constructor(engine: FakeEngine, server: HttpServer, defects: readonly unknown[], kafka: Kafka) {
+    this.#kafka = kafka;
     this.engine = engine;
     this.server = server;
     this.#defects = defects;
@@ -52,17 +55,21 @@ export class AdminHarness {
   static async start(settings: Partial<AdminSettings> = {}): Promise<AdminHarness> {
     const engine = await startEngine();
     const defects: unknown[] = [];
-    const handler = createAdmin(engine, { ...adminSettings, ...settings }, (error) => defects.push(error));
+    const kafka = new Kafka(engine, { clusters: new Map(), limits: adminSettings, onWarning: () => {} });
+    const handler = createAdmin(engine, { ...adminSettings, kafka, ...settings }, (error) =>
+      defects.push(error),
+    );
     const server = await HttpServer.listen({
       ...listenOptions(handler),
       source: "admin",
       streamedPaths: STREAMED_PATHS,
     });
-    return new AdminHarness(engine, server, defects);
+    return new AdminHarness(engine, server, defects, kafka);
   }
 
   async close(): Promise<void> {
     await this.server.close();
+    await this.#kafka.close();
     assert.deepEqual(this.#defects, []);
   }
 

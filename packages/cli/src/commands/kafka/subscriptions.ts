@@ -1,0 +1,114 @@
+import type { SubscriptionDetail, SubscriptionInfo } from "@holdfast/protocol";
+
+import { changeOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
+import type { ItemColumn, Output } from "../../output/output.ts";
+import { relativeTime } from "../../output/time.ts";
+import { connectTo } from "../../shared/connect-to.ts";
+import { readProperties } from "./properties.ts";
+
+const COLUMNS: ReadonlyArray<ItemColumn<SubscriptionInfo>> = [
+  ["ID", ({ id }) => id],
+  ["SOURCE", ({ source }) => source.replace("kafka://", "")],
+  ["SINK", ({ sink }) => sink.replace("service://", "")],
+  ["STATUS", ({ status }) => status],
+  ["LAG", ({ lag }) => lag, "right"],
+  ["FAILURES", ({ failureCount }) => failureCount, "right"],
+  ["LAST ERROR", ({ lastError }) => lastError?.message, "shrinks"],
+];
+const ID = { name: "id", help: "subscription ID" } as const;
+
+function withScheme(scheme: string, address: string): string {
+  return address.includes("://") ? address : `${scheme}://${address}`;
+}
+
+export const create: Command = defineCommand({
+  description: "Repeating the command with the same arguments changes nothing.",
+  args: [
+    { name: "source", help: "CLUSTER/TOPIC" },
+    { name: "sink", help: "SERVICE/HANDLER" },
+    { name: "options", help: "options as NAME=VALUE", optional: true, many: true },
+  ],
+  options: changeOptions,
+  examples: [
+    {
+      line: "holdfast subscriptions create main/orders cart/add auto.offset.reset=earliest",
+      help: "call cart/add for every record of the topic orders",
+    },
+  ],
+  async run({ args: [source = "", sink = "", ...pairs], options, out, environment }) {
+    const created = await connectTo(options, environment).admin.subscriptions.create({
+      source: withScheme("kafka", source),
+      sink: withScheme("service", sink),
+      options: readProperties(pairs),
+    });
+    out.result(created, () => {
+      out.print(`${created.id} sends ${created.source} to ${created.sink}`);
+      const stall = created.status === "failing" ? [`Not reading yet: ${created.lastError?.message}`] : [];
+      out.warnings([...created.warnings, ...stall]);
+    });
+  },
+});
+
+export const list: Command = defineCommand({
+  args: [],
+  options: connectionOptions,
+  examples: [
+    { line: "holdfast subscriptions list", help: "show the lag and last error of each subscription" },
+  ],
+  async run({ options, out, environment }) {
+    const items = await connectTo(options, environment).admin.subscriptions.list();
+    if (out.isJson) items.forEach((item) => out.jsonLine(item));
+    else out.list(items, COLUMNS, "No subscriptions found.");
+  },
+});
+
+export const describe: Command = defineCommand({
+  args: [ID],
+  options: connectionOptions,
+  examples: [{ line: "holdfast subscriptions describe sub_1…", help: "list the records that failed" }],
+  async run({ args: [id = ""], options, out, environment }) {
+    const detail = await connectTo(options, environment).admin.subscriptions.get(id);
+    out.result(detail, () => show(detail, out));
+  },
+});
+
+function show(detail: SubscriptionDetail, out: Output): void {
+  const { id, source, sink, status, options, lastError } = detail;
+  out.print(`${id} sends ${source} to ${sink} (${status})`);
+  for (const [name, value] of Object.entries(options)) out.print(`Option: ${name}=${value}`);
+  if (lastError !== undefined)
+    out.print(`Last error (${relativeTime(lastError.at, out.now)}): ${lastError.message}`);
+  out.print("");
+  out.list(
+    detail.partitions,
+    [
+      ["PARTITION", ({ partition }) => partition, "right"],
+      ["NEXT OFFSET", ({ offset }) => offset, "right"],
+      ["LAG", ({ lag }) => lag, "right"],
+    ],
+    "The topic has not been read yet.",
+  );
+  out.print("");
+  out.list(
+    detail.failures,
+    [
+      ["FAILED", ({ at }) => relativeTime(at, out.now)],
+      ["PARTITION", ({ partition }) => partition, "right"],
+      ["OFFSET", ({ offset }) => offset, "right"],
+      ["REASON", ({ message }) => message],
+    ],
+    "No records have failed.",
+  );
+  out.warnings(detail.warnings);
+}
+
+export const deleteSubscription: Command = defineCommand({
+  description: "The stored offsets are deleted too. Invocations that have started keep running.",
+  args: [ID],
+  options: changeOptions,
+  examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],
+  async run({ args: [id = ""], options, out, environment }) {
+    await connectTo(options, environment).admin.subscriptions.delete(id);
+    out.result({ id, removed: true }, () => out.print(`${id} deleted`));
+  },
+});

@@ -1,0 +1,106 @@
+/**
+ * The routes for Kafka clusters and subscriptions. Holdfast's API and Restate's API share them, so unknown fields and query
+ * parameters are ignored.
+ */
+
+import { HoldfastError, type AuditEntry, type KafkaProperties } from "@holdfast/protocol";
+
+import { auditDocument } from "../engine/audit-entry.ts";
+import { record, required, text } from "../http/json-request.ts";
+import type { Audit, Kafka } from "../kafka/kafka.ts";
+import { jsonOf, param, queryBoolean, type AdminAnswer, type AdminExchange } from "./exchange.ts";
+import { changeAction } from "./operator-actions.ts";
+import { known } from "./restate/request.ts";
+
+function kafkaOf({ settings }: AdminExchange): Kafka {
+  if (settings.kafka !== undefined) return settings.kafka;
+  throw new HoldfastError("not-found", {}, { message: "This engine does not run Kafka subscriptions" });
+}
+
+function properties(value: unknown, path: string): KafkaProperties {
+  return Object.fromEntries(record(text)(value, path));
+}
+
+function queryOf({ query }: AdminExchange, name: string): string | undefined {
+  return new URLSearchParams(query).get(name) ?? undefined;
+}
+
+/** Responds once the state that the body describes is durable. */
+function whenDurable({ engine }: AdminExchange, body: unknown): Promise<AdminAnswer> {
+  return new Promise((resolve, reject) => {
+    engine.whenDurable(() => resolve({ body }), reject);
+  });
+}
+
+async function audited<T>(
+  exchange: AdminExchange,
+  change: (kafka: Kafka, audit: Audit) => Promise<T>,
+): Promise<T> {
+  let entry: AuditEntry | undefined;
+  const result = await change(kafkaOf(exchange), (entryText) => {
+    entry = exchange.audit.entryOf(exchange.operator, entryText);
+    return [auditDocument(entry)];
+  });
+  if (entry !== undefined) exchange.settings.onAction?.(changeAction(entry));
+  return result;
+}
+
+export function listSubscriptions(exchange: AdminExchange): Promise<AdminAnswer> {
+  const [source, sink] = [queryOf(exchange, "source"), queryOf(exchange, "sink")];
+  const subscriptions = kafkaOf(exchange)
+    .subscriptions()
+    .filter((each) => each.source === (source ?? each.source) && each.sink === (sink ?? each.sink));
+  return whenDurable(exchange, { subscriptions });
+}
+
+export function getSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
+  return whenDurable(exchange, kafkaOf(exchange).subscription(param(exchange, "id")));
+}
+
+export async function createSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
+  const given = known({ source: text, sink: text, options: properties })(jsonOf(exchange), "");
+  const request = {
+    source: required(given.source, "source"),
+    sink: required(given.sink, "sink"),
+    options: given.options ?? {},
+  };
+  const body = await audited(exchange, (kafka, audit) => kafka.createSubscription(request, audit));
+  return { status: 201, body, headers: ["location", `subscriptions/${body.id}`] };
+}
+
+export async function deleteSubscription(exchange: AdminExchange): Promise<AdminAnswer> {
+  const id = param(exchange, "id");
+  await audited(exchange, (kafka, audit) => kafka.deleteSubscription(id, audit));
+  return { status: 202, body: { id } };
+}
+
+export function listKafkaClusters(exchange: AdminExchange): Promise<AdminAnswer> {
+  return whenDurable(exchange, { clusters: kafkaOf(exchange).clusters() });
+}
+
+export function getKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+  const [kafka, name] = [kafkaOf(exchange), param(exchange, "name")];
+  const subscriptions = queryBoolean(queryOf(exchange, "include_subscriptions"), "include_subscriptions")
+    ? kafka.subscriptions().filter(({ source }) => source.startsWith(`kafka://${name}/`))
+    : [];
+  return whenDurable(exchange, { ...kafka.cluster(name), subscriptions });
+}
+
+export async function createKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+  const given = known({ name: text, properties })(jsonOf(exchange), "");
+  const [name, values] = [required(given.name, "name"), required(given.properties, "properties")];
+  const body = await audited(exchange, (kafka, audit) => kafka.createCluster(name, values, audit));
+  return { status: 201, body, headers: ["location", `kafka-clusters/${name}`] };
+}
+
+export async function updateKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+  const values = required(known({ properties })(jsonOf(exchange), "").properties, "properties");
+  const name = param(exchange, "name");
+  return { body: await audited(exchange, (kafka, audit) => kafka.updateCluster(name, values, audit)) };
+}
+
+export async function deleteKafkaCluster(exchange: AdminExchange): Promise<AdminAnswer> {
+  const [name, force] = [param(exchange, "name"), queryBoolean(queryOf(exchange, "force"), "force")];
+  await audited(exchange, (kafka, audit) => kafka.deleteCluster(name, force, audit));
+  return { status: 202, body: { name } };
+}

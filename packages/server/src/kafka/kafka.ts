@@ -1,0 +1,303 @@
+/** Manages Kafka clusters and subscriptions, and runs one reader per subscription while the engine is the leader. */
+
+import { isDeepStrictEqual } from "node:util";
+
+import type { DocumentChange } from "@holdfast/engine";
+import {
+  HoldfastError,
+  type KafkaClusterInfo,
+  type KafkaProperties,
+  type RecordFailure,
+  type SubscriptionDetail,
+  type SubscriptionInfo,
+  type SubscriptionRequest,
+} from "@holdfast/protocol";
+
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { outcomeError } from "../engine/engine.ts";
+import { findHandler, findService } from "../ingress/addressing.ts";
+import type { Sample } from "../metrics/sample.ts";
+import type { ConfiguredClusters } from "./configured-clusters.ts";
+import { checkCluster, checkOptions, HIDDEN, invalidKafka } from "./properties.ts";
+import { Reader } from "./reader.ts";
+import type { RecordLimits } from "./record-call.ts";
+import * as reports from "./reports.ts";
+import {
+  CLUSTERS,
+  removalOf,
+  sinkOf,
+  sourceOf,
+  storedOffsets,
+  SUBSCRIPTIONS,
+  type StoredCluster,
+} from "./stored.ts";
+import { describeError, requireKafkaClient } from "./topic-client.ts";
+
+export type KafkaSettings = {
+  readonly clusters: ConfiguredClusters;
+  readonly limits: RecordLimits;
+  /** Receives a line for each failed record. */
+  readonly onWarning: (message: string) => void;
+};
+
+/** Returns the documents that record a change in the audit log. They are stored atomically with the change. */
+export type Audit = (change: {
+  readonly action: string;
+  readonly target: string;
+  readonly detail: string;
+}) => readonly DocumentChange[];
+
+/** The maximum number of clusters, and of subscriptions. It bounds the work of a list request and of a health check. */
+const COUNT_MAX = 200;
+
+export class Kafka {
+  readonly #engine: EngineAccess;
+  readonly #settings: KafkaSettings;
+  readonly #running = new Map<string, reports.Running>();
+  readonly #openedAt: number;
+  /** The subscriptions that cannot run, because one of their documents is unreadable. */
+  #unreadable: reports.KafkaProblem[] = [];
+  /** Changes run one after another, so that each is validated against the result of the previous one. */
+  #changes: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  /** Starts the stored subscriptions. The Kafka client is loaded only if there are any. */
+  constructor(engine: EngineAccess, settings: KafkaSettings) {
+    this.#engine = engine;
+    this.#settings = settings;
+    this.#openedAt = engine.now();
+    this.#startReaders();
+  }
+
+  clusters(): KafkaClusterInfo[] {
+    return this.#clusterNames().map((name) => this.cluster(name));
+  }
+
+  cluster(name: string): KafkaClusterInfo {
+    const cluster = this.#findCluster(name);
+    if (cluster === undefined) throw new HoldfastError("kafka-cluster-not-found", { name });
+    return reports.clusterInfo(name, cluster);
+  }
+
+  createCluster(name: string, properties: KafkaProperties, audit: Audit): Promise<KafkaClusterInfo> {
+    return this.#change(async () => {
+      checkCluster(name, properties);
+      if (this.#findCluster(name) !== undefined) throw conflict(`the cluster "${name}" already exists`);
+      requireRoom("clusters", this.#clusterNames().length);
+      const cluster = { properties, createdAt: this.#engine.now() };
+      const entry = audit({ action: "create Kafka cluster", target: name, detail: namesOf(properties) });
+      await this.#store([CLUSTERS.change(name, cluster), ...entry]);
+      return reports.clusterInfo(name, cluster);
+    });
+  }
+
+  /** Replaces the properties. A hidden value keeps the stored one, so that a client can send back what it has read. */
+  updateCluster(name: string, given: KafkaProperties, audit: Audit): Promise<KafkaClusterInfo> {
+    return this.#change(async () => {
+      const before = this.#changeableCluster(name);
+      const properties = Object.fromEntries(
+        Object.entries(given).map(([key, value]) => [
+          key,
+          value === HIDDEN ? (before.properties[key] ?? value) : value,
+        ]),
+      );
+      checkCluster(name, properties);
+      const cluster = { ...before, properties };
+      const entry = audit({ action: "update Kafka cluster", target: name, detail: namesOf(properties) });
+      await this.#store([CLUSTERS.change(name, cluster), ...entry]);
+      return reports.clusterInfo(name, cluster);
+    });
+  }
+
+  /** With `force`, the cluster's subscriptions keep their positions, and resume if the cluster is created again. */
+  deleteCluster(name: string, force: boolean, audit: Audit): Promise<void> {
+    return this.#change(async () => {
+      this.#changeableCluster(name);
+      const user = [...this.#running.values()].find(({ subscription }) => subscription.cluster === name);
+      if (user !== undefined && !force)
+        throw conflict(`subscription ${user.id} uses the cluster "${name}", so delete it first or use force`);
+      const entry = audit({
+        action: "delete Kafka cluster",
+        target: name,
+        detail: force ? "by force" : "unused",
+      });
+      await this.#store([CLUSTERS.change(name, undefined), ...entry]);
+    });
+  }
+
+  subscriptions(): SubscriptionInfo[] {
+    return [...this.#running.values()]
+      .toSorted((a, b) => a.subscription.createdAt - b.subscription.createdAt)
+      .map((running) => reports.subscriptionInfo(this.#engine.tables, running));
+  }
+
+  subscription(id: string): SubscriptionDetail {
+    return reports.subscriptionDetail(this.#engine.tables, this.#find(id));
+  }
+
+  createSubscription(
+    { source, sink, options = {} }: SubscriptionRequest,
+    audit: Audit,
+  ): Promise<SubscriptionDetail> {
+    return this.#change(async () => {
+      const address = this.#resolve(source, sink);
+      checkOptions(options);
+      const subscription = { ...address, options: { ...options }, createdAt: this.#engine.now() };
+      const same = [...this.#running.values()].find(
+        (each) => sourceOf(each.subscription) === source && sinkOf(each.subscription) === sink,
+      );
+      if (same !== undefined) {
+        if (isDeepStrictEqual(same.subscription.options, subscription.options))
+          return this.subscription(same.id);
+        throw conflict(`subscription ${same.id} has the same source and sink, but different options`);
+      }
+      requireRoom("subscriptions", this.#running.size);
+      await requireKafkaClient();
+      // Restate's tools expect the format of a deployment ID with another prefix.
+      const id = this.#engine.deploymentId().replace(/^dp_/, "sub_");
+      const entry = audit({ action: "create subscription", target: id, detail: `${source} to ${sink}` });
+      await this.#store([SUBSCRIPTIONS.change(id, subscription), ...entry]);
+      this.#startReaders();
+      await this.#running.get(id)?.reader.whenPositioned();
+      return this.subscription(id);
+    });
+  }
+
+  deleteSubscription(id: string, audit: Audit): Promise<void> {
+    return this.#change(async () => {
+      const { subscription, reader } = this.#find(id);
+      await reader.close();
+      const offsets = storedOffsets(this.#engine.tables, id);
+      this.#running.delete(id);
+      const detail = `${sourceOf(subscription)} to ${sinkOf(subscription)}`;
+      const entry = audit({ action: "delete subscription", target: id, detail });
+      await this.#store([...removalOf(this.#engine.tables, id), ...entry]);
+      await reader.handOver(offsets).catch((error: unknown) => {
+        const reason = `could not commit its final offsets (${offsets.join(", ")}): ${describeError(error)}`;
+        this.#settings.onWarning(`Subscription ${id} was deleted, but ${reason}`);
+      });
+    });
+  }
+
+  problems(): reports.KafkaProblem[] {
+    const [{ tables }, now] = [this.#engine, this.#engine.now()];
+    const problems = [...this.#unreadable];
+    for (const running of this.#running.values())
+      orUnreadable(problems, () => problems.push(...reports.problemsOf(tables, running, now)));
+    return problems;
+  }
+
+  measure(): Sample[] {
+    const samples: Sample[] = [];
+    for (const running of this.#running.values())
+      orUnreadable([], () => samples.push(...reports.samplesOf(this.#engine.tables, running)));
+    return samples;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#running.values()].map(({ reader }) => reader.close()));
+  }
+
+  #find(id: string): reports.Running {
+    const running = this.#running.get(id);
+    if (running === undefined) throw new HoldfastError("subscription-not-found", { id: id.slice(0, 100) });
+    return running;
+  }
+
+  #clusterNames(): string[] {
+    return [
+      ...new Set([...this.#settings.clusters.keys(), ...CLUSTERS.names(this.#engine.tables)]),
+    ].toSorted();
+  }
+
+  /** A configured cluster takes precedence over a stored cluster with the same name. */
+  #findCluster(name: string): StoredCluster | undefined {
+    const properties = this.#settings.clusters.get(name);
+    return properties === undefined
+      ? CLUSTERS.get(this.#engine.tables, name)
+      : { properties, createdAt: this.#openedAt };
+  }
+
+  #changeableCluster(name: string): StoredCluster {
+    if (this.#settings.clusters.has(name))
+      throw conflict(`the cluster "${name}" is defined by kafka.clusters, so change it in the configuration`);
+    const cluster = this.#findCluster(name);
+    if (cluster === undefined) throw new HoldfastError("kafka-cluster-not-found", { name });
+    return cluster;
+  }
+
+  #resolve(source: string, sink: string): Record<"cluster" | "topic" | "service" | "handler", string> {
+    const [, cluster, topic] = /^kafka:\/\/([\w.-]{1,253})\/([\w.-]{1,249})$/.exec(source) ?? [];
+    if (cluster === undefined || topic === undefined)
+      throw invalidKafka('"source" must be kafka://CLUSTER/TOPIC');
+    const [, service, handler] = /^service:\/\/([^/]+)\/([^/]+)$/.exec(sink) ?? [];
+    if (service === undefined || handler === undefined)
+      throw invalidKafka('"sink" must be service://SERVICE/HANDLER');
+    if (this.#findCluster(cluster) === undefined)
+      throw invalidKafka(
+        `there is no cluster "${cluster}" (known clusters: ${this.#clusterNames().join(", ") || "none"})`,
+      );
+    try {
+      findHandler(findService(this.#engine.tables, service), handler);
+    } catch (error) {
+      throw error instanceof HoldfastError ? invalidKafka(error.message) : error;
+    }
+    return { cluster, topic, service, handler };
+  }
+
+  async #store(documents: readonly DocumentChange[]): Promise<void> {
+    const outcome = await this.#engine.propose({ kind: "keep-documents" }, documents);
+    if (!outcome.ok) throw outcomeError(outcome);
+  }
+
+  #change<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#changes.then(change).finally(() => this.#startReaders());
+    this.#changes = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Starts a reader for each subscription that has none, and replaces the readers whose cluster has changed. */
+  #startReaders(): void {
+    if (this.#isClosed) return;
+    const engine = this.#engine;
+    const { limits, onWarning } = this.#settings;
+    this.#unreadable = [];
+    for (const id of SUBSCRIPTIONS.names(engine.tables))
+      orUnreadable(this.#unreadable, () => {
+        const subscription = SUBSCRIPTIONS.get(engine.tables, id);
+        if (subscription === undefined) return;
+        const cluster = this.#findCluster(subscription.cluster);
+        const properties = cluster && { ...cluster.properties, ...subscription.options };
+        const previous = this.#running.get(id)?.reader;
+        if (previous !== undefined && isDeepStrictEqual(previous.properties, properties)) return;
+        const onFailure = (failure: RecordFailure): void =>
+          onWarning(`Subscription ${id} could not deliver a record. ${reports.failureText(failure)}`);
+        const parts = { engine, limits, subscription: { ...subscription, id }, onFailure };
+        this.#running.set(id, { id, subscription, reader: new Reader(parts, properties, previous) });
+      });
+  }
+}
+
+function conflict(reason: string): HoldfastError {
+  return new HoldfastError("subscription-conflict", { reason });
+}
+
+function requireRoom(what: string, count: number): void {
+  if (count >= COUNT_MAX) throw conflict(`the limit of ${COUNT_MAX} ${what} has been reached`);
+}
+
+/** Lists only names, because values can be credentials. */
+function namesOf(properties: KafkaProperties): string {
+  return `properties ${Object.keys(properties).join(", ")}`;
+}
+
+/** Runs `read`, and adds a problem if a document is unreadable, so that one subscription does not affect the others. */
+function orUnreadable(problems: reports.KafkaProblem[], read: () => unknown): void {
+  try {
+    read();
+  } catch (error) {
+    if (!(error instanceof HoldfastError) || error.code !== "document-unreadable") throw error;
+    problems.push({ code: "subscription-failing", message: error.message });
+  }
+}

@@ -1,0 +1,78 @@
+/** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
+
+import type { Delivery, DeliveryParts, Place } from "./delivery.ts";
+import type { Consumption } from "./properties.ts";
+import { progressOf } from "./stored.ts";
+import type { TopicClient, TopicLayout } from "./topic-client.ts";
+
+export type Session = Pick<DeliveryParts, "engine" | "subscription"> & {
+  readonly client: TopicClient;
+  readonly layout: TopicLayout;
+  readonly delivery: Delivery;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Returns the next offset of each partition, after it has stored the missing ones. `isCreating` returns true while the
+ * request that created the subscription is still waiting for its response.
+ */
+export async function loadPositions(
+  session: Session,
+  consumption: Consumption,
+  isCreating: () => boolean,
+): Promise<bigint[]> {
+  const { engine, subscription, client, layout, delivery, signal } = session;
+  const { positions } = progressOf(subscription.id);
+  const stored = layout.leaders.map((_, partition) => positions.get(engine.tables, partition));
+  const earliest = await client.offsets("earliest");
+  // Everything in a later partition, or in a recreated topic, is newer than the subscription.
+  const first = stored[0] === undefined ? await firstOffsets(session, consumption, isCreating) : [];
+  const added: Place[] = [];
+  const offsets: bigint[] = [];
+  for (const [partition, position] of stored.entries()) {
+    const start = { topicId: layout.id, partition, offset: first[partition] ?? earliest[partition] ?? 0n };
+    offsets.push(position?.topicId === layout.id ? BigInt(position.next) : start.offset);
+    if (position === undefined) added.push(start);
+    else if (position.topicId !== layout.id) {
+      const reason =
+        "The topic was recreated. Records that the old topic had from this offset on were not read";
+      await delivery.skip(BigInt(position.next), start, reason, signal);
+    }
+  }
+  if (added.length > 0) await delivery.moveTo(added, signal);
+  await delivery.flush();
+  return offsets;
+}
+
+/** Returns the start of each partition for a new subscription. Undefined means the earliest offset. */
+async function firstOffsets(
+  { client, layout, subscription }: Session,
+  { groupId, startsAtEnd }: Consumption,
+  isCreating: () => boolean,
+): Promise<ReadonlyArray<bigint | undefined>> {
+  const committed = groupId === undefined ? [] : await client.committed(layout);
+  const latest = startsAtEnd ? await client.offsets("latest") : [];
+  // If the topic could not be read when the subscription was created, its end at that time is found by timestamp.
+  const sinceCreation = startsAtEnd && !isCreating() ? await client.offsets(subscription.createdAt) : [];
+  return layout.leaders.map((_, partition) =>
+    [committed, sinceCreation, latest].map((offsets) => offsets[partition] ?? -1n).find((each) => each >= 0n),
+  );
+}
+
+/** Moves the partitions of `node` whose offsets no longer exist to the nearest offset that does, and records each gap. */
+export async function skipGaps(session: Session, node: number, offsets: readonly bigint[]): Promise<void> {
+  const { client, layout, delivery, signal } = session;
+  const [earliest, latest] = [await client.offsets("earliest"), await client.offsets("latest")];
+  let hasMoved = false;
+  for (const [partition, offset] of offsets.entries()) {
+    const [first = offset, end = offset] = [earliest[partition], latest[partition]];
+    if (layout.leaders[partition] !== node || (offset >= first && offset <= end)) continue;
+    const [next, reason] =
+      offset < first
+        ? [first, `Kafka deleted the offsets from ${offset} to ${first - 1n} before they were read`]
+        : [end, `Kafka truncated the partition to offset ${end}, and reading continues there`];
+    await delivery.skip(offset, { topicId: layout.id, partition, offset: next }, reason, signal);
+    hasMoved = true;
+  }
+  if (!hasMoved) throw new Error("The broker reported an offset as out of range, but lists it as available");
+}

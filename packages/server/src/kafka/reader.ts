@@ -1,0 +1,211 @@
+/**
+ * Reads the topic of one subscription until it is closed. Reading happens in sessions. A session starts from the stored
+ * positions with new connections, and ends on any error or when the topic's layout changes.
+ */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+
+import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
+
+import { findHandler, findService } from "../ingress/addressing.ts";
+import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
+import { loadPositions, skipGaps, type Session } from "./positions.ts";
+import { consumptionOf, type Consumption } from "./properties.ts";
+import { describeError, TopicClient, type FetchedPartition } from "./topic-client.ts";
+
+/** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
+const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
+/** The interval at which a session checks the layout, measures the lag and commits offsets. */
+const REVIEW_MS = 1_000;
+/** The number of records after which the reader waits for durability, which also yields to the event loop. */
+const SLICE_RECORDS = 200;
+/** How long an admin request waits for the broker, and how long `close` waits for the session. */
+const [RESPONSE_MS, CLOSE_MS] = [5_000, 1_000];
+
+export class Reader {
+  /** The cluster's properties, overridden by the subscription's options. Undefined if the cluster does not exist. */
+  readonly properties: KafkaProperties | undefined;
+  readonly delivery: Delivery;
+  /** The end offset of each partition at the last review. */
+  ends: readonly bigint[] | undefined;
+  /** The most recent error of a session or of a commit, even if it has been resolved. `at` is in engine time. */
+  lastError: { readonly at: number; readonly message: string } | undefined;
+  /** Set while commits are failing. Reading continues, because it does not depend on committed offsets. */
+  commitStall: Stall | undefined;
+  readonly #parts: DeliveryParts;
+  readonly #consumption: Consumption;
+  readonly #closing = new AbortController();
+  readonly #positioned = Promise.withResolvers<void>();
+  readonly #running: Promise<void>;
+  #failing: Stall | undefined;
+  #isCreating = false;
+
+  /** Closes `previous`, and starts reading once that reader has no proposal left that the engine could still apply. */
+  constructor(parts: DeliveryParts, properties: KafkaProperties | undefined, previous: Reader | undefined) {
+    this.#parts = parts;
+    this.properties = properties;
+    this.#consumption = consumptionOf(properties ?? {});
+    this.delivery = new Delivery(parts, this.#consumption);
+    if (previous !== undefined) previous.#closing.abort();
+    this.#running = Promise.resolve(previous && previous.#running).then(() => this.#run());
+  }
+
+  get stall(): Stall | undefined {
+    return this.delivery.stall ?? this.#failing;
+  }
+
+  /** Waits briefly until a new subscription has stored its positions or has failed, so that its creator can start producing. */
+  async whenPositioned(): Promise<void> {
+    this.#isCreating = true;
+    await within(RESPONSE_MS, this.#positioned.promise);
+    this.#isCreating = false;
+  }
+
+  /** No record is proposed after this call has begun. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await within(CLOSE_MS, this.#running);
+  }
+
+  /**
+   * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
+   * if the commit fails or takes too long. The offsets must be durable.
+   */
+  async handOver(offsets: readonly bigint[]): Promise<void> {
+    const { groupId } = this.#consumption;
+    if (groupId === undefined || this.properties === undefined || offsets.length === 0) return;
+    const client = await TopicClient.open(this.#parts.subscription.topic, groupId, this.properties);
+    try {
+      if (!(await within(RESPONSE_MS, client.commit(offsets))))
+        throw new Error("The broker did not respond in time");
+    } finally {
+      void client.close();
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#closing;
+    let retryMs = RETRY_MS_MIN;
+    while (!signal.aborted) {
+      try {
+        await this.#session();
+      } catch (error) {
+        retryMs = this.#failing === undefined ? RETRY_MS_MIN : Math.min(2 * retryMs, RETRY_MS_MAX);
+        this.#failing = this.#noteError(this.#failing, describeError(error));
+        this.#positioned.resolve();
+        await sleep(retryMs, undefined, { signal }).catch(() => undefined);
+      }
+    }
+  }
+
+  #noteError(earlier: Stall | undefined, message: string): Stall {
+    const at = this.#parts.engine.now();
+    this.lastError = { at, message };
+    return { status: "failing", message, since: earlier?.since ?? at };
+  }
+
+  async #session(): Promise<void> {
+    const { engine, subscription } = this.#parts;
+    const { id, cluster, topic } = subscription;
+    if (this.properties === undefined) throw new HoldfastError("kafka-cluster-not-found", { name: cluster });
+    const client = await TopicClient.open(topic, this.#consumption.groupId ?? id, this.properties);
+    const ending = new AbortController();
+    const end = (): void => ending.abort();
+    const { signal } = ending;
+    signal.addEventListener("abort", () => void client.close());
+    this.#closing.signal.addEventListener("abort", end, { signal });
+    let reading: Promise<void> | undefined;
+    try {
+      this.#closing.signal.throwIfAborted();
+      const layout = await client.layout();
+      const session = { engine, subscription, client, layout, delivery: this.delivery, signal };
+      const durable = await loadPositions(session, this.#consumption, () => this.#isCreating);
+      this.ends = await client.offsets("latest");
+      this.#requireSink();
+      this.#positioned.resolve();
+      reading = this.#read(session, durable);
+      await Promise.race([reading, this.#review(session, durable)]);
+    } finally {
+      end();
+      // A proposal that the engine is holding must be applied before the next session reads the positions.
+      await reading?.catch(() => undefined);
+    }
+  }
+
+  /** Ends the session if the handler is missing, so that the problem is visible even while the topic is idle. */
+  #requireSink(): void {
+    const { engine, subscription } = this.#parts;
+    findHandler(findService(engine.tables, subscription.service), subscription.handler);
+  }
+
+  /** Keeps at most one response per broker in memory. Returns if the positions must be read again. */
+  async #read(session: Session, durable: bigint[]): Promise<void> {
+    const { client, layout, signal } = session;
+    const fetchFrom = (
+      node: number,
+    ): Promise<readonly [number, Awaited<ReturnType<TopicClient["fetch"]>>]> => {
+      const response = client.fetch(layout, node, [...durable]).then((fetched) => [node, fetched] as const);
+      response.catch(() => undefined);
+      return response;
+    };
+    const responses = new Map([...new Set(layout.leaders)].map((node) => [node, fetchFrom(node)]));
+    for (;;) {
+      signal.throwIfAborted();
+      const [node, fetched] = await Promise.race(responses.values());
+      if (fetched === "out-of-range") return await skipGaps(session, node, durable);
+      this.#failing = undefined;
+      for (const partition of fetched) await this.#deliver(session, partition, durable);
+      // Reinserting moves the broker to the end, so that a busy broker cannot starve the others.
+      responses.delete(node);
+      responses.set(node, fetchFrom(node));
+    }
+  }
+
+  async #deliver(
+    { layout, delivery, signal }: Session,
+    { partition, records, next }: FetchedPartition,
+    durable: bigint[],
+  ): Promise<void> {
+    let applied = durable[partition] ?? 0n;
+    let count = 0;
+    for (const record of records) {
+      await delivery.deliver(layout.id, record, signal);
+      applied = record.offset + 1n;
+      if (++count % SLICE_RECORDS !== 0) continue;
+      await delivery.flush();
+      durable[partition] = applied;
+    }
+    if (next > applied) await delivery.moveTo([{ topicId: layout.id, partition, offset: next }], signal);
+    await delivery.flush();
+    durable[partition] = next > applied ? next : applied;
+  }
+
+  /** Returns when the layout has changed. */
+  async #review({ client, layout, signal }: Session, durable: readonly bigint[]): Promise<void> {
+    let committed: readonly bigint[] = [];
+    for (;;) {
+      await sleep(REVIEW_MS, undefined, { signal });
+      if (!isDeepStrictEqual(await client.layout(), layout)) return;
+      this.ends = await client.offsets("latest");
+      this.#requireSink();
+      const offsets = [...durable];
+      try {
+        if (!isDeepStrictEqual(offsets, committed)) await client.commit(offsets);
+        committed = offsets;
+        this.commitStall = undefined;
+      } catch (error) {
+        signal.throwIfAborted();
+        const message = `Offsets could not be committed to the consumer group: ${describeError(error)}`;
+        this.commitStall = this.#noteError(this.commitStall, message);
+      }
+    }
+  }
+}
+
+/** Resolves with true if the work finishes in time. */
+async function within(ms: number, work: Promise<void>): Promise<boolean> {
+  const late = Promise.withResolvers<boolean>();
+  const timer = setTimeout(late.resolve, ms, false);
+  return await Promise.race([work.then(() => true), late.promise]).finally(() => clearTimeout(timer));
+}

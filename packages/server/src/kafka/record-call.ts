@@ -1,0 +1,87 @@
+/** Converts a Kafka record to the log record that invokes the subscription's handler. */
+
+import { isUtf8 } from "node:buffer";
+
+import { hasBegun, runOf, type RecordBody } from "@holdfast/engine";
+import { HoldfastError } from "@holdfast/protocol";
+
+import type { EngineAccess } from "../engine/engine-access.ts";
+import { findHandler, findService, requireKey } from "../ingress/addressing.ts";
+import { invokeRecord, prepareCall } from "../ingress/call.ts";
+import type { IngressSettings } from "../ingress/ingress-settings.ts";
+import type { StoredSubscription } from "./stored.ts";
+import type { KafkaRecord } from "./topic-client.ts";
+
+export type RecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
+export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
+
+/** The errors that say nothing about the record. Every other `HoldfastError` is a failure of that record. */
+export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
+  "service-not-found",
+  "handler-not-found",
+  "overloaded",
+  "disk-full",
+  "not-ready",
+  "shutting-down",
+]);
+
+const EMPTY = new Uint8Array(0);
+
+/**
+ * Validates the record, and resolves with a function that creates the log record. Propose its result in the same tick. Both
+ * steps throw a `HoldfastError` if the record cannot start an invocation.
+ */
+export async function prepareRecord(
+  engine: EngineAccess,
+  limits: RecordLimits,
+  { id, topic, service, handler: name }: StoredSubscription & { readonly id: string },
+  record: KafkaRecord,
+): Promise<() => InvokeRecord> {
+  const row = findService(engine.tables, service);
+  const handler = findHandler(row, name);
+  const key = handler.kind === "plain" ? "" : keyOf(record, service, limits.keyBytesMax);
+  const body = record.value ?? EMPTY;
+  if (body.length > limits.bodyBytesMax)
+    throw unreadable(
+      `Its value has ${body.length} bytes, which exceeds the limit ingress.bodyBytesMax of ${limits.bodyBytesMax}`,
+    );
+  const headers: Array<[string, string]> = [
+    ["restate.subscription.id", id],
+    ["kafka.topic", topic],
+    ["kafka.partition", String(record.partition)],
+    ["kafka.offset", String(record.offset)],
+    ["kafka.timestamp", String(record.timestamp)],
+  ];
+  if (record.key !== null && record.key.length <= limits.keyBytesMax)
+    headers.push(["kafka.key", Buffer.from(record.key).toString("base64url")]);
+  const context = { engine, principal: undefined, storedHeaders: () => headers };
+  const address = { service, row, handler, key, mode: "send" as const };
+  const request = { idempotencyKey: undefined, startAt: 0, body, flow: {}, depthMax: limits.jsonDepthMax };
+  const req = { headers: {}, url: "" };
+  // A record has no content type, so the content type rules of Restate's SDKs do not apply to it.
+  const prepared = await (row.usesRestateSdk
+    ? engine.bodies.runOrReject("prepareInput", body, { check: undefined, headers, digest: undefined })
+    : prepareCall(context, req, address, request));
+  return () => {
+    const run = handler.kind === "run" ? runOf(engine.tables, { service, key }) : undefined;
+    if (run !== undefined && (run.status !== "completed" || hasBegun(engine.tables, run)))
+      throw new HoldfastError("workflow-already-started", { service, key, invocationId: run.id });
+    const source = {
+      kind: "subscription",
+      id: `${id}/${topic}/${record.partition}/${record.offset}`,
+    } as const;
+    return { ...invokeRecord(context, req, address, request, prepared), source };
+  };
+}
+
+function keyOf({ key: bytes }: KafkaRecord, service: string, bytesMax: number): string {
+  if (bytes === null || bytes.length === 0) throw unreadable(`It has no key, and "${service}" requires one`);
+  if (!isUtf8(bytes)) throw unreadable("Its key is not valid UTF-8");
+  const key = Buffer.from(bytes).toString();
+  requireKey(service, key, bytesMax);
+  return key;
+}
+
+function unreadable(message: string): HoldfastError {
+  return new HoldfastError("request-invalid", {}, { message });
+}

@@ -1,0 +1,133 @@
+/** Describes clusters and subscriptions for the admin API, `holdfast health` and the metrics. */
+
+import type { Tables } from "@holdfast/engine";
+import {
+  formatDuration,
+  HOUR,
+  type HealthInfo,
+  type KafkaClusterInfo,
+  type RecordFailure,
+  type SubscriptionDetail,
+  type SubscriptionInfo,
+} from "@holdfast/protocol";
+
+import { iso } from "../base/shown-time.ts";
+import { sample, type Sample } from "../metrics/sample.ts";
+import type { Stall } from "./delivery.ts";
+import { shownProperties, warningsOf } from "./properties.ts";
+import type { Reader } from "./reader.ts";
+import {
+  NEWEST,
+  progressOf,
+  sinkOf,
+  sourceOf,
+  type StoredCluster,
+  type StoredSubscription,
+} from "./stored.ts";
+
+export type Running = {
+  readonly id: string;
+  readonly subscription: StoredSubscription;
+  readonly reader: Reader;
+};
+
+/** A stall is reported once it has lasted this long. Brief ones occur during leader elections and bursts. */
+const REPORTED_AFTER_MS = { failing: 5_000, throttled: 60_000 } as const;
+/** A failed record is reported as a problem for this long. */
+const FAILURE_REPORTED_MS = HOUR;
+
+export function clusterInfo(name: string, { properties, createdAt }: StoredCluster): KafkaClusterInfo {
+  const info = warningsOf(properties).map((message) => ({ message }));
+  return { name, properties: shownProperties(properties), created_at: iso(createdAt), info };
+}
+
+export function failureText({ topic, partition, offset, message }: RecordFailure): string {
+  return `Topic ${topic}, partition ${partition}, offset ${offset}: ${message}`;
+}
+
+function partitionsOf(tables: Tables, { id, reader }: Running): SubscriptionDetail["partitions"] {
+  const { positions } = progressOf(id);
+  const count = reader.ends?.length ?? positions.names(tables).length;
+  return Array.from({ length: count }, (_, partition) => {
+    const offset = positions.get(tables, partition)?.next ?? "0";
+    const end = reader.ends?.[partition];
+    return {
+      partition,
+      offset,
+      ...(end === undefined ? {} : { lag: Math.max(0, Number(end - BigInt(offset))) }),
+    };
+  });
+}
+
+export function subscriptionInfo(tables: Tables, running: Running): SubscriptionInfo {
+  const { id, subscription, reader } = running;
+  const { stall, ends } = reader;
+  const failure = progressOf(id).failures.get(tables, NEWEST);
+  const resolved = [
+    reader.lastError && { at: iso(reader.lastError.at), message: reader.lastError.message },
+    failure && { at: failure.at, message: failureText(failure) },
+  ].filter((error) => error !== undefined);
+  const lastError =
+    stall === undefined
+      ? resolved.toSorted((a, b) => a.at.localeCompare(b.at)).at(-1)
+      : { at: iso(stall.since), message: stall.message };
+  const lag = ends && partitionsOf(tables, running).reduce((sum, each) => sum + (each.lag ?? 0), 0);
+  return {
+    id,
+    source: sourceOf(subscription),
+    sink: sinkOf(subscription),
+    options: shownProperties(subscription.options),
+    status: stall?.status ?? (ends === undefined ? "starting" : "consuming"),
+    ...(lag === undefined ? {} : { lag }),
+    ...(lastError === undefined ? {} : { lastError }),
+    failureCount: failure?.number ?? 0,
+    warnings: warningsOf(subscription.options),
+  };
+}
+
+export function subscriptionDetail(tables: Tables, running: Running): SubscriptionDetail {
+  const stored = progressOf(running.id).failures;
+  const failures = stored
+    .names(tables)
+    .flatMap((name) => (name === NEWEST ? [] : (stored.get(tables, name) ?? [])))
+    .toSorted((a, b) => b.number - a.number)
+    .map(({ number: _number, ...failure }) => failure);
+  return { ...subscriptionInfo(tables, running), partitions: partitionsOf(tables, running), failures };
+}
+
+export type KafkaProblem = HealthInfo["problems"][number];
+
+export function problemsOf(
+  tables: Tables,
+  { id, subscription, reader }: Running,
+  now: number,
+): KafkaProblem[] {
+  const name = `Subscription ${id} (${sourceOf(subscription)})`;
+  const isLong = (stall: Stall | undefined): stall is Stall =>
+    stall !== undefined && now - stall.since >= REPORTED_AFTER_MS[stall.status];
+  const { stall, commitStall } = reader;
+  const problems: KafkaProblem[] = [];
+  if (isLong(stall)) {
+    const message = `${name} has not read records for ${formatDuration(now - stall.since, 1)}: ${stall.message}. It resumes automatically once this is resolved`;
+    problems.push({ code: `subscription-${stall.status}`, subscription: id, message });
+  } else if (isLong(commitStall)) {
+    const message = `${name} is reading records, but its consumer group shows old offsets. Check that no other consumer uses the group, and that the group is authorized. ${commitStall.message}`;
+    problems.push({ code: "subscription-commit-fails", subscription: id, message });
+  }
+  const failure = progressOf(id).failures.get(tables, NEWEST);
+  if (failure !== undefined && now - Date.parse(failure.at) < FAILURE_REPORTED_MS) {
+    const message = `${name} could not deliver a record. ${failureText(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
+    problems.push({ code: "subscription-records-failed", subscription: id, message });
+  }
+  return problems;
+}
+
+export function samplesOf(tables: Tables, running: Running): Sample[] {
+  const { id, lag, failureCount } = subscriptionInfo(tables, running);
+  const labels = [id, running.subscription.topic] as const;
+  return [
+    sample("holdfast_kafka_started_total", running.reader.delivery.started, ...labels),
+    sample("holdfast_kafka_failures_total", failureCount, ...labels),
+    ...(lag === undefined ? [] : [sample("holdfast_kafka_lag", lag, ...labels)]),
+  ];
+}

@@ -1,0 +1,146 @@
+/**
+ * The documents of Kafka clusters and subscriptions. A partition's position is stored in the same log record as the
+ * invocation or the failure that advances it. After a crash, a failover or a restore, the position therefore identifies
+ * exactly the first Kafka record that the log does not contain.
+ */
+
+import type { DocumentChange, Tables } from "@holdfast/engine";
+import { HoldfastError, type KafkaProperties, type RecordFailure } from "@holdfast/protocol";
+
+import { shape, StoredDocument, type Shape } from "../base/stored-document.ts";
+import { documentsUnder, documentText } from "../engine/documents.ts";
+
+/** The documents of one type, under one key prefix. Reading throws `document-unreadable`. */
+export class DocumentSet<T extends object> {
+  readonly #prefix: string;
+  readonly #format: StoredDocument<T>;
+
+  constructor(prefix: string, name: string, fields: Shape<T>) {
+    this.#prefix = prefix;
+    this.#format = new StoredDocument({ name, shape: fields });
+  }
+
+  get(tables: Tables, name: string | number): T | undefined {
+    const key = this.#prefix + name;
+    const text = documentText(tables, key);
+    return text === undefined ? undefined : this.#format.read(key, text);
+  }
+
+  /** Like `get`, but treats an unreadable document as missing. */
+  tryGet(tables: Tables, name: string | number): T | undefined {
+    const key = this.#prefix + name;
+    const value = this.#format.tryRead(key, documentText(tables, key) ?? "");
+    return value instanceof HoldfastError ? undefined : value;
+  }
+
+  names(tables: Tables): string[] {
+    return namesUnder(tables, this.#prefix);
+  }
+
+  /** Returns the change that stores the value, or that removes the document if the value is undefined. */
+  change(name: string | number, value: T | undefined): DocumentChange {
+    return { key: this.#prefix + name, text: value && this.#format.write(value) };
+  }
+}
+
+function namesUnder(tables: Tables, prefix: string): string[] {
+  return documentsUnder(tables, prefix, Number.MAX_SAFE_INTEGER).map(({ key }) => key.slice(prefix.length));
+}
+
+export type StoredCluster = { readonly properties: KafkaProperties; readonly createdAt: number };
+
+export type StoredSubscription = {
+  readonly cluster: string;
+  readonly topic: string;
+  readonly service: string;
+  readonly handler: string;
+  readonly options: KafkaProperties;
+  readonly createdAt: number;
+};
+
+/** `next` is the next offset to read, as a decimal string. It is valid only for the topic with this ID. */
+type Position = { readonly topicId: string; readonly next: string };
+/** `number` counts the failures of the subscription, starting at 1. */
+export type StoredFailure = RecordFailure & { readonly number: number };
+
+const { string, number, object, record } = shape;
+const POSITION = object<Position>({ topicId: string, next: string });
+const FAILURE = object<StoredFailure>({
+  number,
+  topic: string,
+  partition: number,
+  offset: string,
+  at: string,
+  message: string,
+});
+
+export const CLUSTERS: DocumentSet<StoredCluster> = new DocumentSet(
+  "kafka/cluster/",
+  "Kafka cluster",
+  object<StoredCluster>({ properties: record(string), createdAt: number }),
+);
+
+export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
+  "kafka/subscription/",
+  "subscription",
+  object<StoredSubscription>({
+    cluster: string,
+    topic: string,
+    service: string,
+    handler: string,
+    options: record(string),
+    createdAt: number,
+  }),
+);
+
+export const FAILURES_KEPT = 100;
+/** The name of the copy of the newest failure. The other names are failure numbers modulo `FAILURES_KEPT`. */
+export const NEWEST = "newest";
+
+export type Progress = {
+  /** By partition. */
+  readonly positions: DocumentSet<Position>;
+  readonly failures: DocumentSet<StoredFailure>;
+  /** The latest invocation of each group of keys, for `holdfast.ordered`. */
+  readonly lanes: DocumentSet<{ readonly id: string }>;
+};
+
+const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
+
+export function progressOf(id: string): Progress {
+  const prefix = progressPrefix(id);
+  return {
+    positions: new DocumentSet(`${prefix}position/`, "Kafka position", POSITION),
+    failures: new DocumentSet(`${prefix}failure/`, "Kafka failure", FAILURE),
+    lanes: new DocumentSet(`${prefix}lane/`, "Kafka lane", object<{ id: string }>({ id: string })),
+  };
+}
+
+/** Returns the next offset of each partition of the current topic. Unreadable positions end the list. */
+export function storedOffsets(tables: Tables, id: string): bigint[] {
+  const { positions } = progressOf(id);
+  const offsets: bigint[] = [];
+  const first = positions.tryGet(tables, 0);
+  for (
+    let each = first;
+    each !== undefined && each.topicId === first?.topicId;
+    each = positions.tryGet(tables, offsets.length)
+  )
+    offsets.push(BigInt(each.next));
+  return offsets;
+}
+
+/** Returns the changes that remove a subscription and all of its progress. */
+export function removalOf(tables: Tables, id: string): DocumentChange[] {
+  const prefix = progressPrefix(id);
+  const progress = namesUnder(tables, prefix).map((name) => ({ key: prefix + name, text: undefined }));
+  return [SUBSCRIPTIONS.change(id, undefined), ...progress];
+}
+
+export function sourceOf({ cluster, topic }: StoredSubscription): string {
+  return `kafka://${cluster}/${topic}`;
+}
+
+export function sinkOf({ service, handler }: StoredSubscription): string {
+  return `service://${service}/${handler}`;
+}
