@@ -7,6 +7,7 @@ import { before, describe, it } from "node:test";
 
 import { serve, service } from "@holdfast/sdk";
 import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
+import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
 import { ROOT } from "../source-files.ts";
 import { buildExecutable, EXECUTABLE_NAME } from "./build-executable.ts";
@@ -139,6 +140,28 @@ describe("the executable", { timeout: 900_000 }, () => {
     );
     await dev.next("reloaded");
     assert.equal(await (await post(url, "Ada")).json(), "Welcome Ada");
+  });
+
+  it("reads compressed Kafka records with the bundled client", { skip: lacksKafka() }, async (t) => {
+    const broker = await KafkaBroker.start();
+    t.after(() => broker.stop());
+    const names: unknown[] = [];
+    const note = service("note", { take: (ctx, name) => ctx.run("note", () => void names.push(name)) });
+    const endpoint = await serve({ services: [note], port: 0, log: () => {} });
+    t.after(() => endpoint.close());
+    const { adminUrl } = await start(t, join(folder, "kafka-data"));
+    const topic = await broker.createTopic({ compression: "lz4" });
+    await broker.produce(topic, [{ value: '"Ada"' }]);
+    const properties = { "bootstrap.servers": broker.address, "auto.offset.reset": "earliest" };
+    await post(`${adminUrl}/deployments`, { url: endpoint.url });
+    await post(`${adminUrl}/kafka-clusters`, { name: "main", properties });
+    const created = await post(`${adminUrl}/subscriptions`, {
+      source: `kafka://main/${topic}`,
+      sink: "service://note/take",
+    });
+    assert.equal(created.status, 201, await created.text());
+    await until(() => names.length > 0);
+    assert.deepEqual(names, ["Ada"]);
   });
 
   it("contains the licenses of the bundled packages", () => {

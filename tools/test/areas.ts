@@ -52,6 +52,18 @@ export const AREAS: readonly Area[] = [
     dependsOn: ["packages/sdk/", "packages/engine/", "packages/protocol/"],
   },
   {
+    name: "kafka",
+    minutes: 4,
+    paths: [
+      `${SERVER}kafka/`,
+      `${SERVER}server/kafka.`,
+      "packages/cli/src/kafka-kills.",
+      "packages/testkit/src/kafka-broker.",
+      "interop/src/typescript/kafka.",
+    ],
+    dependsOn: [`${SERVER}partition/`, `${SERVER}ingress/`, `${SERVER}admin/kafka-routes.`],
+  },
+  {
     name: "cli",
     minutes: 5,
     paths: ["packages/cli/", "packages/client/"],

@@ -16,10 +16,12 @@ import {
   temporaryDirectory,
   until,
 } from "@holdfast/testkit";
+import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
 import { families } from "../metrics/families.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
+import { clusterAt } from "./testing/kafka-server.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../../../deploy/", import.meta.url));
 const TOKEN = "secret";
@@ -61,7 +63,13 @@ describe("Prometheus", { skip: needs }, () => {
     // Only a server with a shared log has cluster metrics.
     const isShared = postgresPrograms() !== undefined;
     if (!isShared) t.diagnostic("NOT TRIED: metrics of clusters need a server: apt-get install postgresql");
-    const isTried = (text: string): boolean => isShared || !text.includes("holdfast_cluster_");
+    // Only a subscription has Kafka metrics.
+    const broker = lacksKafka() === false ? await KafkaBroker.start() : undefined;
+    t.after(() => broker?.stop());
+    if (broker === undefined) t.diagnostic(`NOT TRIED: ${lacksKafka()}`);
+    const isTried = (text: string): boolean =>
+      (isShared || !text.includes("holdfast_cluster_")) &&
+      (broker !== undefined || !text.includes("holdfast_kafka_"));
     const database = isShared ? await PostgresServer.start() : undefined;
     writeFileSync(join(directory, "shop.db"), "");
     const server = await startServer({
@@ -74,6 +82,7 @@ describe("Prometheus", { skip: needs }, () => {
           "admin.token": TOKEN,
           // The first backup is taken shortly after startup.
           "backup.to": join(directory, "backups"),
+          ...(broker === undefined ? {} : clusterAt(broker)),
           ...(database === undefined ? {} : { "log.url": database.url() }),
         },
       }),
@@ -96,6 +105,13 @@ describe("Prometheus", { skip: needs }, () => {
       body: pause,
     };
     assert.equal((await fetch(`${server.adminUrl}/limits/rules/pause`, posted)).status, 200);
+    if (broker !== undefined) {
+      const body = JSON.stringify({
+        source: `kafka://main/${await broker.createTopic()}`,
+        sink: "service://shop/pay",
+      });
+      assert.equal((await fetch(`${server.adminUrl}/subscriptions`, { ...posted, body })).status, 201);
+    }
     await (await fetch(`${server.adminUrl}/incidents`, { headers })).text();
     promtool(["check", "metrics"], await (await fetch(`${server.adminUrl}/metrics`, { headers })).text());
 
