@@ -15,12 +15,11 @@ import {
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { outcomeError } from "../engine/engine.ts";
-import { findHandler, findService } from "../ingress/addressing.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { ConfiguredClusters } from "./configured-clusters.ts";
 import { checkCluster, checkOptions, HIDDEN, invalidKafka } from "./properties.ts";
 import { Reader } from "./reader.ts";
-import type { RecordLimits } from "./record-call.ts";
+import { findSink, type RecordLimits } from "./record-call.ts";
 import * as reports from "./reports.ts";
 import {
   CLUSTERS,
@@ -239,7 +238,7 @@ export class Kafka {
         `there is no cluster "${cluster}" (known clusters: ${this.#clusterNames().join(", ") || "none"})`,
       );
     try {
-      findHandler(findService(this.#engine.tables, service), handler);
+      findSink(this.#engine.tables, service, handler);
     } catch (error) {
       throw error instanceof HoldfastError ? invalidKafka(error.message) : error;
     }

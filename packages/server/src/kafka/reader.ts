@@ -8,10 +8,10 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { findHandler, findService } from "../ingress/addressing.ts";
 import { Delivery, type DeliveryParts, type Stall } from "./delivery.ts";
 import { loadPositions, skipGaps, type Session } from "./positions.ts";
 import { consumptionOf, type Consumption } from "./properties.ts";
+import { findSink } from "./record-call.ts";
 import { describeError, TopicClient, type FetchedPartition } from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
@@ -136,7 +136,7 @@ export class Reader {
   /** Ends the session if the handler is missing, so that the problem is visible even while the topic is idle. */
   #requireSink(): void {
     const { engine, subscription } = this.#parts;
-    findHandler(findService(engine.tables, subscription.service), subscription.handler);
+    findSink(engine.tables, subscription.service, subscription.handler);
   }
 
   /** Keeps at most one response per broker in memory. Returns if the positions must be read again. */

@@ -2,11 +2,11 @@
 
 import { isUtf8 } from "node:buffer";
 
-import { hasBegun, runOf, type RecordBody } from "@holdfast/engine";
+import { hasBegun, runOf, type RecordBody, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
-import { findHandler, findService, requireKey } from "../ingress/addressing.ts";
+import { findHandler, findService, requireKey, type CallAddress } from "../ingress/addressing.ts";
 import { invokeRecord, prepareCall } from "../ingress/call.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import type { StoredSubscription } from "./stored.ts";
@@ -27,6 +27,23 @@ export const TEMPORARY_CODES: ReadonlySet<string> = new Set([
 
 const EMPTY = new Uint8Array(0);
 
+/** Throws if the handler is not registered. A handler with `verify` counts as missing, because records have no signature. */
+export function findSink(
+  tables: Tables,
+  service: string,
+  name: string,
+): Pick<CallAddress, "row" | "handler"> {
+  const row = findService(tables, service);
+  const handler = findHandler(row, name);
+  if (handler.verifies !== true) return { row, handler };
+  const message = `"${service}/${name}" accepts only signed webhooks, so it cannot receive Kafka records`;
+  throw new HoldfastError(
+    "handler-not-found",
+    { service, handler: name },
+    { message, hint: "Subscribe a handler without verify." },
+  );
+}
+
 /**
  * Validates the record, and resolves with a function that creates the log record. Propose its result in the same tick. Both
  * steps throw a `HoldfastError` if the record cannot start an invocation.
@@ -37,8 +54,7 @@ export async function prepareRecord(
   { id, topic, service, handler: name }: StoredSubscription & { readonly id: string },
   record: KafkaRecord,
 ): Promise<() => InvokeRecord> {
-  const row = findService(engine.tables, service);
-  const handler = findHandler(row, name);
+  const { row, handler } = findSink(engine.tables, service, name);
   const key = handler.kind === "plain" ? "" : keyOf(record, service, limits.keyBytesMax);
   const body = record.value ?? EMPTY;
   if (body.length > limits.bodyBytesMax)
@@ -56,7 +72,14 @@ export async function prepareRecord(
     headers.push(["kafka.key", Buffer.from(record.key).toString("base64url")]);
   const context = { engine, principal: undefined, storedHeaders: () => headers };
   const address = { service, row, handler, key, mode: "send" as const };
-  const request = { idempotencyKey: undefined, startAt: 0, body, flow: {}, depthMax: limits.jsonDepthMax };
+  const request = {
+    idempotencyKey: undefined,
+    startAt: 0,
+    isRaw: handler.isRaw === true,
+    body,
+    flow: {},
+    depthMax: limits.jsonDepthMax,
+  };
   const req = { headers: {}, url: "" };
   // A record has no content type, so the content type rules of Restate's SDKs do not apply to it.
   const prepared = await (row.usesRestateSdk

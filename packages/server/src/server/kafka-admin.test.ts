@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { handler, raw, service, verifyGitHub } from "@holdfast/sdk";
 import { freePort } from "@holdfast/testkit";
 
 import { parseClusters } from "../kafka/configured-clusters.ts";
@@ -38,7 +39,10 @@ it("kafka.clusters accepts JSON and the notation of Restate's environment variab
 
 it("invalid clusters and subscriptions are rejected with the reason", async (t) => {
   const address = await unusedAddress();
-  const { send, get } = await serveKafka(t, clusterAt({ address }));
+  const hooks = service("hooks", {
+    push: handler({ input: raw, verify: verifyGitHub({ secret: "s" }) }, async () => {}),
+  });
+  const { send, get } = await serveKafka(t, clusterAt({ address }), [hooks]);
   const servers = { "bootstrap.servers": address };
   for (const [properties, reason] of [
     [{}, /"bootstrap.servers" is required/],
@@ -57,6 +61,7 @@ it("invalid clusters and subscriptions are rejected with the reason", async (t) 
     [{ source: "kafka://other/orders" }, /known clusters: main/],
     [{ sink: "cart/add" }, /service:\/\/SERVICE\/HANDLER/],
     [{ sink: "service://cart/remove" }, /remove/],
+    [{ sink: "service://hooks/push" }, /only signed webhooks/],
     [{ options: { "bootstrap.servers": address } }, /on the cluster/],
     [{ options: { "holdfast.backlog.max": "0" } }, /from 1 to 10000/],
   ] as const) {

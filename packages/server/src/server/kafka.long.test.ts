@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { after, before, describe, it } from "node:test";
 
-import { handler, object, serve, service } from "@holdfast/sdk";
+import { handler, object, raw, serve, service } from "@holdfast/sdk";
 import { makeCertificate, TemporaryDirectory, temporaryDirectory, until } from "@holdfast/testkit";
 import { KafkaBroker, lacksKafka, messagesOf } from "@holdfast/testkit/kafka";
 import { Consumer } from "@platformatic/kafka";
@@ -179,6 +179,19 @@ describe("Kafka subscriptions", { skip: lacksKafka() }, () => {
     assert.match(lastError.message, place);
     assert.match(await problem("subscription-records-failed"), place);
     assert.match(output(), /partition 0, offset 0: It has no key/);
+  });
+
+  it("passes the bytes of the value to a handler with raw input", async (t) => {
+    const seen = [];
+    const files = service("files", {
+      store: handler({ input: raw }, (ctx, bytes) => ctx.run("note", () => void seen.push([...bytes]))),
+    });
+    const { subscribe } = await open(t, {}, [files]);
+    const topic = await broker.createTopic();
+    await broker.produce(topic, [{ value: Buffer.from([0, 255, 128]) }]);
+    await subscribe(`main/${topic}`, "files/store");
+    await until(() => seen.length > 0);
+    assert.deepEqual(seen, [[0, 255, 128]]);
   });
 
   it("keeps the 100 newest failures, and counts all of them", async (t) => {
