@@ -17,6 +17,9 @@ export interface Intent {
   readonly reason?: string;
 }
 
+/** `seen` is the deployment that the user saw as live, or null if the user saw no live deployment. */
+type GuardedIntent = Intent & { readonly seen?: string | null };
+
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
 export class Environments {
   readonly #core: Core;
@@ -25,8 +28,11 @@ export class Environments {
     this.#core = core;
   }
 
-  /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
-  async promote(deployment: string, intent: Intent): Promise<Activation> {
+  /**
+   * Makes a deployment live in its environment. Starts the deployment first if it has stopped. If `seen` is no longer the
+   * live deployment, changes nothing and returns the current live deployment.
+   */
+  async promote(deployment: string, intent: GuardedIntent): Promise<Activation> {
     const { environmentId } = await this.#require("promote", deployment, ["it is already live"]);
     return this.#activate(environmentId, "promote", deployment, intent);
   }
@@ -203,10 +209,11 @@ export class Environments {
     environmentId: string,
     kind: "promote" | "rollback" | "wake",
     deployment: string,
-    { actor, reason, seen }: Intent & { readonly seen?: string },
+    { actor, reason, seen }: GuardedIntent,
   ): Promise<Activation> {
     const { database, clock, engine } = this.#core;
     const own = randomUUID();
+    let to = deployment;
     const id = await database.change(async (change) => {
       const row = await change
         .selectFrom("environment")
@@ -214,7 +221,12 @@ export class Environments {
         .select(["liveId", "heldUpTo", "latestNumber", "isStopped", "deployment.status"])
         .where("environment.id", "=", environmentId)
         .executeTakeFirstOrThrow();
-      if (seen !== undefined && row.liveId !== seen) return undefined;
+      if (seen !== undefined && row.liveId !== seen) {
+        if (row.liveId === null)
+          throw new RefusedError("conflict", "This environment has no live deployment.");
+        to = row.liveId;
+        return undefined;
+      }
       const isLive = row.liveId === deployment;
       if (kind === "wake" && isLive && row.status === "ready" && row.isStopped === 0) {
         const pending = await pendingRequests(change, environmentId);
@@ -230,7 +242,7 @@ export class Environments {
       const wanted = { id: own, environmentId, kind, deploymentId: deployment, actor };
       return acceptRequest(change, { ...wanted, ...(reason !== undefined && { reason }) }, clock.now());
     });
-    const unchanged = { outcome: "unchanged", to: deployment } as const;
+    const unchanged = { outcome: "unchanged", to } as const;
     if (id === undefined) return unchanged;
     const made = await engine.handle<Activation | null>(await submitRequest(this.#core, id)).attach();
     // If identical requests run concurrently, only the first reports the switch.

@@ -197,7 +197,14 @@ export class SlipwayClient {
     return this.#ask("POST", path`/v1/deployments/${deployment}/cancel`);
   }
 
-  promote(deployment: string, body: { readonly reason?: string } = {}): Promise<Activation> {
+  /**
+   * Routes traffic to a deployment. `seen` is the deployment that the user saw as live, or null for none. If a different
+   * deployment has gone live since then, nothing changes.
+   */
+  promote(
+    deployment: string,
+    body: { readonly seen?: string | null; readonly reason?: string } = {},
+  ): Promise<Activation> {
     return this.#ask("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 

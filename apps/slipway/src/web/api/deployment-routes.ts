@@ -46,7 +46,15 @@ const newDeployment = z.union([
 const NOT_YOUR_FOLDERS =
   "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
-const intent = z.strictObject({ reason: reason.exactOptional() });
+const promotion = z.strictObject({
+  seen: name
+    .nullable()
+    .exactOptional()
+    .describe(
+      "The deployment that you expect to be live, or null for none. If a different one is live, the request has no effect.",
+    ),
+  reason: reason.exactOptional(),
+});
 
 /** Routes for deployments. */
 export function deploymentRoutes(product: Product): readonly Route[] {
@@ -196,7 +204,7 @@ function actionRoutes({ deployments, environments }: Product): readonly Route[] 
       summary: "Routes the environment's traffic to a deployment. A stopped deployment is started first.",
       role: "deploy",
       scope: "deployment",
-      body: intent,
+      body: promotion,
       handle: ({ params, body, actor }) => environments.promote(params.deployment, { ...body, actor }),
     }),
     route({
