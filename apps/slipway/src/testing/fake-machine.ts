@@ -118,7 +118,13 @@ export class FakeRegion implements Region {
         if (isWanted && reason === undefined && this.slow.has(deployment) && !signal.aborted) return;
         this.#waiting.delete(look);
         if (isWanted && reason === undefined && !signal.aborted) resolve(ADDRESS);
-        else reject(new TerminalError(reason ?? `${deployment} is not wanted`, { code: "region_unhealthy" }));
+        else
+          reject(
+            new TerminalError(reason ?? `${deployment} is not wanted`, {
+              code: "region_unhealthy",
+              status: 422,
+            }),
+          );
       };
       this.#waiting.add(look);
       signal.addEventListener("abort", look, { once: true });

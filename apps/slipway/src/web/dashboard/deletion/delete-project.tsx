@@ -1,12 +1,12 @@
 /** Schedules a project's deletion. The dialog lists what will be deleted, and asks the user to type the project's name. */
-import { errorText, Name, Question } from "@holdfast/ui";
+import { Name, Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
 import { ForRole } from "../frame/role.tsx";
 import { useDeed } from "../frame/session.ts";
-import { isBusy } from "../parts/doing.tsx";
+import { Doing, isBusy } from "../parts/doing.tsx";
 import { HostList } from "../parts/host-list.tsx";
 
 export function DeleteProject({
@@ -27,11 +27,7 @@ export function DeleteProject({
           {isBusy(deed) ? `${deed?.words}…` : "Delete project…"}
         </button>
       </ForRole>
-      {deed?.problem !== undefined && (
-        <p class="problem" role="alert">
-          {errorText(deed.problem)}
-        </p>
-      )}
+      {!isBusy(deed) && <Doing deed={deed} />}
       {isAsked && (
         <Question
           title={`Delete ${name}?`}
@@ -41,8 +37,13 @@ export function DeleteProject({
           isPossible={typed.trim() === name}
           takesReason
           onYes={(reason) =>
-            perform(`Deleting ${name}`, (api) =>
-              api.deleteProject(name, reason === undefined ? {} : { reason }),
+            perform(
+              `Deleting ${name}`,
+              (api) => api.deleteProject(name, reason === undefined ? {} : { reason }),
+              {
+                check: async (api) =>
+                  (await api.projects()).every((each) => each.name !== name || each.deletion !== undefined),
+              },
             )
           }
           onEnd={() => {

@@ -1,10 +1,11 @@
 /** The notice for a project that is scheduled for deletion, with the due time and a button to restore it. */
-import { errorText, linkTo, Name, StateMark } from "@holdfast/ui";
+import { linkTo, Name, StateMark } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ProjectView } from "../../../operations/views.ts";
 import { ForRole } from "../frame/role.tsx";
 import { useAnswer, useDeed } from "../frame/session.ts";
+import { Doing, isBusy } from "../parts/doing.tsx";
 import { At, Since } from "../parts/times.tsx";
 
 type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
@@ -13,7 +14,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
   const { deed, perform } = useDeed(`project ${name}`);
   if (deletion === undefined) return null;
   const { dueAt, actor, reason } = deletion;
-  const isRestoring = deed !== undefined && deed.problem === undefined;
+  const isRestoring = isBusy(deed);
   return (
     <section class="notice stop" aria-label={`Deletion of ${name}`}>
       <p>
@@ -35,16 +36,17 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
         <button
           class="main"
           disabled={isRestoring}
-          onClick={() => perform(`Restoring ${name}`, (api) => api.restoreProject(name))}
+          onClick={() =>
+            perform(`Restoring ${name}`, (api) => api.restoreProject(name), {
+              check: async (api) =>
+                (await api.projects()).some((each) => each.name === name && each.deletion === undefined),
+            })
+          }
         >
           {isRestoring ? "Restoring…" : "Restore"}
         </button>
       </ForRole>
-      {deed?.problem !== undefined && (
-        <p class="problem" role="alert">
-          {errorText(deed.problem)}
-        </p>
-      )}
+      {!isBusy(deed) && <Doing deed={deed} />}
     </section>
   );
 }

@@ -1,12 +1,13 @@
 /** The actions currently available for a deployment. The tooltip of each button describes its effect. */
-import { goTo, Question } from "@holdfast/ui";
+import { Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentAction } from "../../../model/gate.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import type { SlipwayClient } from "../../api/client.ts";
+import { endingOf, isRunning, performRedeployment, performSwitch } from "../environments/actions.ts";
 import { useEarlierVersions } from "../environments/earlier-versions.ts";
+import { EnvironmentProgress } from "../environments/environment-actions.tsx";
 import { SwitchQuestion } from "../environments/switch-question.tsx";
 import { useDeed, useEnvironmentDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
@@ -67,19 +68,19 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
   // Keep the data of the rollback dialog current, because the dialog retains the versions that it shows first.
   useEarlierVersions(project, environment);
   const isOff = isBusy(own.deed) || isBusy(place.deed);
+  const self = { project, environment, target: id };
 
   const begin = (action: DeploymentAction): void => {
     const { words } = OFFERS[action];
-    if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id));
-    else if (action === "wake") own.perform(words, (api) => api.wakeDeployment(id));
-    else if (action !== "redeploy") setAsked(action);
-    else {
-      let made: string | undefined;
-      const redeploy = async (api: SlipwayClient): Promise<void> => {
-        made = (await api.redeploy(id)).id;
-      };
-      own.perform(words, redeploy, () => made !== undefined && goTo(["deployments", made]));
-    }
+    if (action === "cancel") cancellation.perform(words, (api) => api.cancel(id), endingOf(id));
+    else if (action === "wake")
+      performSwitch(place.perform, words, {
+        ...self,
+        send: (api) => api.wakeDeployment(id),
+        isDone: isRunning,
+      });
+    else if (action === "redeploy") performRedeployment(own.perform, { project, environment }, id);
+    else setAsked(action);
   };
   // Stopping, and promoting the live version, do not switch the traffic to another version.
   const confirmed = asked === "stop" || (asked === "promote" && isLive) ? asked : undefined;
@@ -102,9 +103,13 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
           yes={verb}
           no="Cancel"
           onYes={() =>
-            own.perform(OFFERS[confirmed].words, (api) =>
-              confirmed === "stop" ? api.stopDeployment(id) : api.promote(id),
-            )
+            confirmed === "stop"
+              ? own.perform(OFFERS.stop.words, (api) => api.stopDeployment(id), endingOf(id))
+              : performSwitch(place.perform, OFFERS.promote.words, {
+                  ...self,
+                  send: (api) => api.promote(id, { seen: id }),
+                  isDone: ({ held }) => held === undefined,
+                })
           }
           onEnd={() => setAsked(undefined)}
         >
@@ -123,13 +128,14 @@ export function DeploymentActions({ deployment }: { readonly deployment: Deploym
   );
 }
 
-/** Shows the progress or the failure of the last action on a deployment. */
+/** Shows the progress or the outcome of the last actions on a deployment. */
 export function DeploymentProgress({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
   const { id, project, environment } = deployment;
-  const [cancellation, own, place] = [
-    useDeed(`cancel ${id}`),
-    useDeed(`deployment ${id}`),
-    useEnvironmentDeed(project, environment),
-  ];
-  return <Doing deed={cancellation.deed ?? own.deed ?? place.deed} />;
+  return (
+    <>
+      <Doing deed={useDeed(`cancel ${id}`).deed} />
+      <Doing deed={useDeed(`deployment ${id}`).deed} />
+      <EnvironmentProgress project={project} environment={environment} />
+    </>
+  );
 }

@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 import type { DeploymentView } from "../../../operations/views.ts";
 import { RolledBack } from "../environments/rolled-back.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
-import { stateOf } from "../parts/deployment-state.ts";
+import { HELD_REASON, isHeld, stateOf } from "../parts/deployment-state.ts";
 import { SourceText } from "../parts/source-text.tsx";
 import { At, Took } from "../parts/times.tsx";
 
@@ -35,6 +35,7 @@ export function DeploymentList({
             <span class="origin">
               <SourceText source={source} />
               {status === "failed" && failure !== undefined && <span class="stop">{failure.meaning}</span>}
+              {isHeld(deployment) && <span class="rolled-back retry">{HELD_REASON}</span>}
               {!isOfMany && <RolledBack deployment={deployment} class="retry" />}
             </span>
             <span class="took" title="Duration">

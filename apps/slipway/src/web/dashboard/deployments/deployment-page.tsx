@@ -15,7 +15,7 @@ import { useDeployment } from "../frame/session.ts";
 import { logSelectionOf, selectLog } from "../logs/log-query.ts";
 import { LogView } from "../logs/log-view.tsx";
 import { DeploymentName } from "../parts/deployment-name.tsx";
-import { isUnderWay, stateOf, stateWords } from "../parts/deployment-state.ts";
+import { HELD_REASON, isHeld, isUnderWay, stateOf, stateWords } from "../parts/deployment-state.ts";
 import { HostLink } from "../parts/host-link.tsx";
 import { commitOf, SourceText } from "../parts/source-text.tsx";
 import { At, Since, Took } from "../parts/times.tsx";
@@ -194,6 +194,7 @@ function InternalError({
 /** Says what the deployment is currently doing or waiting for. */
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
+  if (isHeld(deployment)) return <>{HELD_REASON}</>;
   const forImage = waitForImage(deployment);
   if (forImage !== undefined) return <>It is {forImage}. The live version is not affected.</>;
   if (trouble !== undefined) return null;

@@ -5,8 +5,9 @@ import { useState } from "preact/hooks";
 
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
+import type { PlaceName } from "../../api/client.ts";
 import { ForRole } from "../frame/role.tsx";
-import { useAnswer, useDeed } from "../frame/session.ts";
+import { useAnswer, useDeed, type ActionOptions } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { HostLink } from "../parts/host-link.tsx";
 import { sendFrom } from "../parts/send-from.ts";
@@ -25,8 +26,10 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
     event.preventDefault();
     const form = event.target as HTMLFormElement;
     const host = fieldOf(event, "host");
-    perform(`Adding ${host}`, (api) => sendFrom(form, api.addDomain(place, host)));
+    perform(`Adding ${host}`, (api) => sendFrom(form, api.addDomain(place, host)), listed(place, host));
   };
+  const remove = (host: string): void =>
+    perform(`Removing ${host}`, (api) => api.removeDomain(place, host), listed(place, host, false));
   return (
     <>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
@@ -48,15 +51,7 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
         <form class="card setting" onSubmit={add}>
           <label>
             Domain name
-            <input
-              name="host"
-              required
-              placeholder="shop.example.com"
-              autocomplete="off"
-              autocapitalize="off"
-              spellcheck={false}
-              dir="ltr"
-            />
+            <HostInput />
           </label>
           <button class="main" disabled={isBusy(deed)}>
             Add domain
@@ -74,7 +69,7 @@ export function Domains({ project, environment }: DomainsProps): JSX.Element {
           title={`Remove ${asked}?`}
           yes="Remove"
           no="Cancel"
-          onYes={() => perform(`Removing ${asked}`, (api) => api.removeDomain(place, asked))}
+          onYes={() => remove(asked)}
           onEnd={() => setAsked(undefined)}
         >
           <p>Requests to this domain will no longer reach the application.</p>
@@ -160,5 +155,27 @@ function NoDomains(): JSX.Element {
     <EmptyState icon="globe" title="No custom domains">
       Add a domain below, and point its DNS record to this server.
     </EmptyState>
+  );
+}
+
+/** Returns the options for an action that adds or removes a domain. */
+function listed(place: PlaceName, host: string, isListed = true): ActionOptions {
+  return {
+    check: async (api) =>
+      (await api.domains(place)).some((domain) => domain.host === host.toLowerCase()) === isListed,
+  };
+}
+
+function HostInput(): JSX.Element {
+  return (
+    <input
+      name="host"
+      required
+      placeholder="shop.example.com"
+      autocomplete="off"
+      autocapitalize="off"
+      spellcheck={false}
+      dir="ltr"
+    />
   );
 }

@@ -1,35 +1,30 @@
 /** The actions available for an environment. */
-import { goTo, Question } from "@holdfast/ui";
+import { Question } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/production.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { useEnvironmentDeed } from "../frame/session.ts";
+import { useAnswer, useDeployments, useEnvironmentDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
+import { isRunning, performRedeployment, performStop, performSwitch } from "./actions.ts";
 import { useEarlierVersions } from "./earlier-versions.ts";
 import { SwitchQuestion } from "./switch-question.tsx";
 
 type EnvironmentActionsProps = { readonly project: string; readonly environment: EnvironmentView };
 
 export function EnvironmentActions({ project, environment }: EnvironmentActionsProps): JSX.Element | null {
-  const { name, live, isStopped, awaited, instances, latest } = environment;
+  const { name, live, awaited, latest } = environment;
   const { deed, perform } = useEnvironmentDeed(project, name);
   const earlier = useEarlierVersions(project, name);
   const [asked, setAsked] = useState<"rollback" | "stop">();
   const isOff = isBusy(deed);
-  const runs = live !== undefined && !isStopped && instances.all > 0;
-  const redeploy = (): void => {
-    if (latest === undefined) return;
-    let made: string | undefined;
-    perform(
-      "Redeploying",
-      async (api) => {
-        made = (await api.redeploy(latest.id)).id;
-      },
-      () => made !== undefined && goTo(["deployments", made]),
-    );
-  };
+  const place = { project, environment: name };
+  const runs = live !== undefined && isRunning(environment);
+  const { value: deployments } = useDeployments(project, name);
+  // Like `slipway redeploy`, use the newest deployment only if none is live. The newest may have been rolled back.
+  const source = live ?? (latest?.status === "awaiting_upload" ? undefined : latest?.id);
+  const number = deployments?.find(({ id }) => id === source)?.number;
   const end = (): void => setAsked(undefined);
   return (
     <>
@@ -38,15 +33,24 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
           class="main"
           disabled={isOff}
           onClick={() =>
-            perform("Starting the environment", (api) => api.wake({ project, environment: name }))
+            performSwitch(perform, "Starting the environment", {
+              ...place,
+              target: live,
+              send: (api) => api.wake(place),
+              isDone: isRunning,
+            })
           }
         >
           Start
         </button>
       )}
-      {latest !== undefined && latest.status !== "awaiting_upload" && (
-        <button disabled={isOff} onClick={redeploy}>
-          Redeploy
+      {source !== undefined && (
+        <button
+          disabled={isOff}
+          title={`Rebuilds the source of the ${live === undefined ? "newest deployment" : "live version"} with the current variables.`}
+          onClick={() => performRedeployment(perform, place, source)}
+        >
+          {number === undefined ? "Redeploy" : `Redeploy #${number}`}
         </button>
       )}
       {earlier.length > 0 && (
@@ -65,7 +69,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
           title={`Stop ${project}${name === PRODUCTION ? "" : ` ${name}`}?`}
           yes="Stop"
           no="Cancel"
-          onYes={() => perform("Stopping the environment", (api) => api.stop({ project, environment: name }))}
+          onYes={() => performStop(perform, place)}
           onEnd={end}
         >
           <p>
@@ -78,13 +82,29 @@ export function EnvironmentActions({ project, environment }: EnvironmentActionsP
   );
 }
 
-/** Shows the progress or the failure of the last action on an environment. */
-export function EnvironmentProgress({
-  project,
-  environment,
-}: {
-  readonly project: string;
-  readonly environment: string;
-}): JSX.Element {
-  return <Doing deed={useEnvironmentDeed(project, environment).deed} />;
+type PlaceProps = { readonly project: string; readonly environment: string };
+
+/** Shows the progress or the outcome of the last action on an environment. */
+export function EnvironmentProgress(place: PlaceProps): JSX.Element {
+  return (
+    <Doing deed={useEnvironmentDeed(place.project, place.environment).deed}>
+      <LiveNow {...place} />
+    </Doing>
+  );
+}
+
+/** Names the version that is live now, which can differ from the one that was live when the action ended. */
+function LiveNow({ project, environment }: PlaceProps): JSX.Element | null {
+  const { value: projects } = useAnswer("projects", (api) => api.projects());
+  const { value: deployments } = useDeployments(project, environment);
+  const place = projects
+    ?.find(({ name }) => name === project)
+    ?.environments.find(({ name }) => name === environment);
+  if (place === undefined || deployments === undefined) return null;
+  if (place.live === undefined) return <> No version is live.</>;
+  const number = deployments.find(({ id }) => id === place.live)?.number;
+  const version = number === undefined ? place.live : `#${number}`;
+  return (
+    <>{` The live version is ${version}${place.isStopped ? ", and the environment is stopped" : ""}.`}</>
+  );
 }

@@ -18,6 +18,7 @@ import { useErrorAlarms } from "../projects/use-needs.ts";
 import { TrafficCharts } from "../traffic/traffic-charts.tsx";
 import { Domains } from "./domains.tsx";
 import { EnvironmentActions, EnvironmentProgress } from "./environment-actions.tsx";
+import { FailedSwitches } from "./failed-switches.tsx";
 import { Held } from "./held.tsx";
 import { History } from "./history.tsx";
 import { LiveLogs } from "./live-logs.tsx";
@@ -90,6 +91,7 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
       )}
       <DeletionNotice project={found} />
       <Requests environment={place} />
+      <FailedSwitches project={project} environment={place} />
       <Held project={project} environment={place} />
       <Tabs label="Views" tabs={tabsOf(found, environment, tab)} />
       {tab === "" && <Overview project={project} environment={place} query={query} />}

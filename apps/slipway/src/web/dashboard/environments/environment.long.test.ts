@@ -176,7 +176,7 @@ describe("a project's page", IN_BROWSER, () => {
     await page.context().close();
   });
 
-  test("a rollback that a new deployment overtakes is reported as failed", async () => {
+  test("a rollback that a new deployment overtakes is reported", async () => {
     const page = await harness.open("/projects/shop");
     await page.route("**/rollback", async (route) => {
       await harness.world.deploy();

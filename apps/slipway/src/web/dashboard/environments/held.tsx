@@ -7,12 +7,14 @@ import { ForRole } from "../frame/role.tsx";
 import { useEnvironmentDeed } from "../frame/session.ts";
 import { isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
+import { readEnvironment } from "./actions.ts";
 
 type HeldProps = { readonly project: string; readonly environment: EnvironmentView };
 
 export function Held({ project, environment: { name, held } }: HeldProps): JSX.Element | null {
   const { deed, perform } = useEnvironmentDeed(project, name);
   if (held === undefined) return null;
+  const place = { project, environment: name };
   const { upTo, actor, at, reason } = held;
   return (
     <section class="notice retry with-action" aria-label="Rolled back">
@@ -29,7 +31,11 @@ export function Held({ project, environment: { name, held } }: HeldProps): JSX.E
       <ForRole needs="deploy">
         <button
           disabled={isBusy(deed)}
-          onClick={() => perform("Lifting the hold", (api) => api.unpin({ project, environment: name }))}
+          onClick={() =>
+            perform("Lifting the hold", (api) => api.unpin(place), {
+              check: async (api) => (await readEnvironment(api, place))?.held === undefined,
+            })
+          }
         >
           Lift hold
         </button>

@@ -9,6 +9,7 @@ import { ForRole } from "../frame/role.tsx";
 import { useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 import { At } from "../parts/times.tsx";
+import { endingOf } from "./actions.ts";
 
 export function Requests({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return (
@@ -22,7 +23,7 @@ export function Requests({ environment }: { readonly environment: EnvironmentVie
 
 function Request({ request }: { readonly request: RequestView }): JSX.Element {
   const { deployment = "", actor, acceptedAt } = request;
-  const { deed, perform } = useDeed(`cancel ${deployment}`);
+  const { deed, perform } = useDeed(`cancel ${deployment} ${acceptedAt}`);
   return (
     <section class="notice run with-action" aria-label="Request in flight">
       <p>
@@ -32,7 +33,9 @@ function Request({ request }: { readonly request: RequestView }): JSX.Element {
       <ForRole needs="deploy">
         <button
           disabled={isBusy(deed)}
-          onClick={() => perform("Cancelling the request", (api) => api.cancel(deployment))}
+          onClick={() =>
+            perform("Cancelling the request", (api) => api.cancel(deployment), endingOf(deployment))
+          }
         >
           Cancel request
         </button>

@@ -1,16 +1,15 @@
 /** The confirmation dialog for a traffic switch. It shows the affected host names, and the old and new versions. */
 import { Question, shownMoment } from "@holdfast/ui";
-import type { JSX } from "preact";
+import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useRef, useState } from "preact/hooks";
 
 import type { DeploymentView } from "../../../operations/views.ts";
 import { useAnswer, useEnvironmentDeed, useDeployments } from "../frame/session.ts";
 import { HostList } from "../parts/host-list.tsx";
 import { SourceText } from "../parts/source-text.tsx";
+import { performSwitch } from "./actions.ts";
 import { useEarlierVersions } from "./earlier-versions.ts";
 import { RolledBack } from "./rolled-back.tsx";
-
-const OVERTAKEN = "Another change took effect first. Check the live version before you try again.";
 
 type SwitchQuestionProps = {
   readonly project: string;
@@ -32,24 +31,28 @@ export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element {
     ?.find(({ name }) => name === project)
     ?.environments.find(({ name }) => name === environment);
   const live = deployments?.find(({ isLive }) => isLive);
+  // The live version can be older than the listed deployments.
+  const seen = live?.id ?? place?.live;
   const earlier = useEarlierVersions(project, environment);
   // The dialog keeps the versions that it showed first. Otherwise, a deployment that goes live meanwhile would change the target.
   const first = useRef<{ readonly target: string | undefined; readonly live: string | undefined }>(undefined);
-  if (deployments !== undefined && (to ?? earlier[0]) !== undefined)
-    first.current ??= { target: earlier[0]?.id, live: live?.id };
+  if (deployments !== undefined && place !== undefined && (to ?? earlier[0]) !== undefined)
+    first.current ??= { target: earlier[0]?.id, live: seen };
   const target = to ?? earlier.find(({ id }) => id === (chosen ?? first.current?.target));
-  const isOutdated = first.current !== undefined && first.current.live !== live?.id;
+  const isOutdated = first.current !== undefined && first.current.live !== seen;
 
   const answer = (reason: string | undefined): void => {
     if (target === undefined) return;
     const why = reason === undefined ? {} : { reason };
-    const rollback = { to: target.id, ...(live === undefined ? {} : { seen: live.id }), ...why };
-    perform(`${to === undefined ? "Rolling back to" : "Promoting"} #${target.number}`, async (api) => {
-      const made = await (to === undefined
-        ? api.rollBack({ project, environment }, rollback)
-        : api.promote(to.id, why));
-      // The server reports a request that lost a race as an outcome, not as an error.
-      if (made.outcome === "superseded" || made.to !== target.id) throw new Error(OVERTAKEN);
+    const rollback = { to: target.id, ...(seen === undefined ? {} : { seen }), ...why };
+    performSwitch(perform, `${to === undefined ? "Rolling back to" : "Promoting"} #${target.number}`, {
+      project,
+      environment,
+      target: target.id,
+      send: (api) =>
+        to === undefined
+          ? api.rollBack({ project, environment }, rollback)
+          : api.promote(to.id, { seen: seen ?? null, ...why }),
     });
   };
   return (
@@ -61,7 +64,7 @@ export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element {
       }
       yes={to === undefined ? "Roll back" : "Promote"}
       no="Cancel"
-      isPossible={target !== undefined && !isOutdated}
+      isPossible={target !== undefined && first.current !== undefined && !isOutdated}
       takesReason
       onYes={answer}
       onEnd={onEnd}
@@ -81,7 +84,7 @@ export function SwitchQuestion(props: SwitchQuestionProps): JSX.Element {
           <RolledBack deployment={target} class="retry" />
         </p>
       )}
-      <Effects hosts={place?.hosts ?? []} live={live} target={target} isRollback={to === undefined} />
+      <Effects hosts={place?.hosts ?? []} live={live} target={target} />
     </Question>
   );
 }
@@ -90,10 +93,9 @@ type EffectsProps = {
   readonly hosts: readonly string[];
   readonly live: DeploymentView | undefined;
   readonly target: DeploymentView | undefined;
-  readonly isRollback: boolean;
 };
 
-function Effects({ hosts, live, target, isRollback }: EffectsProps): JSX.Element {
+function Effects({ hosts, live, target }: EffectsProps): JSX.Element {
   return (
     <>
       <p>
@@ -105,7 +107,7 @@ function Effects({ hosts, live, target, isRollback }: EffectsProps): JSX.Element
           `They currently route to #${live.number}, which keeps running until its in-flight requests finish. `}
         {target?.status === "stopped" &&
           `#${target.number} is stopped and will be started first. Until it is healthy, traffic stays on the current version. If the application has persistent files, requests are held instead. `}
-        {isRollback && "In-flight deployments will not go live automatically."}
+        In-flight deployments will not go live automatically.
       </p>
     </>
   );
@@ -121,7 +123,11 @@ function VersionChoice({ versions, chosen, onChoice }: VersionChoiceProps): JSX.
   return (
     <label>
       Version{" "}
-      <select value={chosen?.id} onChange={({ currentTarget }) => onChoice(currentTarget.value)}>
+      <select
+        onKeyDown={confirmOnEnter}
+        value={chosen?.id}
+        onChange={({ currentTarget }) => onChoice(currentTarget.value)}
+      >
         {versions.map(({ id, number, liveAt }) => (
           <option key={id} value={id}>
             #{number} (went live {shownMoment(liveAt ?? 0, Date.now())})
@@ -130,4 +136,12 @@ function VersionChoice({ versions, chosen, onChoice }: VersionChoiceProps): JSX.
       </select>
     </label>
   );
+}
+
+/** Browsers submit a form on Enter in a text field, but not in a list. */
+function confirmOnEnter(event: TargetedKeyboardEvent<HTMLSelectElement>): void {
+  if (event.key !== "Enter") return;
+  event.preventDefault();
+  // The key repeats if the user is still holding it after opening the dialog. A click has no effect on a disabled button.
+  if (!event.repeat) event.currentTarget.form?.querySelector<HTMLButtonElement>("button.main")?.click();
 }

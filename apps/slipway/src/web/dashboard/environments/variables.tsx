@@ -67,7 +67,10 @@ function Editor({ project, environment }: PlaceProps): JSX.Element {
             variable={variable}
             isOff={isBusy(deed)}
             onRemove={() =>
-              perform(`Removing ${variable.name}`, (api) => api.removeVariable(place, variable.name))
+              perform(`Removing ${variable.name}`, (api) => api.removeVariable(place, variable.name), {
+                check: async (api) =>
+                  (await api.variables(place)).every(({ name }) => name !== variable.name),
+              })
             }
           />
         ))}

@@ -10,3 +10,12 @@ export function connectTo(url: string, token: string | undefined): SlipwayClient
 export function isUnauthorized(error: unknown): boolean {
   return error instanceof SlipwayError && error.status === STATUS_UNAUTHORIZED;
 }
+
+/** Returns true if Slipway may have carried out the request despite the error. */
+export function isOutcomeUnknown(error: unknown): boolean {
+  // `fetch` reports a lost connection as a TypeError. A truncated response causes a SyntaxError.
+  if (!(error instanceof SlipwayError)) return error instanceof TypeError || error instanceof SyntaxError;
+  return (
+    error.code === "database_away_meanwhile" || (error.code === "unexpected_answer" && error.status >= 500)
+  );
+}

@@ -1,13 +1,39 @@
 /**
  * Tracks user actions that are still waiting for the server's response, so that pages can immediately show them as in
- * progress. Repeated clicks send only one request. If an action fails, its error is kept until the next attempt.
+ * progress. Repeated clicks send only one request. If an action does not succeed, its outcome is kept until the next attempt.
  */
+import { SlipwayError } from "../../api/client.ts";
+import { isOutcomeUnknown } from "./connection.ts";
+
+/** What the server's current state shows about an action whose response was lost. "unverified": it does not show the outcome. */
+export type Finding = "succeeded" | "in progress" | "no effect" | "unverified";
+
+export type Outcome = Finding | "failed" | "cancelled" | "overtaken" | "unknown";
 
 export type Deed = {
   /** A label without a final period, such as "Stopping it". */
   readonly words: string;
+  /** Undefined while the request is waiting for its response. */
+  readonly outcome?: Outcome;
+  /** The error, if the action failed. */
   readonly problem?: unknown;
 };
+
+export type DeedOptions = {
+  /** Determines the outcome after a lost response. It is called repeatedly, and must not change anything on the server. */
+  readonly check?: () => Promise<Finding>;
+  /** If true, a success is kept too. */
+  readonly reportsSuccess?: boolean;
+};
+
+/** Thrown by an action if another change took effect instead. */
+export class OvertakenError extends Error {
+  override readonly name = "OvertakenError";
+}
+
+const CHECK_EVERY_MS = 2_000;
+/** How often "no effect" is checked again, because a delayed request can still arrive. */
+const RECHECKS = 30;
 
 export class Deeds {
   readonly #deeds = new Map<string, Deed>();
@@ -19,25 +45,28 @@ export class Deeds {
   }
 
   /**
-   * Runs an action. Resolves with true if it succeeds, and with false if it fails or another action on the target is in
-   * progress.
+   * Runs an action. Resolves with true if the response reports success, and with false otherwise or if another action on the
+   * target is in progress.
    */
-  async perform(target: string, words: string, work: () => Promise<unknown>): Promise<boolean> {
+  async perform(
+    target: string,
+    words: string,
+    work: () => Promise<unknown>,
+    { check, reportsSuccess = false }: DeedOptions = {},
+  ): Promise<boolean> {
     const other = this.#deeds.get(target);
-    if (other !== undefined && other.problem === undefined) return false;
+    if (other !== undefined && other.outcome === undefined) return false;
     this.#set(target, { words });
     try {
       await work();
-      this.#set(target, undefined);
+      this.#set(target, reportsSuccess ? { words, outcome: "succeeded" } : undefined);
       return true;
     } catch (problem) {
-      this.#set(target, { words, problem: problem ?? "Unknown error." });
+      const deed = { words, outcome: outcomeOf(problem), problem: problem ?? "Unknown error." };
+      this.#set(target, deed);
+      if (deed.outcome === "unknown" && check !== undefined) void this.#findOutcome(target, deed, check);
       return false;
     }
-  }
-
-  forget(target: string): void {
-    if (this.#deeds.get(target)?.problem !== undefined) this.#set(target, undefined);
   }
 
   listen(listener: () => void): () => void {
@@ -45,9 +74,32 @@ export class Deeds {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Checks until the outcome is known, or until another action on the target begins. Never repeats the action. */
+  async #findOutcome(target: string, lost: Deed, check: () => Promise<Finding>): Promise<void> {
+    let deed = lost;
+    for (let rechecks = 0; rechecks < RECHECKS;) {
+      await new Promise((resolve) => setTimeout(resolve, CHECK_EVERY_MS));
+      if (this.#deeds.get(target) !== deed) return;
+      const outcome = await check().catch((error: unknown) =>
+        error instanceof SlipwayError && error.status < 500 ? "unverified" : "unknown",
+      );
+      if (this.#deeds.get(target) !== deed) return;
+      deed = { words: lost.words, outcome };
+      this.#set(target, deed);
+      if (outcome === "succeeded" || outcome === "unverified") return;
+      if (outcome === "no effect") rechecks += 1;
+    }
+  }
+
   #set(target: string, deed: Deed | undefined): void {
     if (deed === undefined) this.#deeds.delete(target);
     else this.#deeds.set(target, deed);
     for (const listener of this.#listeners) listener();
   }
+}
+
+function outcomeOf(error: unknown): Outcome {
+  if (error instanceof OvertakenError) return "overtaken";
+  if (error instanceof SlipwayError && error.code === "cancelled_by_user") return "cancelled";
+  return isOutcomeUnknown(error) ? "unknown" : "failed";
 }

@@ -5,7 +5,7 @@ import { useEffect, useReducer, useRef } from "preact/hooks";
 import type { ActivationView, DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
 import type { Answer, Answers, Change } from "./answers.ts";
-import type { Deed, Deeds } from "./deeds.ts";
+import type { Deed, Deeds, Finding } from "./deeds.ts";
 import type { Live } from "./live.ts";
 
 export type Session = {
@@ -91,29 +91,41 @@ export function useHistory(project: string, environment: string): Answer<readonl
   return useAnswer(`history ${project} ${environment}`, (api) => api.history({ project, environment }));
 }
 
-type Doing = {
-  readonly deed: Deed | undefined;
-  /** Runs an action, and calls `then` if it succeeds. */
-  readonly perform: (
-    words: string,
-    work: (api: SlipwayClient) => Promise<unknown>,
-    then?: () => void,
-  ) => void;
+export type ActionOptions = {
+  /** Called after a response that reports success. */
+  readonly onSuccess?: () => void;
+  /** Reads the outcome from the server's state if the response is lost. True means "succeeded", and false "no effect". */
+  readonly check?: (api: SlipwayClient) => Promise<Finding | boolean>;
+  readonly reportsSuccess?: boolean;
 };
+
+export type Perform = (
+  words: string,
+  work: (api: SlipwayClient) => Promise<unknown>,
+  options?: ActionOptions,
+) => void;
+
+type Doing = { readonly deed: Deed | undefined; readonly perform: Perform };
 
 /** Tracks the action on one target, such as a deployment. */
 export function useDeed(target: string): Doing {
   const { api, answers, deeds } = useSession();
   const renew = useRenewal();
   useEffect(() => deeds.listen(renew), [deeds]);
-  const perform: Doing["perform"] = (words, work, then) => {
+  const perform: Perform = (words, work, { onSuccess, check, reportsSuccess = false } = {}) => {
     const whole = async (): Promise<void> => {
       await work(api);
-      then?.();
+      onSuccess?.();
       // The action stays pending until the page shows its result.
       await answers.changed();
     };
-    void deeds.perform(target, words, whole);
+    const find = async (): Promise<Finding> => {
+      // Without a check, wait until Slipway responds again.
+      const found = await (check?.(api) ?? api.whoAmI().then(() => "unverified" as const));
+      await answers.changed();
+      return found === true ? "succeeded" : found === false ? "no effect" : found;
+    };
+    void deeds.perform(target, words, whole, { check: find, reportsSuccess });
   };
   return { deed: deeds.get(target), perform };
 }

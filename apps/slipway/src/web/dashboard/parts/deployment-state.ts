@@ -24,14 +24,25 @@ const AWAITED: State = {
   mark: "pause",
 };
 const ASLEEP: State = { word: "Live, but stopped", mark: "stopped" };
+const HELD: State = { word: "Held", mark: "pause" };
 
-type Facts = Pick<DeploymentView, "status" | "isLive" | "awaited" | "isDown" | "unwell">;
+export const HELD_REASON =
+  "A rollback, promotion or stop was requested while it was in flight. It goes live only if you promote it.";
 
-export function stateOf({ status, isLive, awaited, isDown, unwell }: Facts): State {
+/** A deployment that stops before it has been live was held. Every other such deployment has a final status. */
+export function isHeld({ status, liveAt }: Pick<DeploymentView, "status" | "liveAt">): boolean {
+  return status === "stopped" && liveAt === undefined;
+}
+
+type Facts = Pick<DeploymentView, "status" | "liveAt" | "isLive" | "awaited" | "isDown" | "unwell">;
+
+export function stateOf(deployment: Facts): State {
+  const { status, isLive, awaited, isDown, unwell } = deployment;
   if (isLive && awaited !== undefined) return AWAITED;
   if (isLive && unwell !== undefined) return { ...DOWN, word: `Live, but ${troubleWords(unwell)}` };
   if (isLive && isDown === true) return DOWN;
   if (isLive && status === "ready") return LIVE;
+  if (!isLive && isHeld(deployment)) return HELD;
   return isLive && status === "stopped" ? ASLEEP : STATES[status];
 }
 

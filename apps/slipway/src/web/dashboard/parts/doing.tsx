@@ -1,21 +1,41 @@
-/** Shows that a user action is in progress, or why it failed. */
-import { errorText, Name, StateMark } from "@holdfast/ui";
-import type { JSX } from "preact";
+/** Shows that a user action is in progress, or its outcome. */
+import { errorText, Name, StateMark, type Mark } from "@holdfast/ui";
+import type { ComponentChildren, JSX } from "preact";
 
-import type { Deed } from "../frame/deeds.ts";
+import type { Deed, Outcome } from "../frame/deeds.ts";
 
-export function Doing({ deed }: { readonly deed: Deed | undefined }): JSX.Element {
+/** The icon of each outcome, and the text that follows the action's label. */
+const OUTCOMES: Readonly<Record<Outcome, readonly [Mark, string]>> = {
+  succeeded: ["done", " succeeded."],
+  failed: ["fail", " failed: "],
+  cancelled: ["cancelled", " was cancelled."],
+  overtaken: ["warn", ": Another change took effect first."],
+  unknown: ["warn", ": The outcome is unknown, because the request was interrupted. Checking with Slipway…"],
+  "in progress": ["run", " is still in progress."],
+  "no effect": ["warn", " has not taken effect."],
+  unverified: [
+    "warn",
+    ": The outcome is unknown, because the request was interrupted. Check this page before you try again.",
+  ],
+};
+
+type DoingProps = {
+  readonly deed: Deed | undefined;
+  /** Describes the current state. It is shown after a known outcome. */
+  readonly children?: ComponentChildren;
+};
+
+export function Doing({ deed, children }: DoingProps): JSX.Element {
+  const outcome = deed?.outcome;
+  const [mark, text] = outcome === undefined ? (["run", "…"] as const) : OUTCOMES[outcome];
   return (
-    <p class={deed?.problem === undefined ? "doing" : "doing problem"} role="status">
-      {deed !== undefined && deed.problem === undefined && (
+    <p class={outcome === "failed" ? "doing problem" : "doing"} role="status">
+      {deed !== undefined && (
         <>
-          <StateMark mark="run" /> {deed.words}…
-        </>
-      )}
-      {deed?.problem !== undefined && (
-        <>
-          <StateMark mark="fail" /> <span>{deed.words} failed: </span>
-          <Name>{errorText(deed.problem)}</Name>
+          <StateMark mark={mark} /> {deed.words}
+          {text}
+          {outcome === "failed" && <Name>{errorText(deed.problem)}</Name>}
+          {outcome !== undefined && outcome !== "unknown" && children}
         </>
       )}
     </p>
@@ -23,5 +43,5 @@ export function Doing({ deed }: { readonly deed: Deed | undefined }): JSX.Elemen
 }
 
 export function isBusy(deed: Deed | undefined): boolean {
-  return deed !== undefined && deed.problem === undefined;
+  return deed !== undefined && deed.outcome === undefined;
 }

@@ -1,7 +1,8 @@
 /** A form that deploys a directory on the machine that runs Slipway. */
-import { fieldOf, goTo } from "@holdfast/ui";
+import { fieldOf } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { performDeployment } from "../environments/actions.ts";
 import { useDeed } from "../frame/session.ts";
 import { Doing, isBusy } from "../parts/doing.tsx";
 
@@ -10,14 +11,10 @@ export function DeployFolder(): JSX.Element {
   const deploy = (event: SubmitEvent): void => {
     event.preventDefault();
     const directory = fieldOf(event, "directory");
-    let made: string | undefined;
-    perform(
-      `Deploying ${directory}`,
-      async (api) => {
-        made = (await api.deploy({ directory })).id;
-      },
-      () => made !== undefined && goTo(["deployments", made]),
-    );
+    performDeployment(perform, `Deploying ${directory}`, {
+      send: (api) => api.deploy({ directory }),
+      isOwn: ({ source }) => source.kind === "directory",
+    });
   };
   return (
     <form class="card deploy-folder" onSubmit={deploy}>

@@ -40,11 +40,10 @@ export function TokensPage(): JSX.Element {
     );
   };
   const remove = ({ id, name }: TokenView): void => {
-    perform(
-      `Revoking ${name}`,
-      (api) => api.removeToken(id),
-      () => setMade((last) => (last?.id === id ? undefined : last)),
-    );
+    perform(`Revoking ${name}`, (api) => api.removeToken(id), {
+      onSuccess: () => setMade((last) => (last?.id === id ? undefined : last)),
+      check: async (api) => (await api.tokens()).every((token) => token.id !== id),
+    });
   };
   return (
     <Page

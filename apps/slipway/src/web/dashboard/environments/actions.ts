@@ -1,0 +1,96 @@
+/** The actions that several pages offer, each with the check that determines its outcome after a lost response. */
+import { goTo } from "@holdfast/ui";
+
+import type { Activation } from "../../../database/activate.ts";
+import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
+import type { PlaceName, SlipwayClient } from "../../api/client.ts";
+import { OvertakenError } from "../frame/deeds.ts";
+import type { ActionOptions, Perform } from "../frame/session.ts";
+
+type Place = Required<PlaceName>;
+
+export async function readEnvironment(
+  api: SlipwayClient,
+  { project, environment }: Place,
+): Promise<EnvironmentView | undefined> {
+  const projects = await api.projects();
+  return projects.find(({ name }) => name === project)?.environments.find(({ name }) => name === environment);
+}
+
+type Switch = Place & {
+  /** The deployment that receives the traffic if the request succeeds. */
+  readonly target: string;
+  readonly send: (api: SlipwayClient) => Promise<Activation>;
+  /** A further condition for success, for a request whose target is already the live version. */
+  readonly isDone?: (environment: EnvironmentView) => boolean;
+};
+
+/** Performs a rollback, a promotion or a restart. */
+export function performSwitch(perform: Perform, words: string, wanted: Switch): void {
+  const { target, send, isDone } = wanted;
+  const work = async (api: SlipwayClient): Promise<void> => {
+    const { outcome, to } = await send(api);
+    // The server reports a request that lost a race as an outcome, not as an error.
+    if (outcome === "superseded" || to !== target) throw new OvertakenError();
+  };
+  perform(words, work, {
+    reportsSuccess: true,
+    check: async (api) => {
+      const now = await readEnvironment(api, wanted);
+      if (now?.requests?.some(({ deployment }) => deployment === target) === true) return "in progress";
+      return now?.live === target && (isDone?.(now) ?? true);
+    },
+  });
+}
+
+export function isRunning({ isStopped, instances }: EnvironmentView): boolean {
+  return !isStopped && instances.all > 0;
+}
+
+export function performStop(perform: Perform, place: Place): void {
+  perform("Stopping the environment", (api) => api.stop(place), {
+    check: async (api) => (await readEnvironment(api, place))?.isStopped === true,
+  });
+}
+
+type Creation = {
+  readonly place?: Place;
+  readonly send: (api: SlipwayClient) => Promise<DeploymentView>;
+  /** Recognizes the deployment that the request creates. */
+  readonly isOwn: (deployment: DeploymentView) => boolean;
+};
+
+/** Creates a deployment and opens its page. */
+export function performDeployment(perform: Perform, words: string, { place, send, isOwn }: Creation): void {
+  let known: readonly DeploymentView[] | undefined;
+  const work = async (api: SlipwayClient): Promise<void> => {
+    known = await api.deployments(place);
+    goTo(["deployments", (await send(api)).id]);
+  };
+  perform(words, work, {
+    check: async (api) => {
+      const all = await api.deployments(place);
+      // If `known` is undefined, the request was never sent.
+      return all.some((each) => isOwn(each) && known?.every(({ id }) => id !== each.id) === true);
+    },
+  });
+}
+
+export function performRedeployment(perform: Perform, place: Place, id: string): void {
+  performDeployment(perform, "Redeploying", {
+    place,
+    send: (api) => api.redeploy(id),
+    isOwn: ({ trigger, source }) =>
+      trigger === "redeploy" && (source.kind !== "deployment" || source.deployment === id),
+  });
+}
+
+/** Returns the options for an action that stops or cancels a deployment. */
+export function endingOf(id: string): ActionOptions {
+  return {
+    check: async (api) => {
+      const { status, actions } = await api.deployment(id);
+      return (status === "stopped" || status === "cancelled") && !actions.includes("cancel");
+    },
+  };
+}

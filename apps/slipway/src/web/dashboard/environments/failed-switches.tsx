@@ -1,0 +1,39 @@
+/** The notices for rollbacks and promotions that failed to start an earlier version since the last traffic switch. */
+import { linkTo, Name } from "@holdfast/ui";
+import type { JSX } from "preact";
+
+import type { EnvironmentView } from "../../../operations/views.ts";
+import { useDeployment, useDeployments } from "../frame/session.ts";
+import { At } from "../parts/times.tsx";
+
+type FailedSwitchesProps = { readonly project: string; readonly environment: EnvironmentView };
+
+export function FailedSwitches({ project, environment }: FailedSwitchesProps): JSX.Element {
+  const { value: deployments = [] } = useDeployments(project, environment.name);
+  // A version that was live earlier keeps the failure of its last start until it starts successfully.
+  const failed = deployments.filter(
+    ({ status, isLive, failure }) => status === "stopped" && !isLive && failure !== undefined,
+  );
+  return (
+    <>
+      {failed.map(({ id }) => (
+        <FailedSwitch key={id} id={id} since={environment.liveSince ?? 0} />
+      ))}
+    </>
+  );
+}
+
+function FailedSwitch({ id, since }: { readonly id: string; readonly since: number }): JSX.Element | null {
+  const { value: deployment } = useDeployment(id);
+  const at = deployment?.steps.findLast(({ status }) => status === "failed")?.endedAt;
+  if (deployment?.failure === undefined || at === undefined || at <= since) return null;
+  const { number, failure } = deployment;
+  return (
+    <section class="notice stop" aria-label={`Failed switch to #${number}`}>
+      <p>
+        The switch to <a href={linkTo(["deployments", id])}>#{number}</a> failed, <At time={at} />:{" "}
+        <Name>{failure.message}</Name>
+      </p>
+    </section>
+  );
+}

@@ -1,0 +1,204 @@
+/** Tests in a browser what the dashboard sends and reports for redeployments, rollbacks and promotions. */
+import assert from "node:assert/strict";
+import { after, afterEach, before, beforeEach, describe, test } from "node:test";
+
+import { until } from "@holdfast/testkit";
+import type { Page } from "playwright-core";
+
+import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
+import { press, summary } from "../../../../../../packages/ui/src/testing/tabs.ts";
+import { DatabaseRecorder } from "../../../database/database-recorder.ts";
+import { SlipwayClient } from "../../api/client.ts";
+import { DashboardHarness } from "../testing/dashboard-harness.ts";
+
+describe("switching versions in the dashboard", IN_BROWSER, () => {
+  let harness: DashboardHarness;
+  let api: SlipwayClient;
+  let projects = 0;
+  /** Each test has its own project, in which #1 and #2 are stopped and #3 is live. */
+  let project: string;
+  let versions: string[];
+
+  const region = () => harness.world.machine.regions[0];
+  const deploy = () => harness.world.deploy({ name: project, origin: `/${project}` });
+  const live = async () => (await api.deployments({ project })).find(({ isLive }) => isLive)?.id;
+  const says = (page: Page, text: string | RegExp) =>
+    page.getByRole("status").filter({ hasText: text }).waitFor();
+  const untilStarting = (id: string) => until(() => region().running.includes(id), "the start");
+  const finishStart = (id: string) => {
+    region().slow.delete(id);
+    region().changed();
+  };
+  const rollBack = async (page: Page) => {
+    await press(page, "Roll back…");
+    await press(page.getByRole("dialog", { name: "Roll back to #2?" }), "Roll back");
+  };
+  const promote = async (page: Page) => {
+    await press(page, "Promote…");
+    await press(page.getByRole("dialog"), "Promote");
+  };
+  /** Opens the project's page and requests a rollback to #2, which keeps starting. */
+  const slowRollback = async () => {
+    region().slow.add(versions[1]);
+    const page = await harness.open(`/projects/${project}`);
+    await rollBack(page);
+    await untilStarting(versions[1]);
+    return page;
+  };
+
+  before(async () => {
+    harness = await DashboardHarness.start();
+    api = new SlipwayClient({ url: harness.url });
+    const { machine } = harness.world;
+    Object.assign(machine, { instancesMax: 100, recorder: new DatabaseRecorder(machine) });
+  });
+  beforeEach(async () => {
+    project = `shop${++projects}`;
+    versions = [await deploy(), await deploy(), await deploy()];
+    await harness.world.advance("10m");
+  });
+  afterEach(async () => {
+    for (const context of harness.browser.contexts()) await context.close();
+    assert.deepEqual(harness.complaints.splice(0), []);
+  });
+  after(() => harness[Symbol.asyncDispose]());
+
+  test("Redeploy names and uses the live version after a rollback", async () => {
+    await api.rollBack({ project });
+    const page = await harness.open(`/projects/${project}/production/variables`);
+    const button = page.getByRole("button", { name: /^Redeploy/ });
+    await button.getByText("Redeploy #2").waitFor();
+    const sent = page.waitForRequest("**/redeploy");
+    await button.click();
+    assert.equal((await sent).url(), `${harness.url}/v1/deployments/${versions[1]}/redeploy`);
+    await summary(page, "This deployment is live.");
+    await page.goBack();
+    await page.getByRole("button", { name: "Redeploy #4" }).waitFor();
+  });
+
+  test("a rollback that a deployment overtakes names the live version", async () => {
+    const page = await slowRollback();
+    await deploy();
+    await says(page, "Rolling back to #2: Another change took effect first. The live version is #4.");
+  });
+
+  test("a promotion that a stop overtakes says that the environment is stopped", async () => {
+    region().slow.add(versions[0]);
+    const page = await harness.open(`/deployments/${versions[0]}`);
+    await promote(page);
+    await untilStarting(versions[0]);
+    await api.stop({ project });
+    await says(
+      page,
+      /^ ?Promoting #1: Another change .* The live version is #3, and the environment is stopped/,
+    );
+  });
+
+  test("a restart that a promotion overtakes names the live version", async () => {
+    await api.stop({ project });
+    region().slow.add(versions[2]);
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Start");
+    await untilStarting(versions[2]);
+    await api.promote(versions[0]);
+    await says(page, "Another change took effect first. The live version is #1.");
+  });
+
+  test("a delayed promotion does not replace a version that the user has not seen", async () => {
+    const page = await harness.open(`/deployments/${versions[0]}`);
+    await page.route("**/promote", async (route) => {
+      versions.push(await deploy());
+      await route.continue();
+    });
+    const answered = page.waitForResponse("**/promote");
+    await promote(page);
+    await answered;
+    assert.equal(await live(), versions[3]);
+    await says(page, "Promoting #1: Another change took effect first. The live version is #4.");
+    assert.deepEqual(await api.promote(versions[0], { seen: null }), {
+      outcome: "unchanged",
+      to: versions[3],
+    });
+  });
+
+  test("a rollback that resumes after a crash is reported as unknown, and then as successful", async () => {
+    const page = await slowRollback();
+    await harness.closeServer();
+    try {
+      await says(page, "Rolling back to #2: The outcome is unknown");
+    } finally {
+      await harness.world.restart();
+      await harness.openServer();
+    }
+    await says(page, "Rolling back to #2 is still in progress.");
+    finishStart(versions[1]);
+    await says(page, "Rolling back to #2 succeeded. The live version is #2.");
+  });
+
+  test("after a gateway error, the page reports whether the action took effect", async () => {
+    const page = await harness.open(`/projects/${project}/production/domains`);
+    await page.route("**/rollback", (route) => route.fulfill({ status: 502, body: "Bad gateway" }));
+    await rollBack(page);
+    await says(page, "Rolling back to #2 has not taken effect. The live version is #3.");
+    await page.route(/\/(redeploy|stop|domains\/.+)$/, async (route) => {
+      await route.fetch();
+      await route.fulfill({ status: 504, body: "Gateway timeout" });
+    });
+    await page.getByLabel("Domain name").fill("shop.example.com");
+    await press(page, "Add domain");
+    await says(page, "Adding shop.example.com succeeded.");
+    await press(page, "Stop…");
+    await press(page.getByRole("dialog"), "Stop");
+    await says(page, "Stopping the environment succeeded.");
+    await press(page, "Redeploy #3");
+    await says(page, "Redeploying succeeded.");
+    assert.equal((await api.deployments({ project })).length, 4);
+  });
+
+  test("a promotion warns that it holds deployments, and a held deployment says why", async () => {
+    const held = await harness.world.begin({ name: project, origin: `/${project}`, tree: undefined });
+    const page = await harness.open(`/deployments/${versions[0]}`);
+    await press(page, "Promote…");
+    await page
+      .getByRole("dialog")
+      .getByText("In-flight deployments will not go live automatically.")
+      .waitFor();
+    await press(page.getByRole("dialog"), "Promote");
+    await says(page, "Promoting #1 succeeded. The live version is #1.");
+    await harness.world.deployments.sourceArrived(held, { digest: "sha256:source", files: 1, bytes: 1 });
+    await page.goto(`${harness.url}/#/projects/${project}`);
+    const row = page.getByRole("listitem").filter({ hasText: /^#4/ });
+    await row.getByText("Held", { exact: true }).waitFor();
+    await row.getByText("A rollback, promotion or stop").waitFor();
+    await row.getByRole("link", { name: "#4" }).click();
+    await summary(page, "This deployment is held. A rollback, promotion or stop");
+  });
+
+  test("every session sees a failed rollback until the next switch", async () => {
+    const other = await harness.open(`/projects/${project}`);
+    const page = await slowRollback();
+    region().broken.set(versions[1], "the port never opened");
+    region().changed();
+    await says(page, /Rolling back to #2 failed: .*the port never opened.* The live version is #3\./);
+    const notice = other.getByRole("region", { name: "Failed switch to #2" });
+    await notice.getByText("the port never opened").waitFor();
+    await harness.world.advance("1s");
+    await deploy();
+    await notice.waitFor({ state: "detached" });
+  });
+
+  test("a cancelled rollback is not reported as a failure", async () => {
+    const page = await slowRollback();
+    await press(page, "Cancel request");
+    await says(page, "Rolling back to #2 was cancelled. The live version is #3.");
+  });
+
+  test("Enter in the version list confirms a rollback", async () => {
+    const page = await harness.open(`/projects/${project}`);
+    await press(page, "Roll back…");
+    await page.getByRole("dialog").getByLabel("Version").press("ArrowDown");
+    await page.getByRole("dialog", { name: "Roll back to #1?" }).waitFor();
+    await page.keyboard.press("Enter");
+    await until(async () => (await live()) === versions[0], "the rollback");
+  });
+});
