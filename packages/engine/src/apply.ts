@@ -12,6 +12,7 @@ import { changeLimitRules } from "./records/change-limit-rules.ts";
 import { changeSchedule } from "./records/change-schedule.ts";
 import { completePromiseFromOutside } from "./records/complete-promise.ts";
 import { configureService } from "./records/configure-service.ts";
+import { emitEvent } from "./records/emit-event.ts";
 import { startEngine } from "./records/engine-started.ts";
 import { expireInvocations } from "./records/expire.ts";
 import { invoke } from "./records/invoke.ts";
@@ -117,6 +118,8 @@ function applyBody(fold: Fold, body: RecordBody): Outcome {
       return OK;
     case "restart-slice":
       return applyRestartSlice(fold, body);
+    case "emit-event":
+      return emitEvent(fold, body);
     case "keep-documents":
       return OK;
     default:

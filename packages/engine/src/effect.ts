@@ -12,10 +12,12 @@
  * | set-timer           | timer service | yes: timers are keyed        | reloaded from the `timers` table
  * | clear-timer         | timer service | yes                          | the row is gone; firing it does nothing
  * | completed           | ingress       | yes: one response per caller | callers attach to the stored result
+ * | stream-written      | stream feeds  | yes: readers have offsets    | readers reconnect with their offsets
  * | deployments-changed | invoker       | yes                          | read from the table at startup
  */
 import type { Result, StartMessage } from "@holdfast/protocol";
 
+import type { Recipient } from "./event-rows.ts";
 import type { JournalEntry, LimitRule } from "./rows.ts";
 
 export type StartAttemptEffect = {
@@ -58,6 +60,13 @@ export type SetTimerEffect = { readonly kind: "set-timer"; readonly key: string;
 export type ClearTimerEffect = { readonly kind: "clear-timer"; readonly key: string };
 export type CompletedEffect = { readonly kind: "completed"; readonly id: string; readonly result: Result };
 export type DeploymentsChangedEffect = { readonly kind: "deployments-changed" };
+/** The entries of a stream before the offset `next` are durable. */
+export type StreamWrittenEffect = {
+  readonly kind: "stream-written";
+  readonly key: string;
+  readonly createdAt: number;
+  readonly next: number;
+};
 
 export type Effect =
   | StartAttemptEffect
@@ -67,6 +76,7 @@ export type Effect =
   | SetTimerEffect
   | ClearTimerEffect
   | CompletedEffect
+  | StreamWrittenEffect
   | DeploymentsChangedEffect;
 
 /** The result of applying a record. It is reported to the proposer once the record is durable. */
@@ -76,11 +86,13 @@ export type Outcome =
 
 /** Details of an accepted record. */
 export type OutcomeDetail = {
-  /** invoke, restart: the id of the invocation, which may have existed already. */
+  /** invoke, restart: the id of the invocation, which may have existed already. emit-event: the ID of the event. */
   readonly id?: string;
   readonly existed?: boolean;
   /** invoke: the outcome, if the invocation existed and has completed. */
   readonly result?: Result;
+  /** emit-event: the subscribers. The id is "" for a handler that takes batches. */
+  readonly started?: readonly Recipient[];
   /** expire: the number of invocations removed. */
   readonly removed?: number;
   /**

@@ -146,3 +146,11 @@ export type {
 } from "./schedule-rows.ts";
 export { hasTags, splitTag, tagOf, type Tags, type TagValues } from "@holdfast/protocol";
 export { budgetOf } from "./rules/slices.ts";
+export type { NewEvent, Recipient } from "./event-rows.ts";
+export type { StreamWrittenEffect } from "./effect.ts";
+export type { EmitEventRecord } from "./record.ts";
+export { withListItems } from "./rules/lists.ts";
+export { streamOutcome } from "./rules/streams.ts";
+export type { SequenceEntry, StreamRow } from "./sequence-rows.ts";
+export { splitTopicKey } from "./tables/event-tables.ts";
+export { firstOffset, streamKey } from "./tables/sequence-tables.ts";

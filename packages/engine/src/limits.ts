@@ -20,6 +20,11 @@ export type FoldSettings = HandlerDurations & {
   readonly stateBytesMax: number;
   /** The maximum number of invocations that can wait for the lock of one object key. */
   readonly inboxMax: number;
+  /** The defaults for how long a stream keeps an entry, in milliseconds, and for a stream's size, in bytes. */
+  readonly streamRetentionMs?: number;
+  readonly streamBytesMax?: number;
+  /** How long an event is kept for later waits and for the detection of duplicates, in milliseconds. */
+  readonly eventRetentionMs?: number;
   /** The number of invocations that one record processes for a large operation. See `rules/slices.ts`. */
   readonly sliceSize: number;
   /** The maximum number of concurrent attempts. See `rules/backlog.ts`. */
@@ -122,7 +127,8 @@ const SIXTH_EDITION = 6;
  * - invocations wait in the backlog while the server is at `attemptsMax` or their deployment rejects attempts;
  * - each record has a budget of `sliceSize`, and larger operations continue in later records;
  * - an invocation whose journal was purged is not due again until its retention ends;
- * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts.
+ * - a rule change reaches long queues in slices, and an invocation is checked against the current rules before it starts;
+ * - handlers can use streams, lists and events.
  */
 const SEVENTH_EDITION = 7;
 
@@ -153,7 +159,7 @@ export function isSeventhEdition({ edition = 1 }: Partial<FoldSettings>): boolea
 /** Highest Restate protocol version of servers that predate the `restateVersionMax` setting. */
 export const RESTATE_VERSION_FIRST_MAX = 6;
 
-export const defaultFoldSettings: FoldSettings = {
+export const defaultFoldSettings: Required<FoldSettings> = {
   retryPolicy: {
     initialIntervalMs: 500,
     factor: 2,
@@ -167,6 +173,9 @@ export const defaultFoldSettings: FoldSettings = {
   stateValueBytesMax: 32 * 1024 * 1024,
   stateBytesMax: 256 * 1024 * 1024,
   inboxMax: 1_000_000,
+  streamRetentionMs: 24 * 3_600_000,
+  streamBytesMax: 32 * 1024 * 1024,
+  eventRetentionMs: 7 * 24 * 3_600_000,
   sliceSize: 100,
   attemptsMax: 100_000,
   rejectionsMax: 10,
@@ -237,3 +246,18 @@ export const SCHEDULE_PERIODS_MAX = 100;
  * own allowance of the same size. The schedule's row lists all of these runs.
  */
 export const SCHEDULE_RUNS_MAX = 1_000;
+
+/** The record that completes an invocation appends to each of its streams, and a stream's row lists its in-flight writers. */
+export const STREAMS_PER_INVOCATION_MAX = 100;
+export const STREAM_WRITERS_MAX = 10_000;
+
+export const LISTS_PER_KEY_MAX = 100;
+export const LIST_ITEM_BYTES_MAX = 8 * 1024 * 1024;
+/** The limits of one read, whose items are sent in one message. */
+export const LIST_READ_BYTES_MAX = 16 * 1024 * 1024;
+export const LIST_READ_ITEMS_MAX = 100_000;
+
+/** The number of events with unstarted subscribers at which new events are rejected. */
+export const PENDING_EVENTS_MAX = 10_000;
+/** A batch starts early instead of exceeding this size, in bytes. */
+export const BATCH_BYTES_MAX = 4 * 1024 * 1024;

@@ -4,6 +4,7 @@
  */
 import type { EndpointManifest, InvocationAction, Message, Result } from "@holdfast/protocol";
 
+import type { NewEvent, Recipient } from "./event-rows.ts";
 import type { FoldSettings } from "./limits.ts";
 import type {
   CallExtras,
@@ -59,7 +60,10 @@ export type AttemptMessagesRecord = {
   readonly id: string;
   readonly attempt: number;
   readonly messages: readonly SessionMessage[];
-  /** Ids for the invocations that the Call and OneWayCall commands in `messages` create, in order. */
+  /**
+   * Ids for the invocations that the Call and OneWayCall commands in `messages` create, in order. An EmitEvent command has its
+   * `Recipient` list as JSON in the place of an id.
+   */
   readonly childIds: readonly string[];
 };
 
@@ -383,6 +387,13 @@ export type ChangeScheduleRecord = {
 /** Fires the timers of the schedules that are due. */
 export type SchedulesDueRecord = { readonly kind: "schedules-due"; readonly ticks: readonly ScheduleTick[] };
 
+/** An event from outside the handlers, with the handlers that subscribed to it when it was proposed. */
+export type EmitEventRecord = {
+  readonly kind: "emit-event";
+  readonly event: NewEvent;
+  readonly recipients: readonly Recipient[];
+};
+
 export type RecordBody = ActionRecord | OtherRecord;
 
 type OtherRecord =
@@ -405,6 +416,7 @@ type OtherRecord =
   | ChangeScheduleRecord
   | SchedulesDueRecord
   | RestartSliceRecord
+  | EmitEventRecord
   | KeepDocumentsRecord;
 
 /** A small string that the engine stores by key on behalf of the server. `undefined` removes it. */

@@ -22,6 +22,7 @@ import type {
 } from "@holdfast/protocol";
 
 import type { BacklogPosition } from "./backlog-rows.ts";
+import type { WrittenStream } from "./sequence-rows.ts";
 
 export type Target = {
   readonly service: string;
@@ -54,11 +55,11 @@ export type JournalEntry = {
 
 /** A command that is waiting for its completion, keyed by completion id. Removed when the completion is appended. */
 export type OpenOperation = {
-  readonly kind: "run" | "sleep" | "call" | "promise" | "attach";
-  /** Name of the step or promise, or id of the called or attached invocation. */
+  readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event";
+  /** Name of the step or promise, id of the called or attached invocation, or key of the event's topic. */
   readonly detail: string;
   readonly since: number;
-  /** The timer key, for a sleep. */
+  /** For a sleep, the key of its timer. For an event, the key of its waiter. */
   readonly timer: string;
   /** Number of failed executions of a step, and the last failure. */
   readonly failures: number;
@@ -74,10 +75,11 @@ export type Waiter = {
 };
 
 export type InvocationSource = {
-  readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox" | "subscription";
+  readonly kind: "ingress" | "invocation" | "restart" | "schedule" | "outbox" | "subscription" | "event";
   /**
    * The id of the calling invocation, the restarted invocation, the schedule or the outbox row. For the ingress, the
    * principal, or "" without authentication. For a Kafka subscription, "SUBSCRIPTION/TOPIC/PARTITION/OFFSET".
+   * For an event, its name and its ID, separated by a space.
    */
   readonly id: string;
 };
@@ -168,6 +170,12 @@ export type InvocationExtras = CallExtras & {
    * means that the restart replaces the input or a result. See `records/restart-slice.ts`.
    */
   readonly partial?: "copy" | "edited";
+  /** The streams that the invocation has written to. */
+  readonly streams?: readonly WrittenStream[];
+  /** The ids of the lists that the journal contains reads of. See `rules/lists.ts`. */
+  readonly lists?: readonly number[];
+  /** The position after which the invocation sees events, if `createdAt` does not determine it. See `startPosition`. */
+  readonly eventsAfter?: number;
 };
 
 /**
@@ -301,11 +309,13 @@ export type ObjectRow = {
   inboxLength: number;
   state: Map<string, Uint8Array>;
   stateBytes: number;
-  /** Increases by one with every change of `state`. */
+  /** Increases by one with every change of `state` or of a list. */
   stateVersion: number;
   /** For a workflow: the id of the `run` invocation, or of its latest restart. */
   runId: string | undefined;
   readonly promises: Map<string, PromiseRow>;
+  /** The ids of the key's lists, by name. Absent, rather than empty, if there are none. */
+  lists?: Map<string, number>;
 };
 
 export type InboxRow = { readonly id: string };
@@ -413,8 +423,24 @@ export type TagPathsRow = { paths: readonly TagPath[] };
 /** A string stored on behalf of the server. The state machine does not read it. */
 export type DocumentRow = { text: string };
 
-/** The operations that proceed in slices (see `rules/slices.ts`). Positions in this list are stored, so only append to it. */
-export const SLICE_KINDS = ["limits", "limit-sweep", "tasks", "deadlock", "backlog", "probe"] as const;
+/**
+ * The timers that wait for a record with a budget left (see `rules/slices.ts`). Positions in this list are stored, so only
+ * append to it.
+ */
+export const SLICE_KINDS = [
+  "limits",
+  "limit-sweep",
+  "tasks",
+  "deadlock",
+  "backlog",
+  "probe",
+  "stream",
+  "list",
+  "event",
+  "event-waiters",
+  "event-starts",
+  "batch",
+] as const;
 export type SliceKind = (typeof SLICE_KINDS)[number];
 
 export type TimerRow = {

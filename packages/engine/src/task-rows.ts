@@ -12,6 +12,7 @@ import type { Result } from "@holdfast/protocol";
  * | call, attach, promise | an invocation     | completes its operation `number`, which is waiting for `source`
  * | leave                 | an invocation     | removes the operation `number` of `source` from the subject's waiters
  * | clear-timer           | a timer key       | removes the timer of a sleep
+ * | leave-topic           | a waiter key      | removes the waiter of an event
  */
 export const TASK_KINDS = [
   "cancel",
@@ -23,6 +24,7 @@ export const TASK_KINDS = [
   "promise",
   "leave",
   "clear-timer",
+  "leave-topic",
 ] as const;
 
 /** One unit of deferred work. */

@@ -5,6 +5,7 @@
  * of headers.
  */
 
+import type { ExtensionCommand } from "./extension-messages.ts";
 import { messageTypeName } from "./message-codec.ts";
 import {
   MessageType,
@@ -93,11 +94,45 @@ function differentFields(a: Command, b: Command): CommandDifference | undefined 
     case MessageType.Reschedule:
       if (b.type !== a.type) return undefined;
       return differentText("target", a.target, b.target) ?? differentId(a.completionId, b.completionId);
+    case MessageType.WriteStream:
+    case MessageType.AppendList:
+    case MessageType.ReadList:
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      return differentExtension(a, b as ExtensionCommand);
     case MessageType.ClearAllState:
     case MessageType.GetEagerStateKeys:
     case MessageType.Input:
       return undefined;
   }
+}
+
+/** The compared fields of stream, list and event commands. A release may change limits and `lookBackMs`. */
+const EXTENSION_FIELDS = [
+  "event",
+  "key",
+  "scope",
+  "id",
+  "from",
+  "isFromEnd",
+  "limit",
+  "completionId",
+] as const;
+
+type ExtensionFields = { readonly [Field in (typeof EXTENSION_FIELDS)[number]]?: string | number | boolean };
+
+function differentExtension(a: ExtensionCommand, b: ExtensionCommand): CommandDifference | undefined {
+  const [recorded, now]: readonly [ExtensionFields, ExtensionFields] = [a, b];
+  for (const field of EXTENSION_FIELDS) {
+    const difference = differentText(field, recorded[field]?.toString(), now[field]?.toString());
+    if (difference !== undefined) return difference;
+  }
+  if ("value" in a && "value" in b) return differentBytes("value", a.value, b.value);
+  if (!("items" in a && "items" in b)) return undefined;
+  let difference = differentId(a.items.length, b.items.length, "items");
+  for (const [index, item] of a.items.entries())
+    difference ??= differentBytes("value", item, b.items[index] ?? item);
+  return difference;
 }
 
 type AnyCall = Extract<Command, { readonly type: typeof MessageType.Call | typeof MessageType.OneWayCall }>;

@@ -7,6 +7,7 @@ import {
   OUTPUT_RESULT,
   SIGNAL_RESULT,
 } from "./command-encoder.ts";
+import { readExtension } from "./extension-codec.ts";
 import {
   MessageType,
   type AttachInvocationCommand,
@@ -87,6 +88,12 @@ export function readCommand(reader: ProtobufReader, type: number): Command | und
       return readTargeted(reader, type);
     case MessageType.CompleteAwakeable:
       return readCompleteAwakeable(reader);
+    case MessageType.WriteStream:
+    case MessageType.AppendList:
+    case MessageType.ReadList:
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      return readExtension(reader, type);
     case MessageType.Reschedule:
       return readReschedule(reader);
     default:

@@ -3,6 +3,7 @@
  * extensions.
  */
 
+import { writeExtension } from "./extension-codec.ts";
 import {
   MessageType,
   type CallCommand,
@@ -81,6 +82,12 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
     case MessageType.CompleteAwakeable:
       writer.string(1, command.awakeableId);
       return writeResult(writer, COMPLETION_RESULT, command.result);
+    case MessageType.WriteStream:
+    case MessageType.AppendList:
+    case MessageType.ReadList:
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      return writeExtension(writer, command);
     case MessageType.Reschedule:
       writer.string(1, command.target);
       writer.uint64(2, command.invokeAt);

@@ -1,5 +1,6 @@
 /** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
+import { readExtension, writeExtension } from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import { readKeptKeys, writeKeptKeys } from "./kept-keys-codec.ts";
 import { readLookAhead, writeLookAhead } from "./look-ahead-codec.ts";
@@ -61,6 +62,9 @@ export function writeControl(writer: ProtobufWriter, message: ControlMessage): v
       return writeProposal(writer, message);
     case MessageType.ProposeSchemaNote:
       return writeNoteProposal(writer, message);
+    case MessageType.StepOutput:
+    case MessageType.StepStopped:
+      return writeExtension(writer, message);
     case MessageType.SetTags:
       return writeTags(writer, message.tags);
     case MessageType.RunAck:
@@ -96,6 +100,9 @@ export function readControl(reader: ProtobufReader, type: number): ControlMessag
       return readProposal(reader);
     case MessageType.ProposeSchemaNote:
       return readNoteProposal(reader);
+    case MessageType.StepOutput:
+    case MessageType.StepStopped:
+      return readExtension(reader, type);
     case MessageType.SetTags:
       return { type, tags: readTags(reader) };
     case MessageType.RunAck:

@@ -14,6 +14,7 @@ import { actionErrors } from "./action-errors.ts";
 import type { ErrorEntry } from "./error-entry.ts";
 import { executionErrors } from "./execution-errors.ts";
 import { limitErrors } from "./limit-errors.ts";
+import { streamErrors } from "./stream-errors.ts";
 
 export const errorCatalogue = {
   // -- calls ---------------------------------------------------------------------------------------------------------
@@ -588,6 +589,7 @@ export const errorCatalogue = {
   },
 
   ...limitErrors,
+  ...streamErrors,
   ...executionErrors,
 } as const satisfies Readonly<Record<string, ErrorEntry>>;
 

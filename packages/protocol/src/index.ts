@@ -292,81 +292,6 @@ export {
   type SendResponse,
   type SettlePromiseResponse,
 } from "./ingress.ts";
-export type {
-  BulkProgress,
-  BulkRequest,
-  InvocationActionResponse,
-  InputChange,
-  RestartPlan,
-  RestartStepCount,
-  RestartStep,
-} from "./admin/actions.ts";
-export type {
-  DeploymentInfo,
-  DeploymentReachability,
-  HandlerInfo,
-  RegisterDeploymentRequest,
-  RegisterDeploymentResponse,
-  ServiceChange,
-  ServiceInfo,
-  Wire,
-} from "./admin/deployments.ts";
-export type {
-  BlockedBy,
-  Blocker,
-  DecisionInfo,
-  FailureInfo,
-  InvocationDetail,
-  InvocationEvent,
-  InvocationReason,
-  InvocationSummary,
-  InvokedBy,
-  JournalEntryInfo,
-  OpenDecision,
-  ValuePreview,
-  WaitInfo,
-} from "./admin/invocations.ts";
-export type {
-  LimitRuleInfo,
-  LimitRuleRequest,
-  LimitRuleUse,
-  PauseRequest,
-  ResumeResponse,
-} from "./admin/limit-rules.ts";
-export {
-  SERIES_KINDS,
-  type HistoryFilter,
-  type HistoryInfo,
-  type HistoryPoint,
-  type HistoryQuantiles,
-  type HistorySeries,
-  type Release,
-  type SeriesKind,
-} from "./admin/history.ts";
-export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
-export type { ServerCounts } from "./admin/counts.ts";
-export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
-export type { Page } from "./admin/page.ts";
-export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
-export type {
-  ClusterInfo,
-  ClusterServerInfo,
-  ConfigEntryInfo,
-  HealthInfo,
-  LimitInfo,
-  PartitionInfo,
-  VersionInfo,
-} from "./admin/server.ts";
-export type {
-  KeyQueue,
-  ObjectInfo,
-  ObjectList,
-  PromiseInfo,
-  StateChangeRequest,
-  StateChangeResponse,
-  StateInfo,
-  StateKeyInfo,
-} from "./admin/state.ts";
 export {
   ACTION_NAMES,
   actionFields,
@@ -437,55 +362,7 @@ export {
   type Tags,
   type TagValues,
 } from "./tags.ts";
-export {
-  JOURNALS_END,
-  CheckTally,
-  type CheckedInvocation,
-  type CheckGroup,
-  type CheckReport,
-  type CheckRequest,
-  isReplacedSchedule,
-  type JournalLine,
-  type JournalsOptions,
-  TagTally,
-} from "./admin/check.ts";
-export type {
-  KafkaClusterInfo,
-  KafkaProperties,
-  RecordFailure,
-  SubscriptionDetail,
-  SubscriptionInfo,
-  SubscriptionRequest,
-  Subscriptions,
-} from "./admin/subscriptions.ts";
-export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
-export {
-  checkHeadline,
-  checkNotes,
-  checkSentence,
-  hasVerdicts,
-  scheduleSentence,
-  withoutOtherServices,
-} from "./admin/check-text.ts";
-export {
-  confirmedFrom,
-  rollBackCautions,
-  rollBackFailures,
-  rollBackSentences,
-  uncheckable,
-  type RollBack,
-  type RollBackRequest,
-} from "./admin/roll-back.ts";
-export {
-  mayConcernOpenWork,
-  sinceVerdict,
-  takeOverSentences,
-  UNSERVED_CAUSES,
-  unservedHeadline,
-  type SinceName,
-  type UnservedCause,
-} from "./admin/versions.ts";
 export {
   conclude,
   GUARD_ERROR,
@@ -508,17 +385,6 @@ export {
   type TrialSubject,
   type Verdict,
 } from "./verdict.ts";
-export {
-  SCHEDULE_STATUSES,
-  type BackfillRequest,
-  type BackfillResponse,
-  type ScheduleCreation,
-  type ScheduleFilter,
-  type ScheduleInfo,
-  type Schedules,
-  type ScheduleTarget,
-  type ScheduleTime,
-} from "./admin/schedules.ts";
 export {
   declaredScheduleName,
   OVERLAPS,
@@ -558,34 +424,44 @@ export {
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
-export {
-  ALERT_FORMATS,
-  type AlertFormat,
-  type AlertTestReport,
-  type AlertTestRequest,
-  type AlertTestResponse,
-  type AlertTestResult,
-} from "./admin/alerts.ts";
-export { pauseLine } from "./admin/limit-rules.ts";
-export {
-  acknowledgementText,
-  closureText,
-  INCIDENT_KINDS,
-  INCIDENT_SEVERITIES,
-  incidentCountsText,
-  needsAttention,
-  incidentTimes,
-  sentenceTime,
-  withClockTimes,
-  type HitTag,
-  type AcknowledgeRequest,
-  type Incident,
-  type IncidentAcknowledgement,
-  type IncidentCounts,
-  type IncidentAction,
-  type IncidentKind,
-  type IncidentReport,
-  type IncidentSeverity,
-} from "./admin/incidents.ts";
-export { INCIDENT_EVENT_KINDS, type IncidentDetail, type IncidentEvent } from "./admin/incident-timeline.ts";
 export { shellWord } from "./shell-word.ts";
+export {
+  BATCH_SIZE_MAX,
+  EVENT_BYTES_MAX,
+  EVENT_NAME,
+  EVENT_NAME_RULE,
+  eventProblem,
+  EVENTS_HEADER,
+  joinBatch,
+  splitBatch,
+  type BatchRule,
+  type EventHeader,
+  type EventRef,
+} from "./events.ts";
+export {
+  decodeListRange,
+  decodeReceivedEvent,
+  encodeListRange,
+  encodeReceivedEvent,
+} from "./extension-codec.ts";
+export type {
+  AppendListCommand,
+  EmitEventCommand,
+  ExtensionCommand,
+  ListRange,
+  ReadListCommand,
+  RequestEventCommand,
+  StepOutputMessage,
+  StreamWrite,
+  WriteStreamCommand,
+} from "./extension-messages.ts";
+export {
+  STREAM_BYTES_MAX,
+  STREAM_ITEM_BYTES_MAX,
+  STREAM_RETENTION_MS_MIN,
+  streamNameProblem,
+  type StreamEvent,
+  type StreamName,
+  type StreamOutcome,
+} from "./streams.ts";
+export * from "./admin-exports.ts";

@@ -1,5 +1,6 @@
 /** The manifest of an endpoint, which lists its services and supported protocols. Served as JSON at GET {base}/discover. */
 
+import type { BatchRule } from "./events.ts";
 import type { HandlerOptions } from "./handler-options.ts";
 import type { SchemaFingerprints } from "./message.ts";
 import type { DeclaredSchedule } from "./schedules.ts";
@@ -105,6 +106,9 @@ export type HandlerManifest = HandlerOptions & {
   readonly verifies?: true;
   /** The lowercase name of the request header that contains the idempotency key. */
   readonly idempotencyHeader?: string;
+  /** The names of the events that start the handler. */
+  readonly on?: readonly string[];
+  readonly batch?: BatchRule;
   readonly inputRule?: InputRule;
   readonly outputRule?: OutputRule;
   /**

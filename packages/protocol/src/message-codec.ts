@@ -120,6 +120,10 @@ export function completionTypeOf(commandType: number): CompletionType | undefine
       return MessageType.GetInvocationOutputCompletion;
     case MessageType.Reschedule:
       return MessageType.RescheduleCompletion;
+    case MessageType.ReadList:
+      return MessageType.ReadListCompletion;
+    case MessageType.RequestEvent:
+      return MessageType.RequestEventCompletion;
     default:
       return undefined;
   }

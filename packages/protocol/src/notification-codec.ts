@@ -51,6 +51,8 @@ export function isCompletionType(type: number): type is CompletionType {
     case MessageType.AttachInvocationCompletion:
     case MessageType.GetInvocationOutputCompletion:
     case MessageType.RescheduleCompletion:
+    case MessageType.ReadListCompletion:
+    case MessageType.RequestEventCompletion:
       return true;
     default:
       return false;

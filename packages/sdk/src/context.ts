@@ -6,6 +6,7 @@ import type {
   AnyHandlerRef,
   ArgsOf,
   Duration,
+  EventRef,
   FlowControl,
   QueueOptions,
   HandlerRef,
@@ -15,6 +16,14 @@ import type {
 import type { CheckDurable } from "./durable.ts";
 import type { TerminalError } from "./errors.ts";
 import type { OutputOf, SchemaRecord, StandardSchema } from "./standard-schema.ts";
+import type {
+  EmitOptions,
+  List,
+  ListView,
+  StreamOptions,
+  StreamWriter,
+  WaitForOptions,
+} from "./stream-types.ts";
 
 /** The context that every handler receives. Handlers of objects and workflows receive an extended context. */
 export interface Context {
@@ -33,6 +42,8 @@ export interface Context {
   readonly rawInput: Uint8Array;
   /** The schedule that started this invocation, if any. `due` is the scheduled time of the run, even if the run started late. */
   readonly schedule: { readonly name: string; readonly due: Date } | undefined;
+  /** The events that started this invocation, in the order of their payloads. Empty if the invocation was called. */
+  readonly events: ReadonlyArray<{ readonly name: string; readonly key: string; readonly id: string }>;
   /** Idempotency key of this call, if the caller sent one. */
   readonly idempotencyKey: string | undefined;
   /**
@@ -172,6 +183,33 @@ export interface Context {
   /** Sends a signal to an in-flight invocation. If the invocation has completed, the signal is dropped. */
   sendSignal(invocationId: string, name: string, value?: unknown): void;
 
+  /**
+   * Sends an event. It starts every handler that subscribes to it, and wakes every invocation that is waiting for its key.
+   *
+   * @example ctx.emit(paid, { orderId, cents }, { id: charge.id });
+   */
+  emit<Input>(event: EventRef<Input, unknown>, payload: NoInfer<Input>, options?: EmitOptions): void;
+
+  /**
+   * Waits for the next event with this key. Events that arrived since the invocation was created count, and each is received
+   * once, in order. With `timeout`, the result is `{ ok: true, value }` or `{ ok: false, reason }`.
+   *
+   * @example const payment = await ctx.waitFor(paid, order.id, { timeout: "3d" });
+   */
+  waitFor<Value>(
+    event: EventRef<unknown, Value>,
+    key: string,
+    options: WaitForOptions & { readonly timeout: Duration },
+  ): Promise<Wait<Value>>;
+  waitFor<Value>(event: EventRef<unknown, Value>, key: string, options?: WaitForOptions): Promise<Value>;
+
+  /**
+   * Returns a writer for a stream. Each write is recorded once. Inside a step, use `step.stream` instead.
+   *
+   * @example ctx.stream(`deploy/${ctx.key}`).write({ status: "building" });
+   */
+  stream<Item = unknown>(name: string, options?: StreamOptions): StreamWriter<Item>;
+
   /** A random number in [0, 1), the same on every replay. */
   random(): number;
   /** A random UUID (version 4), the same on every replay. */
@@ -269,6 +307,13 @@ export interface StepContext {
    *   where name = ${name} and fence <= ${fencingToken}`;
    */
   readonly fencingToken: number;
+  /**
+   * Returns a writer for a stream. Readers receive the items while the step is running. If this execution fails or is
+   * interrupted, its items are withdrawn.
+   *
+   * @example await ctx.run("build", async (step) => { for await (const line of build()) step.stream("log").write(line); });
+   */
+  readonly stream: <Item = unknown>(name: string, options?: StreamOptions) => StreamWriter<Item>;
 }
 
 /** Options of a step. */
@@ -394,24 +439,30 @@ export interface NamedPromise<Input, Value> extends PromiseLike<Value> {
 
 /** The untyped state of one key, which accepts any names and any storable values. */
 export interface OpenState extends OpenStateView {
+  /** Returns the append-only list with this name. A read of a list does not copy its items into the journal. */
+  list<Item = unknown>(name: string): List<Item>;
   set(key: string, value: unknown): void;
   clear(key: string): void;
   clearAll(): void;
 }
 
 export interface OpenStateView {
+  list<Item = unknown>(name: string): ListView<Item>;
   get<Value = unknown>(key: string): Promise<Value | undefined>;
   keys(): Promise<readonly string[]>;
 }
 
 /** State of one key, with the types that its definition declares. */
 export interface TypedState<Schemas extends SchemaRecord> extends TypedStateView<Schemas> {
+  /** Returns the append-only list with this name. A read of a list does not copy its items into the journal. */
+  list<Item = unknown>(name: string): List<Item>;
   set<Key extends keyof Schemas & string>(key: Key, value: OutputOf<Schemas[Key]>): void;
   clear(key: keyof Schemas & string): void;
   clearAll(): void;
 }
 
 export interface TypedStateView<Schemas extends SchemaRecord> {
+  list<Item = unknown>(name: string): ListView<Item>;
   get<Key extends keyof Schemas & string>(key: Key): Promise<OutputOf<Schemas[Key]> | undefined>;
   keys(): Promise<readonly string[]>;
 }

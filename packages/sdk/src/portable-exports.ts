@@ -20,12 +20,23 @@ export {
   shared,
   type AnyHandler,
   type AnySharedHandler,
+  type BatchHandlerSpec,
   type Handler,
   type HandlerFunction,
   type HandlerSchedule,
   type HandlerSpec,
   type SharedHandler,
 } from "./definition/handler.ts";
+export { event, type BatchOptions, type EventDefinition, type EventOptions } from "./definition/event.ts";
+export type {
+  EmitOptions,
+  List,
+  ListRead,
+  ListView,
+  StreamOptions,
+  StreamWriter,
+  WaitForOptions,
+} from "./stream-types.ts";
 export type { AttemptRetryOptions, ExecutionOptions } from "./definition/options.ts";
 export { raw } from "./definition/raw.ts";
 export type { Verifier, WebhookOptions, WebhookRequest } from "./definition/webhook-options.ts";
@@ -109,6 +120,7 @@ export {
   UnstorableValueError,
   registerErrorClass,
   type Duration,
+  type EventRef,
   type HandlerRef,
   type LogEntry,
   type LogSink,

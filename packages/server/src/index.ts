@@ -64,4 +64,5 @@ export type { ClusterPart, RunningServer, ServerOptions } from "./server/running
 export { versionInfo } from "./server/served-engine.ts";
 export { startServer } from "./server/server.ts";
 export { LogUnreachableError } from "./server/shared-log-system.ts";
-export { environmentName, settings, type Setting, type SettingKey } from "./server/settings.ts";
+export type { Setting } from "./server/setting-kinds.ts";
+export { environmentName, settings, type SettingKey } from "./server/settings.ts";

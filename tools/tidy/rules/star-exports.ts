@@ -1,8 +1,8 @@
 import type { Rule } from "../rule.ts";
 import { type Finding, findingAt, walk } from "../source-file.ts";
 
-/** The file that lists the names shared by the SDK's two entry points. */
-const SHARED_LIST = "/portable-exports.ts";
+/** The files that are part of an entry point's list. This rule applies to them too, so every name is still listed once. */
+const LISTS = ["/portable-exports.ts", "/admin-exports.ts"];
 
 /** Forbids `export *`. A public API lists its names explicitly, so that it cannot grow by accident. */
 export const starExports: Rule = {
@@ -13,7 +13,8 @@ export const starExports: Rule = {
       const findings: Finding[] = [];
       if (file.syntax === undefined) return findings;
       walk(file.syntax.program, (node) => {
-        if (node.type !== "ExportAllDeclaration" || node.source.value.endsWith(SHARED_LIST)) return;
+        if (node.type !== "ExportAllDeclaration" || LISTS.some((list) => node.source.value.endsWith(list)))
+          return;
         findings.push(
           findingAt(file, node.start, `use named exports instead of * from "${node.source.value}"`),
         );

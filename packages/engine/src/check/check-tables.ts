@@ -149,6 +149,10 @@ function checkOperation(
       return tables.timers.get(operation.timer) === undefined
         ? "is sleeping without a timer, so it would never resume"
         : undefined;
+    case "event":
+      return tables.events.waiters.get(operation.timer)?.id === row.id
+        ? undefined
+        : "is waiting for an event whose topic does not list it as a waiter";
     case "promise":
       return checkPromiseWait(tables, row, operation.detail);
     case "call":

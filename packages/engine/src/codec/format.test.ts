@@ -14,6 +14,7 @@ import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
 import { bytesOf, endpoint, object, service, workflow } from "../testing/handlers.ts";
 import { BinaryWriter } from "./binary.ts";
+import { BATCH_CODEC, EVENT_CODEC, PENDING_EVENT_CODEC } from "./event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "./invocation-codec.ts";
 import { decodeChunk, encodeChunk } from "./journal-codec.ts";
 import { decodeRecords, encodeRecord, RECORD_KINDS } from "./record-codec.ts";
@@ -37,6 +38,8 @@ import {
   encodeObject,
   encodeTimer,
 } from "./row-codec.ts";
+import type { RowCodec } from "./row-version.ts";
+import { LIST_CODEC, PAGE_CODEC, STREAM_CODEC } from "./sequence-codec.ts";
 
 const FIXTURE = new URL("fixtures/format-1.txt", import.meta.url);
 const AT = 1_763_856_000_000;
@@ -382,6 +385,14 @@ type Sample = {
   readonly decode: (bytes: Uint8Array) => unknown;
 };
 
+const ITEM = Uint8Array.of(0x37);
+const SEQUENCE = { id: 1, next: 2, bytes: 3, pages: [{ first: 0, bytes: 3, firstAt: 4, lastAt: 5 }] };
+const NAMED_EVENT = { position: 1, id: "e", value: ITEM, name: "paid", key: "k" };
+
+function codecSample<Row>(name: string, { encode, decode }: RowCodec<Row>, value: Row): Sample {
+  return { name, bytes: encode(value), value, decode };
+}
+
 function recordSample(body: RecordBody, index: number, more: Pick<LogRecord, "documents"> = {}): Sample {
   const writer = new BinaryWriter();
   encodeRecord(writer, { at: AT, body, ...more });
@@ -523,6 +534,39 @@ const SAMPLES: readonly Sample[] = [
     },
     0,
   ),
+  recordSample(
+    {
+      kind: "emit-event",
+      event: { name: "paid", key: "k", scope: "s", id: undefined, value: ITEM },
+      recipients: [{ service: "mail", handler: "send", id: "inv_1" }],
+    },
+    0,
+  ),
+  codecSample("page", PAGE_CODEC, {
+    entries: [
+      { kind: "item", writer: "inv_1", tag: 3, value: ITEM },
+      { kind: "withdrawn", writer: "inv_1", tag: 3, value: new Uint8Array(0) },
+    ],
+  }),
+  codecSample("stream", STREAM_CODEC, {
+    ...SEQUENCE,
+    createdAt: 6,
+    retentionMs: 7,
+    bytesMax: 8,
+    timer: "t",
+    writers: new Map([["inv_1", new Map([[9, 10]])]]),
+    withdrawn: new Map([[11, 12]]),
+  }),
+  codecSample("list", LIST_CODEC, { ...SEQUENCE, hash: 6, references: 7 }),
+  codecSample("event", EVENT_CODEC, { position: 1, id: "e", value: ITEM }),
+  codecSample("pending event", PENDING_EVENT_CODEC, { ...NAMED_EVENT, starts: [] }),
+  codecSample("batch", BATCH_CODEC, {
+    id: "inv_1",
+    target: { service: "s", handler: "h", key: "", kind: "plain" },
+    timer: "t",
+    bytes: 2,
+    events: [NAMED_EVENT],
+  }),
 ];
 
 test("there is a sample of every kind of record", () => {

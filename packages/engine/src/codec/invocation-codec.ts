@@ -52,7 +52,14 @@ const STATUSES: readonly InvocationStatus[] = [
   "completed",
   "ready",
 ];
-const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"]> = ["run", "sleep", "call", "promise", "attach"];
+const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"]> = [
+  "run",
+  "sleep",
+  "call",
+  "promise",
+  "attach",
+  "event",
+];
 const WAITER_KINDS: ReadonlyArray<Waiter["kind"]> = ["call", "attach"];
 const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [
   "attempt-failed",

@@ -35,6 +35,7 @@ import {
 import type { CallExtras, ServiceOverrides } from "../rows.ts";
 import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
+import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
 import { readMove, writeMove } from "./move-codec.ts";
 import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
 import { readResult, writeResult } from "./result-codec.ts";
@@ -73,6 +74,7 @@ const OTHER_CODES = {
   "change-schedule": 25,
   "schedules-due": 26,
   "restart-slice": 27,
+  "emit-event": 28,
 } as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
 
 export const KIND_CODES = {
@@ -288,6 +290,8 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "schedules-due":
       writer.string(JSON.stringify(body.ticks));
       return;
+    case "emit-event":
+      return writeEmitEvent(writer, body);
     case "restart-slice":
       writeRestartSlice(writer, body);
       return;
@@ -541,6 +545,8 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
       return { kind, name: reader.string(), change: reader.json() as ScheduleChange };
     case "schedules-due":
       return { kind, ticks: reader.json() as ScheduleTick[] };
+    case "emit-event":
+      return readEmitEvent(reader);
     case "restart-slice":
       return readRestartSlice(reader);
     case "keep-documents":

@@ -31,6 +31,8 @@ import { readWord, writeWord } from "./target-codec.ts";
 const VERSION = 1;
 const DEPLOYMENT_VERSION = 2;
 const LIMITS_VERSION = 2;
+/** Used only for an object that has lists. */
+const LISTS_VERSION = 2;
 const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
   "sleep",
   "start",
@@ -57,7 +59,7 @@ function open(value: Uint8Array, what: string): BinaryReader {
 }
 
 export function encodeObject(row: ObjectRow): Uint8Array {
-  begin();
+  begin(row.lists === undefined ? VERSION : LISTS_VERSION);
   writer.optionalString(row.holder);
   writer.uint(row.inboxHead);
   writer.uint(row.inboxTail);
@@ -80,11 +82,13 @@ export function encodeObject(row: ObjectRow): Uint8Array {
       writer.uint(waiter.completionId);
     }
   }
+  if (row.lists !== undefined) writer.string(JSON.stringify([...row.lists]));
   return writer.takeShared();
 }
 
 export function decodeObject(value: Uint8Array): ObjectRow {
-  const reader = open(value, "An object");
+  const reader = new BinaryReader(value);
+  const version = checkVersion(reader, LISTS_VERSION, "An object");
   const holder = reader.optionalString();
   const inboxHead = reader.uint();
   const inboxTail = reader.uint();
@@ -103,7 +107,8 @@ export function decodeObject(value: Uint8Array): ObjectRow {
   const runId = reader.optionalString();
   const promises = new Map<string, PromiseRow>();
   for (let i = reader.uint(); i > 0; i--) promises.set(reader.string(), readPromise(reader));
-  return { holder, inboxHead, inboxTail, inboxLength, state, stateBytes, stateVersion, runId, promises };
+  const row = { holder, inboxHead, inboxTail, inboxLength, state, stateBytes, stateVersion, runId, promises };
+  return version < LISTS_VERSION ? row : { ...row, lists: new Map(reader.json() as Array<[string, number]>) };
 }
 
 function readPromise(reader: BinaryReader): PromiseRow {

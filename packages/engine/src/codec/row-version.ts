@@ -1,5 +1,5 @@
-/** The version byte at the start of every row. */
-import { DecodeError, type BinaryReader } from "./binary.ts";
+/** The version byte at the start of every row, and a codec that handles it. */
+import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 
 /** Reads the version, and rejects versions newer than `newest`. */
 export function checkVersion(reader: BinaryReader, newest: number, what: string): number {
@@ -8,4 +8,39 @@ export function checkVersion(reader: BinaryReader, newest: number, what: string)
   throw new DecodeError(
     `${what} has format ${version}, but this version supports up to format ${newest}. Upgrade Holdfast.`,
   );
+}
+
+export type RowCodec<Row> = {
+  readonly encode: (row: Row) => Uint8Array;
+  readonly decode: (value: Uint8Array) => Row;
+};
+
+const rowWriter = new BinaryWriter();
+
+/** Creates the codec of a row that has only version 1. `what` names the row in errors. */
+export function rowCodec<Row>(
+  what: string,
+  write: (writer: BinaryWriter, row: Row) => void,
+  read: (reader: BinaryReader) => Row,
+): RowCodec<Row> {
+  return {
+    encode(row) {
+      rowWriter.truncate(0);
+      rowWriter.byte(1);
+      write(rowWriter, row);
+      return rowWriter.takeShared();
+    },
+    decode(value) {
+      const reader = new BinaryReader(value);
+      checkVersion(reader, 1, what);
+      return read(reader);
+    },
+  };
+}
+
+/** Reads a count, and then that many elements. */
+export function readAll<Element>(reader: BinaryReader, read: () => Element): Element[] {
+  const elements: Element[] = [];
+  for (let left = reader.uint(); left > 0; left--) elements.push(read());
+  return elements;
 }

@@ -14,6 +14,7 @@ const SOURCE_KINDS: ReadonlyArray<InvocationSource["kind"]> = [
   "schedule",
   "outbox",
   "subscription",
+  "event",
 ];
 
 /** Writes a string as its index in a fixed, append-only list. */

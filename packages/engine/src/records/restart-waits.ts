@@ -9,6 +9,7 @@ import type { Invocation } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
 import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
+import { requestEventCommand } from "./attempt-messages/event.ts";
 import { waitForPromise } from "./attempt-messages/promise.ts";
 import { run, sleep } from "./attempt-messages/steps.ts";
 
@@ -30,6 +31,7 @@ export function canWaitAgain(tables: Tables, { command, callee }: Unanswered): b
     case MessageType.Run:
     case MessageType.Sleep:
     case MessageType.GetPromise:
+    case MessageType.RequestEvent:
       return true;
     case MessageType.Call:
       return callee !== undefined && tables.invocations.get(callee) !== undefined;
@@ -49,6 +51,7 @@ export function waitAgain(
   if (command.type === MessageType.Run) run(context, command, record);
   else if (command.type === MessageType.Sleep) sleep(context, command, record);
   else if (command.type === MessageType.GetPromise) waitForPromise(context, command);
+  else if (command.type === MessageType.RequestEvent) requestEventCommand(context, command, record);
   else if (command.type === MessageType.Call) {
     const called = must(fold.tables.invocations.get(callee ?? ""), "callee");
     waitForCallee(context, command.completionId, called);

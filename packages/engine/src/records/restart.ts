@@ -15,10 +15,12 @@ import { begin } from "../rules/admission.ts";
 import { pin } from "../rules/attempt-start.ts";
 import { countCancel, isCancel } from "../rules/cancel-signal.ts";
 import { refuseDeployment } from "../rules/deployments.ts";
+import { startPosition } from "../rules/event-waits.ts";
 import { addEvent, newEvent } from "../rules/events.ts";
 import { setExtras, type Fold } from "../rules/fold.ts";
 import { isAbortedRestart, restartOf } from "../rules/identity.ts";
 import { appendEntry, noteSignal } from "../rules/journal.ts";
+import { holdList } from "../rules/lists.ts";
 import { editObject } from "../rules/locks.ts";
 import { runOf } from "../rules/promises.ts";
 import { notFound } from "../rules/refusals.ts";
@@ -64,6 +66,9 @@ export function createRestart(
   const tags = record.input === undefined ? known.extras?.tags : undefined;
   pickTags(fold.tables, row, must(entries[0], "input").body, tags);
   fold.tables.invocations.insert(record.newId, row, true);
+  // Without an event so far, the creation time of the restart is an equally good start.
+  if (fold.tables.events.log.position > 0) setExtras(row, { eventsAfter: startPosition(known) });
+  for (const list of known.extras?.lists ?? []) holdList(fold, row, list);
   fold.watcher?.created(row);
   if (row.target.kind === "run") editObject(fold.tables, row.target).runId = row.id;
   if (isPartial)

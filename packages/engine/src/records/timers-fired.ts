@@ -1,23 +1,44 @@
 /** Fires due timers. A timer fires once, because its row is removed first. */
 import { MessageType } from "@holdfast/protocol";
 
-import { assert, unreachable } from "../assert.ts";
-import type { TimerRow } from "../rows.ts";
+import { assert } from "../assert.ts";
+import type { SliceKind, TimerRow } from "../rows.ts";
 import { becomeDue, expireWaiting } from "../rules/admission.ts";
 import { drainBacklog, probeDeployment } from "../rules/backlog-drain.ts";
 import { continueDeadlockSearches } from "../rules/deadlock-slices.ts";
 import { deliverPending } from "../rules/deliveries.ts";
+import { continueStarts, startBatch } from "../rules/event-starts.ts";
+import { expireEvent } from "../rules/event-topics.ts";
+import { deliverDue } from "../rules/event-waits.ts";
 import type { Fold } from "../rules/fold.ts";
 import { completeOperation } from "../rules/journal.ts";
 import { dropEmptyBucket } from "../rules/limit-buckets.ts";
 import { payOff, watchDebt } from "../rules/limit-rates.ts";
 import { continueDrain, continueSweep } from "../rules/limit-sweeps.ts";
 import { startWaiting } from "../rules/limit-turns.ts";
+import { removeList } from "../rules/lists.ts";
 import { startAttempt } from "../rules/next-attempt.ts";
 import { runTasks } from "../rules/run-tasks.ts";
 import { isSlice } from "../rules/slices.ts";
+import { expireStream } from "../rules/streams.ts";
 import { forgetUnclaimed } from "../rules/unclaimed-promises.ts";
 import { timerDue } from "../tables/tables.ts";
+
+/** Each function takes the subject of the timer. */
+const SLICES: Readonly<Record<SliceKind, (fold: Fold, subject: string) => void>> = {
+  limits: continueDrain,
+  "limit-sweep": continueSweep,
+  tasks: runTasks,
+  deadlock: continueDeadlockSearches,
+  backlog: drainBacklog,
+  probe: probeDeployment,
+  stream: expireStream,
+  list: removeList,
+  event: expireEvent,
+  "event-waiters": deliverDue,
+  "event-starts": continueStarts,
+  batch: startBatch,
+};
 
 export function fireTimers(fold: Fold, keys: readonly string[]): void {
   for (const key of keys) {
@@ -77,27 +98,9 @@ function fireTimer(fold: Fold, key: string, timer: TimerRow): void {
       watchDebt(fold, timer.id);
       dropEmptyBucket(fold.tables, timer.id);
       return;
-    case "limits":
-      continueDrain(fold, timer.id);
-      return;
-    case "limit-sweep":
-      continueSweep(fold, timer.id);
-      return;
-    case "tasks":
-      runTasks(fold, timer.id);
-      return;
-    case "deadlock":
-      continueDeadlockSearches(fold);
-      return;
-    case "backlog":
-      drainBacklog(fold);
-      return;
-    case "probe":
-      probeDeployment(fold, timer.id);
-      return;
     case "schedule":
       return;
     default:
-      unreachable(timer.kind, "timer kind");
+      SLICES[timer.kind](fold, timer.id);
   }
 }

@@ -14,6 +14,7 @@ import { hasArrived, hasNewEntries } from "./journal.ts";
 import { releaseSlot } from "./limit-turns.ts";
 import { startAttempt } from "./next-attempt.ts";
 import { countRecovery, countStall, countSuspension } from "./release-outcomes.ts";
+import { closeExecutions } from "./streams.ts";
 import { clearTimer, setTimer, timeAfter } from "./timers.ts";
 
 /** The error codes of attempts that were interrupted by an engine crash or by a planned restart. */
@@ -60,6 +61,7 @@ export type AttemptFailure = {
 /** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
 export function failAttempt(fold: Fold, row: Invocation, failure: AttemptFailure): void {
   assert(row.status === "running", `failing attempt of ${row.id}, which is ${row.status}`);
+  closeExecutions(fold, row, "withdrawn");
   const event: InvocationEvent = {
     ...newEvent(fold, row, "attempt-failed", failure.code, failure.message),
     stacktrace: failure.stacktrace,
@@ -207,6 +209,7 @@ function scheduleRetry(
 
 /** Pauses an invocation. It resumes at an operator's request, or when an operation that it is still waiting for completes. */
 export function pauseInvocation(fold: Fold, row: Invocation, code: string, message: string): void {
+  closeExecutions(fold, row, "withdrawn");
   releaseSlot(fold, row);
   if (row.timer !== "") clearTimer(fold, row.timer);
   row.timer = "";
@@ -229,6 +232,7 @@ export function noteProgress(row: Invocation): void {
  * an awaited notification arrived while the suspension message was in flight, the next attempt starts immediately.
  */
 export function suspend(fold: Fold, row: Invocation, awaiting: AwaitingSet): void {
+  closeExecutions(fold, row, "withdrawn");
   noteProgress(row);
   row.failuresSinceCommand = 0;
   countRecovery(fold, row);

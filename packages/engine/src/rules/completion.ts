@@ -8,9 +8,11 @@ import { objectKeyOf } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { leaveGroup } from "./call-groups.ts";
 import { deliverToAll } from "./deliveries.ts";
+import { removeEventWaiter } from "./event-waits.ts";
 import { enterStatus, setExtras, type Fold } from "./fold.ts";
 import { isAbortedRestart } from "./identity.ts";
 import { releaseSlot } from "./limit-turns.ts";
+import { releaseLists } from "./lists.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "./locks.ts";
 import { forwardPendingStop } from "./pending-stops.ts";
 import { closePromises, runOf } from "./promises.ts";
@@ -18,6 +20,7 @@ import { countCompletion } from "./release-outcomes.ts";
 import { finishReading, removeJournal } from "./restate-kill.ts";
 import { endScheduledRun } from "./schedules.ts";
 import { spend } from "./slices.ts";
+import { endStreams } from "./streams.ts";
 import { deferTasks, isDelivery } from "./tasks.ts";
 import { clearExpiry, clearTimer, timeAfter } from "./timers.ts";
 import { forgetWorkflow } from "./unclaimed-promises.ts";
@@ -26,6 +29,7 @@ import { currentWaiters, leaveWaiters, removeWaitersOf, takeWaiters } from "./wa
 const NO_BYTES = new Uint8Array(0);
 /** The number of open operations that a completion closes without charging the budget: a call and its timeout. */
 const FREE_OPERATIONS = 2;
+const CLOSING_TASKS = { sleep: "clear-timer", event: "leave-topic", call: "leave", attach: "leave" } as const;
 
 export function completeInvocation(fold: Fold, row: Invocation, outcome: Result): void {
   forwardPendingStop(fold, row);
@@ -40,6 +44,7 @@ export function recordOutcome(fold: Fold, row: Invocation, outcome: Result): voi
   assert(row.status !== "completed", `second outcome for ${row.id}`);
   const result: Result = outcome.kind === "void" ? { kind: "value", value: NO_BYTES } : outcome;
   const wasQueued = row.status === "queued";
+  endStreams(fold, row, result);
   releaseSlot(fold, row);
   const deliveries = currentWaiters(fold.tables, row).map(({ kind, id, completionId }): Task => ({
     kind,
@@ -96,13 +101,12 @@ function closeOperations(fold: Fold, row: Invocation): void {
       promises.get(detail)?.push(number);
     }
     if (kind === "promise" || kind === "run") return;
-    const task: Task =
-      kind === "sleep"
-        ? { kind: "clear-timer", subject: timer, source: row.id, number }
-        : { kind: "leave", subject: detail, source: row.id, number };
+    const subject = kind === "sleep" || kind === "event" ? timer : detail;
+    const task: Task = { kind: CLOSING_TASKS[kind], subject, source: row.id, number };
     free -= 1;
     if (free < 0 && !spend(fold)) deferred.push(task);
     else if (kind === "sleep") clearTimer(fold, timer);
+    else if (kind === "event") removeEventWaiter(fold.tables, timer);
     else leaveWaiters(fold.tables, task);
   });
   row.open.clear();
@@ -166,6 +170,7 @@ export function forgetInvocation(fold: Fold, row: Readonly<Invocation>): void {
     if (isRun) forgetWorkflow(fold, next);
     fold.watcher?.removed(next);
     finishReading(fold, id);
+    releaseLists(fold, id);
     fold.tables.removeInvocation(id);
     next = removesEarlier && source.kind === "restart" ? fold.tables.invocations.get(source.id) : undefined;
   }

@@ -3,13 +3,12 @@ import { MessageType, type Result } from "@holdfast/protocol";
 
 import { assert, must } from "../assert.ts";
 import type { Task } from "../task-rows.ts";
+import { deliverAcceptedEvents } from "./event-waits.ts";
 import type { Fold } from "./fold.ts";
 import { completeOperation } from "./journal.ts";
-import { spend } from "./slices.ts";
+import { spend, spendOnCopy } from "./slices.ts";
 import { deferTasks, isDelivery } from "./tasks.ts";
 
-/** Each waiter gets a copy of the result. Copying this many bytes costs one more unit. */
-const UNIT_BYTES = 64 * 1024;
 /** The maximum number of results that `deliverPending` delivers. */
 const EARLY_DELIVERIES_MAX = 16;
 
@@ -31,7 +30,7 @@ export function deliverToAll(fold: Fold, deliveries: readonly Task[], result: Re
 
 export function deliverResult(fold: Fold, { kind, subject, source, number }: Task, result: Result): void {
   assert(kind === "call" || kind === "attach" || kind === "promise", "the task is not a delivery");
-  if (result.kind === "value") fold.budget -= Math.floor(result.value.length / UNIT_BYTES);
+  if (result.kind === "value") spendOnCopy(fold, result.value);
   completeOperation(
     fold,
     { id: subject, completionId: number, kind, source },
@@ -41,6 +40,7 @@ export function deliverResult(fold: Fold, { kind, subject, source, number }: Tas
 
 /** Delivers an invocation's deferred results now, so that a later timeout or cancellation does not overtake them. */
 export function deliverPending(fold: Fold, id: string): void {
+  deliverAcceptedEvents(fold, id);
   const { tasks } = fold.tables;
   const deliveries = tasks.of(id).filter(({ task }) => isDelivery(task));
   for (const pending of deliveries.slice(0, EARLY_DELIVERIES_MAX)) {

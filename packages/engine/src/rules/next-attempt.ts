@@ -5,6 +5,7 @@ import { runAttempt } from "./attempt-start.ts";
 import { isInBacklog, joinBacklog, mustJoinBacklog } from "./backlog.ts";
 import { enterStatus, type Fold } from "./fold.ts";
 import { isOverdue, passLimits } from "./limit-turns.ts";
+import { closeExecutions } from "./streams.ts";
 import { clearTimer } from "./timers.ts";
 
 /**
@@ -15,6 +16,8 @@ import { clearTimer } from "./timers.ts";
 export function startAttempt(fold: Fold, row: Invocation): void {
   assert(row.status !== "completed", `attempt of the completed invocation ${row.id}`);
   if (isInBacklog(row)) return;
+  // An operator action can replace a running attempt.
+  if (row.status === "running") closeExecutions(fold, row, "withdrawn");
   if (row.timer !== "") clearTimer(fold, row.timer);
   row.timer = "";
   row.awaiting = undefined;

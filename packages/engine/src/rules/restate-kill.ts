@@ -10,6 +10,7 @@ import type { Tables } from "../tables/tables.ts";
 import type { Task } from "../task-rows.ts";
 import { stopTasks } from "./call-tree.ts";
 import type { Fold } from "./fold.ts";
+import { releaseLists } from "./lists.ts";
 import { usesRestateSdk } from "./restate.ts";
 import { deferTasks } from "./tasks.ts";
 
@@ -70,6 +71,7 @@ export function readCreated(tables: Tables, { source, number }: Task): Task[] {
 /** Removes a journal. If a kill still needs parts of the journal, reads them first. */
 export function removeJournal(fold: Fold, id: string): void {
   finishReading(fold, id);
+  releaseLists(fold, id);
   fold.tables.removeJournal(id);
 }
 

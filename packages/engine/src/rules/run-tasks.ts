@@ -3,6 +3,7 @@ import { must, unreachable } from "../assert.ts";
 import type { Task, TaskContext } from "../task-rows.ts";
 import { cancelCallee } from "./cancel-tree.ts";
 import { deliverResult } from "./deliveries.ts";
+import { removeEventWaiter } from "./event-waits.ts";
 import type { Fold } from "./fold.ts";
 import { killCallee } from "./kill-tree.ts";
 import { readCreated } from "./restate-kill.ts";
@@ -42,6 +43,8 @@ function runTask(fold: Fold, stack: TaskStack, task: Task, context: TaskContext)
       return leaveWaiters(fold.tables, task);
     case "clear-timer":
       return clearTimer(fold, task.subject);
+    case "leave-topic":
+      return removeEventWaiter(fold.tables, task.subject);
     default:
       return unreachable(task.kind, "task kind");
   }

@@ -23,6 +23,14 @@ export function spend(fold: Fold): boolean {
   return true;
 }
 
+/** Copying this many bytes costs one unit. */
+const UNIT_BYTES = 64 * 1024;
+
+/** Charges the record's budget for a copy of a value. */
+export function spendOnCopy(fold: Fold, value: Uint8Array): void {
+  fold.budget -= Math.floor(value.length / UNIT_BYTES);
+}
+
 /** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
 export function continueLater(fold: Fold, kind: SliceKind, id: string): string {
   return setTimer(fold, fold.at, { kind, id, completionId: 0 });

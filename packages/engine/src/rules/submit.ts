@@ -2,7 +2,15 @@
 import { flowFault, flowOf, MessageType, type FlowControl } from "@holdfast/protocol";
 
 import { isSecondEdition, isFifthEdition } from "../limits.ts";
-import type { CallExtras, Inheritance, Invocation, InvocationSource, JournalEntry, Target } from "../rows.ts";
+import type {
+  Inheritance,
+  Invocation,
+  InvocationExtras,
+  InvocationSource,
+  JournalEntry,
+  Target,
+} from "../rows.ts";
+import { POSITIONS_PER_MS } from "../tables/event-tables.ts";
 import { objectKeyOf, type Tables } from "../tables/tables.ts";
 import { begin } from "./admission.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
@@ -32,7 +40,7 @@ export type Submission = {
   /** For a send from a handler, identifies the command that made it. */
   readonly sentBy?: string | undefined;
   readonly inherited?: Inheritance | undefined;
-  readonly extras?: CallExtras | undefined;
+  readonly extras?: InvocationExtras | undefined;
 };
 
 export type Submitted =
@@ -97,7 +105,8 @@ export function submit(fold: Fold, submission: Submission): Submitted {
   if (tables.tasks.hasStops) stopUnstarted(fold, submission);
   const existing = findExisting(tables, submission);
   if (existing !== undefined && !isKeyFree(tables, existing)) return { kind: "existed", row: existing };
-  const refusal = refuseFullInbox(fold, submission);
+  // The inboxes of an event's subscribers were checked when the event was accepted.
+  const refusal = submission.source.kind === "event" ? undefined : refuseFullInbox(fold, submission);
   if (refusal !== undefined) return { kind: "refused", refusal };
   if (existing !== undefined) forgetInvocation(fold, existing);
   const row = newInvocation(fold, submission);
@@ -165,7 +174,10 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
  * invocation is queued. A call from an exempt invocation fails as a deadlock, or is queued if the caller is a Restate
  * handler. The journal limits bound how many inbox entries exempt invocations can add.
  */
-function refuseFullInbox(fold: Fold, { target, source }: Submission): Refusal | undefined {
+export function refuseFullInbox(
+  fold: Fold,
+  { target, source }: Pick<Submission, "target" | "source">,
+): Refusal | undefined {
   const { tables } = fold;
   if (target.kind !== "exclusive") return undefined;
   const object = tables.objects.get(objectKeyOf(target));
@@ -191,6 +203,15 @@ type Identity = Pick<
   "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited" | "extras"
 >;
 
+/** An earlier event can have the same time as a new invocation. The invocation then stores the position of that event. */
+function withEventsAfter(
+  { tables, at }: Fold,
+  extras: InvocationExtras | undefined,
+): InvocationExtras | undefined {
+  const { position } = tables.events.log;
+  return position === 0 || position < at * POSITIONS_PER_MS ? extras : { eventsAfter: position, ...extras };
+}
+
 export function newInvocation(fold: Fold, identity: Identity): Invocation {
   return {
     id: identity.id,
@@ -200,7 +221,7 @@ export function newInvocation(fold: Fold, identity: Identity): Invocation {
     inputHash: identity.inputHash,
     seedId: identity.inherited?.seedId ?? seedIdOf(fold.tables, identity),
     inherited: identity.inherited,
-    extras: identity.extras,
+    extras: withEventsAfter(fold, identity.extras),
     createdAt: fold.at,
     modifiedAt: fold.at,
     status: "queued",

@@ -9,6 +9,7 @@ import { isFifthEdition, isSixthEdition, isThirdEdition } from "../limits.ts";
 import type { Invocation, ObjectRow, PromiseRow } from "../rows.ts";
 import { objectKeyOf, splitObjectKey, type ObjectName, type Tables } from "../tables/tables.ts";
 import type { Fold } from "./fold.ts";
+import { clearLists } from "./lists.ts";
 import { dropEmptyObject, editObject } from "./locks.ts";
 import { isInputRefusal } from "./refused-input.ts";
 import { setTimer, TIMER_DUE_MAX } from "./timers.ts";
@@ -76,6 +77,7 @@ export function forgetWorkflow(fold: Fold, run: Readonly<Invocation>): void {
     object.promises.clear();
     return dropEmptyObject(fold.tables, key, object);
   }
+  if (known.lists !== undefined) clearLists(fold, fold.tables.objects.edit(key));
   fold.tables.objects.delete(key);
   if (hasBegun(fold.tables, run) || !isThirdEdition(fold.tables.settings)) return;
   const settled = [...known.promises].filter(([, promise]) => isSettled(promise));

@@ -15,6 +15,7 @@
  */
 import { assert, must } from "../assert.ts";
 import { lengthOf } from "../codec/byte-parts.ts";
+import type { RowCodec } from "../codec/row-version.ts";
 import { byCodeUnit } from "./key-order.ts";
 import {
   PackedWrites,
@@ -561,4 +562,13 @@ export function simpleTable<Row>(
     encodeDelete: (key, writes) => writes.push({ table: name, key, value: undefined }),
     isPinned,
   });
+}
+
+/** Creates a table whose rows are stored in the `meta` table. Its keys need a prefix that no other table uses. */
+export function metaTable<Row>(
+  source: RowSource,
+  { encode, decode }: RowCodec<Row>,
+  isPinned?: (row: Row) => boolean,
+): Table<Row> {
+  return simpleTable(source, "meta", encode, decode, isPinned);
 }

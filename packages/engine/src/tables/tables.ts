@@ -58,11 +58,14 @@ import type {
   TimerRow,
 } from "../rows.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
+import { EventTables } from "./event-tables.ts";
 import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
 import { indexOfRules, type LimitRuleIndex } from "./limit-rule-index.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
+import { SequenceTables } from "./sequence-tables.ts";
+import { subscribersOf, type Subscriber } from "./subscribers.ts";
 import { simpleTable, Table, type RowSource } from "./table.ts";
 import { tagSourcesOf, type TagSources } from "./tag-sources.ts";
 import { TaskTable } from "./task-table.ts";
@@ -176,6 +179,8 @@ export class Tables {
   readonly tasks: TaskTable;
   readonly deadlocks: DeadlockTables;
   readonly restarts: RestartTables;
+  readonly sequences: SequenceTables;
+  readonly events: EventTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
   readonly #backlogs: Table<BacklogRow>;
@@ -187,6 +192,7 @@ export class Tables {
   readonly #journal: Table<never>;
   #hasTags = false;
   #services = new Map<string, ServiceRow>();
+  #subscribers: ReadonlyMap<string, readonly Subscriber[]> = new Map();
   /**
    * A cache keyed by deployment, service and handler. The maps are nested because the cache is read twice per call, and
    * concatenating the names would dominate the cost.
@@ -223,6 +229,8 @@ export class Tables {
       () => true,
     );
     this.restarts = new RestartTables(source);
+    this.sequences = new SequenceTables(source);
+    this.events = new EventTables(source);
     this.schedules = new ScheduleTables(source);
     this.tasks = new TaskTable(source);
     this.deadlocks = new DeadlockTables(source);
@@ -249,6 +257,11 @@ export class Tables {
 
   editMeta(): MetaRow {
     return this.#meta.edit(META_KEY);
+  }
+
+  /** Returns a number that is greater than all earlier ones. Timers and task pages use the same counter. */
+  takeNumber(): number {
+    return this.editMeta().nextTimerSeq++;
   }
 
   editBacklog(): BacklogRow {
@@ -316,6 +329,11 @@ export class Tables {
     return this.#services.get(name);
   }
 
+  /** The handlers that each event starts, by event name. */
+  get subscribers(): ReadonlyMap<string, readonly Subscriber[]> {
+    return this.#subscribers;
+  }
+
   /** Rebuilds the data that is derived from the deployments. */
   refreshServices(): void {
     const services = new Map<string, ServiceRow>();
@@ -341,6 +359,7 @@ export class Tables {
       }
     }
     this.#services = services;
+    this.#subscribers = subscribersOf([...services.values()].map(({ manifest }) => manifest));
     this.#hasTags = [...services.values()].some(({ tagSources }) => tagSources.size > 0);
     this.#handlerSettings.clear();
   }
@@ -451,7 +470,8 @@ export class Tables {
       this.objects.dirtyCount +
       this.timers.dirtyCount +
       this.inbox.dirtyCount +
-      this.schedules.dirtyCount
+      this.schedules.dirtyCount +
+      this.sequences.pages.dirtyCount
     );
   }
 
@@ -472,6 +492,8 @@ export class Tables {
       this.deadlocks.searches,
       this.deadlocks.counters,
       this.restarts.table,
+      ...this.sequences.tables,
+      ...this.events.tables,
       this.#limitRules,
       this.#tagPaths,
       this.#backlogs,

@@ -57,6 +57,7 @@ function firstOf(
 function reasonOfOperation({ kind, failures }: OpenOperation): WaitReason {
   switch (kind) {
     case "promise":
+    case "event":
       return "decision";
     case "call":
     case "attach":

@@ -356,6 +356,15 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
   }),
   body("restart-slice", { restarts: plannedRestarts }),
   body("restart-slice", { restarts: plannedRestarts, part: restartPart }),
+  body("emit-event", {
+    event: fc.record(
+      { name: anyText, key: anyText, scope: optionalText, id: optionalText, value: bytes },
+      PLAIN,
+    ),
+    recipients: fc.array(fc.record({ service: anyText, handler: anyText, id: anyText }, PLAIN), {
+      maxLength: 3,
+    }),
+  }),
   body("keep-documents", {}),
 );
 

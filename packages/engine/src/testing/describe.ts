@@ -86,6 +86,8 @@ export function describeEffect(effect: Effect): string {
     }
     case "deliver":
       return `deliver ${effect.id}#${effect.attempt} ${describeEntry(effect.entry)}`;
+    case "stream-written":
+      return `stream-written ${effect.key} ${effect.next}`;
     case "ack-run":
       return `ack-run ${effect.id}#${effect.attempt} ${effect.completionId}`;
     case "abort-attempt":

@@ -4,6 +4,7 @@
  */
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
 import { DEADLOCK_COUNTERS, DEADLOCK_SEARCHES } from "../tables/deadlock-tables.ts";
+import type { Table } from "../tables/table.ts";
 import {
   GROUPS,
   HANDLERS_BUCKET,
@@ -46,7 +47,25 @@ export function dumpTables(tables: Tables): Dump {
   for (const [key, row] of taskRows(tables)) dump.set(key, flatten(row));
   for (const [key, value] of tables.restarts.table.scan("restarts/", "restarts0", ROWS_MAX))
     dump.set(key, flatten({ bytes: value.join() }));
+  for (const [key, row] of sequenceAndEventRows(tables)) dump.set(key, flatten(row));
+  if (tables.events.log.position > 0) dump.set("event log", flatten(tables.events.log));
   return dump;
+}
+
+/** Returns the rows of streams, lists and events, except for the event log. */
+export function sequenceAndEventRows({ sequences, events }: Tables): Array<readonly [string, object]> {
+  const rows = <Row>(table: Table<Row>, prefix: string) => table.scan(prefix, `${prefix}\uffff`, ROWS_MAX);
+  return [
+    ...rows(sequences.streams, "streams/"),
+    ...rows(sequences.lists, "lists/"),
+    ...rows(sequences.pages, "pages/"),
+    ...rows(events.topics, "topics/"),
+    ...rows(events.events, "events/"),
+    ...rows(events.ids, "event-ids/").map(([key, position]) => [key, { position }] as const),
+    ...rows(events.waiters, "event-waiters/"),
+    ...rows(events.pending, "pending-events/"),
+    ...rows(events.batches, "batches/"),
+  ];
 }
 
 /** Returns the pages of tasks and the rows of deadlock detection. */

@@ -35,6 +35,7 @@ export type WaitInfo = {
     | "timer"
     | "call"
     | "promise"
+    | "event"
     | "awakeable"
     | "signal"
     | "lock"
@@ -76,7 +77,9 @@ export type InvokedBy =
       readonly partition: number;
       readonly offset: string;
     }
-  | { readonly kind: "outbox"; readonly row: string };
+  | { readonly kind: "outbox"; readonly row: string }
+  /** For a batch, its last event. */
+  | { readonly kind: "event"; readonly name: string; readonly eventId: string };
 
 export type InvocationSummary = {
   readonly id: string;

@@ -92,6 +92,10 @@ function command(
   return fc.tuple(own, meta).map(([first, second]) => ({ ...first, ...second }) as unknown as Command);
 }
 
+const items = fc.array(bytes, { maxLength: 3 });
+const streamWrite = { key: text, scope: text, items, retentionMs: time, bytesMax: time };
+const topic = { event: text, key: text, scope: text };
+
 const call = {
   service: text,
   handler: text,
@@ -129,6 +133,25 @@ export const commandArbitraries: Readonly<Record<string, fc.Arbitrary<Command>>>
   AttachInvocation: command(MessageType.AttachInvocation, { target, completionId: id }),
   GetInvocationOutput: command(MessageType.GetInvocationOutput, { target, completionId: id }),
   CompleteAwakeable: command(MessageType.CompleteAwakeable, { awakeableId: text, result }),
+  WriteStream: command(MessageType.WriteStream, streamWrite),
+  AppendList: command(MessageType.AppendList, { key: text, items }),
+  ReadList: command(MessageType.ReadList, {
+    key: text,
+    from: time,
+    isFromEnd: fc.boolean(),
+    limit: time,
+    cachedFrom: time,
+    cachedTo: time,
+    cachedHash: time,
+    completionId: id,
+  }),
+  EmitEvent: command(MessageType.EmitEvent, { ...topic, id: text, value: bytes }),
+  RequestEvent: command(MessageType.RequestEvent, {
+    ...topic,
+    after: time,
+    lookBackMs: time,
+    completionId: id,
+  }),
   Reschedule: withExtra(
     command(MessageType.Reschedule, { target: text, invokeAt: time, completionId: id }),
     withAfter,
@@ -156,6 +179,8 @@ const notificationArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> =
   AttachInvocationCompletion: completion(MessageType.AttachInvocationCompletion),
   GetInvocationOutputCompletion: completion(MessageType.GetInvocationOutputCompletion),
   RescheduleCompletion: completion(MessageType.RescheduleCompletion),
+  ReadListCompletion: completion(MessageType.ReadListCompletion),
+  RequestEventCompletion: completion(MessageType.RequestEventCompletion),
   Signal: fc
     .tuple(fc.record({ type: fc.constant(MessageType.Signal), result }, PLAIN), signal)
     .map(([first, second]) => ({ ...first, ...second })),
@@ -275,6 +300,11 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
     { type: fc.constant(MessageType.SetTags), tags: fc.dictionary(text, text, PLAIN) },
     PLAIN,
   ),
+  StepOutput: fc.record(
+    { type: fc.constant(MessageType.StepOutput), ...streamWrite, completionId: id },
+    PLAIN,
+  ),
+  StepStopped: fc.record({ type: fc.constant(MessageType.StepStopped), completionId: id }, PLAIN),
   RunAck: fc.record({ type: fc.constant(MessageType.RunAck), completionId: id }, PLAIN),
   RunAttemptFailed: fc.record(
     {

@@ -83,3 +83,12 @@ export function requireFlow(options: FlowControl | undefined): FlowControl {
 }
 
 const NO_FLOW: FlowControl = {};
+
+/** Returns the scope of an event: the one in the options, or else that of the invocation. "" means no scope. */
+export function scopeFrom(
+  invocation: FlowControl,
+  options: FlowControl | undefined,
+): Pick<FlowControl, "scope"> {
+  const scope = options?.scope ?? invocation.scope ?? "";
+  return scope === "" ? NO_FLOW : requireFlow({ scope });
+}

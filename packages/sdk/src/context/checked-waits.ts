@@ -38,9 +38,9 @@ export class CheckedWaits {
     this.#session = session;
   }
 
-  signal(name: string, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
-    const what = `signal ${JSON.stringify(name)}`;
-    // A signal has no schema until a wait consumes it.
+  /** Returns the reader for a signal or an event. `what` is stored in the subject of its note. */
+  received(what: string, place: ValuePlace, schema: StandardSchema): Reader<unknown> {
+    // The value has no schema until a wait consumes it.
     const source = { schema, what, place, wasOther: never };
     return (result) => this.#read(source, result, (bytes) => this.#numbered(subjectOf(what, bytes)));
   }

@@ -35,6 +35,7 @@ import type { Operation, Reader } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { inputOf, readWithoutValue, scopeOf } from "../replay/stored-values.ts";
 import type { StandardSchema } from "../standard-schema.ts";
+import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
 import {
   awakeableIdFrom,
   headersFrom,
@@ -47,6 +48,8 @@ import {
 } from "./arguments.ts";
 import { addressOf, requireFlow } from "./call-address.ts";
 import { CheckedWaits } from "./checked-waits.ts";
+import { eventsOf } from "./event-input.ts";
+import { emitEvent, EventWaits } from "./events.ts";
 import { HandlerLog } from "./log.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 import { SeededRandom } from "./random.ts";
@@ -54,6 +57,7 @@ import { withRecordedDurations } from "./recorded-durations.ts";
 import { SinceAnswers } from "./since.ts";
 import { StateOfKey } from "./state.ts";
 import { rawInputOf } from "./stored-input.ts";
+import { handlerStream } from "./stream.ts";
 import { Waits } from "./waits.ts";
 
 let requireItself: (context: HandlerContext | undefined, what: string) => Session;
@@ -91,6 +95,7 @@ export class HandlerContext implements Context {
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
   #checked: CheckedWaits | undefined = undefined;
+  #eventWaits: EventWaits | undefined = undefined;
   #since: SinceAnswers | undefined = undefined;
 
   constructor(session: Session, handler: DefinedHandler, input: InputCommand) {
@@ -152,6 +157,10 @@ export class HandlerContext implements Context {
   get schedule(): { readonly name: string; readonly due: Date } | undefined {
     const [name, due] = [this.headers.get(SCHEDULE_HEADER), this.headers.get(SCHEDULE_DUE_HEADER)];
     return name === undefined || due === undefined ? undefined : { name, due: new Date(due) };
+  }
+
+  get events(): Context["events"] {
+    return (eventsOf(this.#input) ?? []).map(([name, key, id]) => ({ name, key, id }));
   }
 
   get abortSignal(): AbortSignal {
@@ -387,12 +396,30 @@ export class HandlerContext implements Context {
     const place = { kind: "signal", invocationId: this.invocationId, name } as const;
     const schema = options?.schema ?? undefined;
     const read =
-      schema === undefined ? this.#session.values.reader(place) : this.#checks().signal(name, place, schema);
+      schema === undefined
+        ? this.#session.values.reader(place)
+        : this.#checks().received(signalOf(name), place, schema);
     const operation = this.#session.expect("signal", name, { kind: "named signal", name }, read);
-    const timeout = options?.timeout ?? undefined;
-    return (
-      timeout === undefined ? operation.promise : this.#waits.settle(operation, timeout, this.signal)
-    ) as Promise<never>;
+    return this.#waits.within(operation, options?.timeout, this.signal) as Promise<never>;
+  }
+
+  emit(event: unknown, payload: unknown, options?: EmitOptions): void {
+    emitEvent(enter(this, "ctx.emit"), event, payload, options, this.emit);
+  }
+
+  waitFor(
+    event: unknown,
+    key: string,
+    options?: WaitForOptions & { readonly timeout?: Duration },
+  ): Promise<never> {
+    const session = enter(this, "ctx.waitFor");
+    this.#eventWaits ??= new EventWaits(session, this.#checks());
+    const operation = this.#eventWaits.wait(event, key, options, this.waitFor);
+    return this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
+  }
+
+  stream<Item>(name: string, options?: StreamOptions): StreamWriter<Item> {
+    return handlerStream(requireItself(this, "ctx.stream"), name, options);
   }
 
   sendSignal(invocationId: string, name: string, value?: unknown): void {

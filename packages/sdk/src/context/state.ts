@@ -6,7 +6,9 @@ import { AttemptOver } from "../replay/failure.ts";
 import { neverSettles } from "../replay/operations.ts";
 import type { Session } from "../replay/session.ts";
 import { readWithoutValue } from "../replay/stored-values.ts";
+import type { List } from "../stream-types.ts";
 import { textFrom } from "./arguments.ts";
+import { StateList } from "./list.ts";
 
 export class StateOfKey implements OpenState {
   readonly #session: Session;
@@ -80,6 +82,11 @@ export class StateOfKey implements OpenState {
     if (isReplay) return;
     this.#known.clear();
     this.#isComplete = true;
+  }
+
+  list<Item = unknown>(name: string): List<Item> {
+    const key = textFrom(name, "The name passed to ctx.state.list");
+    return new StateList(this.#session, key, () => this.clear(key)) as List<Item>;
   }
 
   #read(key: string, stored: Uint8Array): Promise<unknown> {

@@ -47,6 +47,13 @@ export class Waits {
     return this.#session.request("sleep", name ?? shownAs, build, nothing, entry);
   }
 
+  /** Returns the operation's own promise if there is no timeout, and the promise of `settle` otherwise. */
+  within(operation: Operation, timeout: Duration | undefined, entry: Entry): Promise<unknown> {
+    return timeout === undefined || timeout === null
+      ? operation.promise
+      : this.settle(operation, timeout, entry);
+  }
+
   /** Waits for the operation. Throws on cancellation. Returns a rejection or a timeout as a value. */
   settle<Value>(
     operation: Operation<Value>,

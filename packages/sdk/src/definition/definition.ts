@@ -17,10 +17,12 @@ import {
 import { shown } from "../errors.ts";
 import type { SchemaRecord, StandardSchema } from "../standard-schema.ts";
 import { certainSchemaOf } from "./certain-schema.ts";
+import { subscriptionOf, type BatchOptions, type Subscription } from "./event.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { manifestOptions, type ExecutionOptions } from "./options.ts";
 import { isRaw } from "./raw.ts";
+import { requireSchema } from "./require-schema.ts";
 import { fingerprintOf, traitsOf } from "./schema-traits.ts";
 import { sinceNamesIn } from "./since-names.ts";
 import { tagPathsOf, type TagsFunction } from "./tag-paths.ts";
@@ -46,6 +48,7 @@ export interface DefinedHandler {
   readonly isRaw: boolean;
   readonly output: StandardSchema | undefined;
   readonly tags: TagsFunction | undefined;
+  readonly subscription: Subscription | undefined;
   /** The durable promises of the handler's workflow. */
   readonly promises: SchemaRecord | undefined;
   /** The names that the handler's own source passes to `ctx.since`. */
@@ -64,6 +67,8 @@ type SpecWithSchemas = ExecutionOptions &
     readonly input?: StandardSchema;
     readonly output?: StandardSchema;
     readonly tags?: TagsFunction;
+    readonly on?: unknown;
+    readonly batch?: BatchOptions;
   };
 
 /** Returns the handlers that a user passed. Throws a TypeError if they are not an object that maps names to handlers. */
@@ -113,6 +118,7 @@ export function defineHandler(
     isRaw: isRaw(input),
     output: requireSchema(spec.output, `output of ${what}`),
     tags,
+    subscription: subscriptionOf(what, place.kind, spec),
     promises: place.promises,
     since: sinceNamesIn(called),
     run: called,
@@ -129,16 +135,6 @@ function partsOf(written: WrittenHandler): {
   if (typeof written === "function") return { run: written, spec: {} };
   const given: unknown = written;
   return typeof given === "object" && given !== null && "spec" in given ? written : { spec: {} };
-}
-
-/** Throws a TypeError if `schema` does not implement Standard Schema. */
-export function requireSchema(schema: StandardSchema | undefined, what: string): StandardSchema | undefined {
-  if (schema === undefined || schema === null) return undefined;
-  if (typeof schema["~standard"]?.validate === "function") return schema;
-  throw new TypeError(
-    `The ${what} is ${shown(schema)}, which is not a schema. Pass a schema from a library that implements Standard Schema, ` +
-      "such as zod 3.24 or later, valibot or arktype.",
-  );
 }
 
 /** Throws a TypeError if `name` is not a valid service or handler name. */
@@ -204,10 +200,12 @@ export function definitionsIn(servables: readonly Servable[]): readonly Definiti
 
 export function serviceManifest(definition: Definition): ServiceManifest {
   const { documentation, metadata } = definition.options;
-  const misplaced = ["schedule", "verify", "idempotencyHeader"].find((name) => name in definition.options);
+  const misplaced = ["schedule", "verify", "idempotencyHeader", "on", "batch"].find(
+    (name) => name in definition.options,
+  );
   if (misplaced !== undefined)
     throw new TypeError(
-      `"${definition.name}" has ${misplaced.startsWith("i") ? "an" : "a"} ${misplaced} option, which is valid only on a handler: handler({ ${misplaced} }, …).`,
+      `"${definition.name}" has ${/^[io]/.test(misplaced) ? "an" : "a"} ${misplaced} option, which is valid only on a handler: handler({ ${misplaced} }, …).`,
     );
   return {
     ...manifestOptions(definition.options),
@@ -221,6 +219,7 @@ export function serviceManifest(definition: Definition): ServiceManifest {
 
 function handlerManifest(handler: DefinedHandler, service: Definition): HandlerManifest {
   const { documentation, metadata } = handler.options;
+  const { subscription } = handler;
   const inputSchema = jsonSchemaOf(handler.input, "input");
   const outputSchema = jsonSchemaOf(handler.output, "output");
   const certain = certainSchemas(handler);
@@ -237,6 +236,8 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
     ...(outputSchema === undefined ? {} : { outputSchema }),
     ...(certain === undefined ? {} : { certain }),
     ...(schedules.length === 0 ? {} : { schedules }),
+    ...(subscription === undefined ? {} : { on: subscription.events.map(({ name }) => name) }),
+    ...(subscription?.batch === undefined ? {} : { batch: subscription.batch }),
     ...(handler.since.length === 0 ? {} : { since: handler.since }),
     ...(handler.tags === undefined
       ? {}

@@ -1,7 +1,8 @@
 /** Defines handlers with options such as schemas, retries and timeouts. A handler without options is a plain function. */
-import type { ScheduleOptions } from "@holdfast/protocol";
+import type { EventRef, ScheduleOptions } from "@holdfast/protocol";
 
 import type { StandardSchema } from "../standard-schema.ts";
+import type { BatchOptions } from "./event.ts";
 import type { ExecutionOptions } from "./options.ts";
 import type { WebhookOptions } from "./webhook-options.ts";
 
@@ -37,6 +38,24 @@ export interface HandlerSpec<CallerInput, Input, Output, CallerOutput>
   readonly schedule?:
     | HandlerSchedule<NoInfer<CallerInput>>
     | ReadonlyArray<HandlerSchedule<NoInfer<CallerInput>>>;
+  /**
+   * Starts the handler for every event of this kind. The input is the event's payload. An object or a workflow uses the
+   * event's key as its key.
+   *
+   * @example handler({ on: paid }, (ctx, payment) => ctx.run("receipt", () => sendReceipt(payment)))
+   */
+  readonly on?: EventRef<unknown, Input> | ReadonlyArray<EventRef<unknown, Input>>;
+}
+
+/** The options of a handler whose input is an array of event payloads. */
+export interface BatchHandlerSpec<Payload> extends ExecutionOptions {
+  readonly on: EventRef<unknown, Payload> | ReadonlyArray<EventRef<unknown, Payload>>;
+  /**
+   * Collects events into one invocation. An object has a separate batch for each key.
+   *
+   * @example handler({ on: viewed, batch: { size: 100, within: "5s" } }, (ctx, views) => ctx.run("insert", () => insert(views)))
+   */
+  readonly batch: BatchOptions;
 }
 
 /**
@@ -73,6 +92,11 @@ export interface SharedHandler<in Context, Input, Output> extends AnySharedHandl
   readonly "~call"?: { readonly input: Input; readonly output: Output };
 }
 
+/** Defines a handler that takes events in batches. */
+export function handler<Context, Payload, Output = void>(
+  spec: BatchHandlerSpec<Payload>,
+  run: (context: Context, payloads: Payload[]) => Output | Promise<Output>,
+): Handler<Context, Payload[], Output>;
 /**
  * Defines a handler with options. A handler without options can be a plain async function.
  *
@@ -92,7 +116,8 @@ export function handler<
 >(
   spec: HandlerSpec<CallerInput, Input, Output, CallerOutput>,
   run: (context: Context, input: Input) => Output | Promise<Output>,
-): Handler<Context, CallerInput, CallerOutput> {
+): Handler<Context, CallerInput, CallerOutput>;
+export function handler(spec: ExecutionOptions, run: AnyHandler<never>["run"]): AnyHandler<never> {
   const [options, called] = inOrder(spec, run);
   return { spec: options, run: called };
 }

@@ -12,6 +12,7 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
+import { decodeEvents, eventsOf, isBatch, schemaOfEvents } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
 import { readThroughSchema, waitForPerson } from "../context/schema-value.ts";
 import { bypassesCodec } from "../context/stored-input.ts";
@@ -22,7 +23,7 @@ import { CancelledError, PauseError, TerminalError } from "../errors.ts";
 import { guardRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/commands.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
-import { markIncompatible } from "../replay/failure.ts";
+import { markIncompatible, messageOf } from "../replay/failure.ts";
 import { Session, type Program } from "../replay/session.ts";
 import { scopeOf } from "../replay/stored-values.ts";
 import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
@@ -90,6 +91,12 @@ const CANNOT_TELL =
   " The input may also have been invalid from the start. The handlers were restarted or re-registered while the call was waiting, and " +
   "changes to a schema without `~standard.jsonSchema` cannot be detected. If so, cancel the invocation, which also unlocks its key.";
 
+function adviceOn(schema: StandardSchema, hasBegun: boolean, isBatched: boolean): string {
+  if (isBatched)
+    return " The input is a batch of events. To process the valid ones, kill the invocation and restart it with an edited input.";
+  return hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL;
+}
+
 function programOf(handler: DefinedHandler): Trial["program"] {
   return {
     callSites: new CallSites(),
@@ -101,7 +108,9 @@ function programOf(handler: DefinedHandler): Trial["program"] {
       if (handler.options.verify !== undefined) requireVerified(session, input);
       const { service, handler: name, key } = session.start;
       const place = { kind: "input", service, handler: name, key, ...scopeOf(session.start) } as const;
-      const { input: schema } = handler;
+      const events = eventsOf(input);
+      const schema =
+        handler.input ?? (events && handler.subscription && schemaOfEvents(handler.subscription, events));
       if (schema === undefined)
         return callHandler(session, handler, input, decodeInput(session, handler, input, place));
       const decode = (): unknown => decodeInput(session, handler, input, place);
@@ -116,9 +125,11 @@ function programOf(handler: DefinedHandler): Trial["program"] {
         decode,
         refused: (issues) => {
           const hasBegun = session.notes.isReplaying;
-          if (!hasBegun && !mayHaveFitted(session, schema)) return misfit(handler, issues);
+          // Failing a batch would also fail its valid events, so the invocation pauses instead.
+          if (!hasBegun && !isBatch(events) && !mayHaveFitted(session, schema))
+            return misfit(handler, issues);
           if (!session.isCancelAhead)
-            waitForPerson(session, what, issues, hasBegun || traitsOf(schema).isDescribed ? "" : CANNOT_TELL);
+            waitForPerson(session, what, issues, adviceOn(schema, hasBegun, isBatch(events)));
           // An older SDK recorded no note, so the schema's original output is unknown. The unvalidated input is the best
           // approximation of the value that the recorded steps used.
           return hasBegun ? { value: decode() } : new CancelledError();
@@ -168,12 +179,15 @@ function decodeInput(
   input: InputCommand,
   place: ValuePlace,
 ): unknown {
+  const events = eventsOf(input);
   try {
+    if (events !== undefined) return decodeEvents(session, handler.subscription, events, input.value);
     if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
     return decodeScheduledInput(handler, input, () => session.environment.codec.decode(input.value, place));
   } catch (cause) {
     // The decryption key may be missing only temporarily, so pause the invocation instead of failing the call.
     if (cause instanceof PauseError) throw cause;
+    if (isBatch(events)) throw new PauseError(`an event of the batch cannot be decoded: ${messageOf(cause)}`);
     throw inputError("the input cannot be decoded", cause);
   }
 }

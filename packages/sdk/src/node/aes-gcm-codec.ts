@@ -169,6 +169,9 @@ function nameOf(place: ValuePlace): string {
     case "state":
     case "promise":
     case "signal":
+    case "list":
+    case "stream":
+    case "event":
       return `The ${place.kind} ${JSON.stringify(place.name)}`;
     case "step":
       return `The result of a step (completion ${place.completionId})`;

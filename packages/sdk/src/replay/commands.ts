@@ -211,6 +211,10 @@ function outputDifference(
 function withPayloadOf(recorded: Command, now: Command): Command {
   if (recorded.type === MessageType.SetState && now.type === MessageType.SetState)
     return { ...now, value: recorded.value };
+  if (recorded.type === MessageType.EmitEvent && now.type === MessageType.EmitEvent)
+    return { ...now, value: recorded.value };
+  if ("items" in recorded && "items" in now && recorded.items.length === now.items.length)
+    return { ...now, items: recorded.items };
   if (recorded.type === MessageType.Call && now.type === MessageType.Call) {
     return { ...now, parameter: recorded.parameter };
   }
@@ -292,6 +296,7 @@ function addCallSite(command: Command, callSites: CallSites, entry: Entry): void
 function siteName(command: Command): string | undefined {
   if (command.name !== undefined) return command.name;
   if ("handler" in command) return `${command.service}/${command.handler}`;
+  if ("event" in command) return command.event;
   return "key" in command ? command.key : undefined;
 }
 

@@ -12,6 +12,7 @@ import {
 import { systemContexts, type AsyncContexts } from "./async-contexts.ts";
 import { CallLabels, readSourceFile } from "./call-labels.ts";
 import { LeftExecutions } from "./executions.ts";
+import { ListCache } from "./list-cache.ts";
 import type { Mismatch } from "./mismatch.ts";
 import { createTurns, systemDefer, type Turns } from "./turns.ts";
 
@@ -27,7 +28,7 @@ export interface Environment {
    */
   readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
-  /** The timers for replay checks. They keep running while a test has paused the clock. */
+  /** The timers for replay checks and for the output of steps. They keep running while a test has paused the clock. */
   readonly trialTimers: Timers;
   readonly codec: ValueCodec;
   readonly log: LogSink;
@@ -61,6 +62,7 @@ export interface Environment {
    * drives them.
    */
   readonly left: LeftExecutions;
+  readonly listCache: ListCache;
   /** See `EndpointHost.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
   /** See `EndpointHost.isWatched`. */
@@ -106,12 +108,16 @@ export type ValuePlace =
   /** The result of a step. `journal` is the same for an invocation and for restarts that keep part of its journal. */
   | { readonly kind: "step"; readonly journal: string; readonly completionId: number }
   | {
-      readonly kind: "state" | "promise";
+      readonly kind: "state" | "promise" | "list";
       readonly service: string;
       readonly key: string;
       readonly name: string;
       readonly scope?: string;
     }
+  /** An item of a stream. */
+  | { readonly kind: "stream"; readonly name: string; readonly scope?: string }
+  /** The payload of an event. `key` is "" if the event has none. */
+  | { readonly kind: "event"; readonly name: string; readonly key: string; readonly scope?: string }
   | { readonly kind: "awakeable"; readonly id: string }
   | { readonly kind: "signal"; readonly invocationId: string; readonly name: string };
 
@@ -188,6 +194,7 @@ export function systemEnvironment(
     acknowledges: true,
     contexts: systemContexts,
     left: systemLeft,
+    listCache: new ListCache(),
     ...overrides,
   };
 }

@@ -2,10 +2,11 @@
  * Tracks executions of step functions. An execution can outlive the attempt that started it, so nothing here depends on a
  * session.
  */
-import { BusyMap, stepKey, type StartMessage } from "@holdfast/protocol";
+import { BusyMap, stepKey, type StartMessage, type StreamWrite } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import { CancelledError, isInstance, readable } from "../errors.ts";
+import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import { guardedController, type ListenerHost } from "./abort-listeners.ts";
 
 /** The result of a step function. */
@@ -22,8 +23,25 @@ export function isExecuting({ end }: Execution): boolean {
   return end === undefined;
 }
 
+/** The stream items of an execution. See `StepOutput`. */
+export interface ExecutionOutput {
+  /** True if `resend` can repeat everything that the execution has written. */
+  readonly isComplete: boolean;
+  /** The writer ignores its items once `isOpen` returns false. */
+  writer(name: string, options: StreamOptions | undefined, isOpen: () => boolean): StreamWriter;
+  flush(): void;
+  /** Call when a later attempt has adopted the execution. */
+  resend(): void;
+}
+
+interface Owner {
+  executionEnded(execution: Execution, end: ExecutionEnd): void;
+  executionWrote(execution: Execution, write: StreamWrite): void;
+}
+
 /** The attempt that started an execution. */
 interface StartingAttempt extends ListenerHost {
+  createOutput(send: (write: StreamWrite) => void): ExecutionOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
 
@@ -52,7 +70,9 @@ export class Execution implements StepContext {
   /** The number of the last attempt in which a step owned this execution. */
   ownedIn = 0;
   /** The step that receives the result, or undefined if no step needs it any longer. */
-  owner: { executionEnded(execution: Execution, end: ExecutionEnd): void } | undefined = undefined;
+  owner: Owner | undefined = undefined;
+  /** Created when the function first uses a stream. */
+  output: ExecutionOutput | undefined = undefined;
   #end: ExecutionEnd | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
   #controller: AbortController | undefined = undefined;
@@ -92,6 +112,14 @@ export class Execution implements StepContext {
 
   get idempotencyKey(): string {
     return this.#keptKey ?? stepKey(this.invocationId, this.completionId);
+  }
+
+  /** A getter, so that it also works after destructuring. */
+  get stream(): StepContext["stream"] {
+    return (name, options) => {
+      this.output ??= this.#attempt.createOutput((write) => this.owner?.executionWrote(this, write));
+      return this.output.writer(name, options, () => this.#end === undefined && !this.isAborted);
+    };
   }
 
   get isAborted(): boolean {

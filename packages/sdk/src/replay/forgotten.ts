@@ -12,6 +12,7 @@ const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
   "call",
   "promise",
   "signal",
+  "waitFor",
   "attach",
 ]);
 

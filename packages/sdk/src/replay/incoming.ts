@@ -21,7 +21,12 @@ export function isIncoming(message: EngineMessage): message is Incoming {
 
 /** Returns true if delivering the message can cause the session to send a message synchronously. */
 export function mayAnswer(message: Incoming): boolean {
-  return isCancel(message) || message.type === MessageType.CallInvocationIdCompletion;
+  const { type } = message;
+  return (
+    isCancel(message) ||
+    type === MessageType.CallInvocationIdCompletion ||
+    type === MessageType.RequestEventCompletion
+  );
 }
 
 export function isCancel(message: Incoming): boolean {

@@ -155,6 +155,11 @@ const VERBS: ReadonlyMap<number, string> = new Map<number, string>([
   [MessageType.GetInvocationOutput, "output"],
   [MessageType.CompleteAwakeable, "resolveAwakeable"],
   [MessageType.Reschedule, "reschedule"],
+  [MessageType.WriteStream, "stream.write"],
+  [MessageType.AppendList, "list.append"],
+  [MessageType.ReadList, "list.read"],
+  [MessageType.EmitEvent, "emit"],
+  [MessageType.RequestEvent, "waitFor"],
   [MessageType.Output, "return"],
 ]);
 
@@ -176,7 +181,13 @@ export function subject(command: Command): string {
     case MessageType.GetLazyState:
     case MessageType.SetState:
     case MessageType.ClearState:
+    case MessageType.WriteStream:
+    case MessageType.AppendList:
+    case MessageType.ReadList:
       return ` ${JSON.stringify(command.key)}`;
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      return ` ${command.event} ${JSON.stringify(command.key)}`;
     case MessageType.SendSignal:
       return ` ${command.signalName ?? (command.index === 1 ? "cancel" : String(command.index))} to ${command.target}`;
     case MessageType.CompleteAwakeable:

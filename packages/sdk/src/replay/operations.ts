@@ -73,6 +73,8 @@ export type OperationKind =
   | "settle"
   | "awakeable"
   | "signal"
+  | "waitFor"
+  | "event request"
   | "attach"
   | "output"
   | "state"
@@ -299,7 +301,9 @@ export class OperationTable {
     const completions: number[] = [];
     const signals: number[] = [CANCEL_SIGNAL];
     const namedSignals = new Map<string, number>();
-    for (const { awaits } of operations) {
+    for (const operation of operations) {
+      const awaits =
+        (operation.kind === "waitFor" && this.named.requests.get(operation.name)) || operation.awaits;
       if (awaits.kind === "completion") completions.push(awaits.id);
       else if (awaits.kind === "signal") signals.push(awaits.index);
       else namedSignals.set(awaits.name, this.named.consumed(awaits.name));
@@ -345,6 +349,12 @@ export class NamedSignals {
   /** Signals that have arrived but that no wait has consumed. */
   #arrived: Array<{ readonly name: string; readonly result: Result }> = [];
   #receivedNames: Set<string> | undefined = undefined;
+  #requests: Map<string, Awaited> | undefined = undefined;
+
+  /** For the waits of `ctx.waitFor`, the completion that brings the next event. See `EventWaits`. */
+  get requests(): Map<string, Awaited> {
+    return (this.#requests ??= new Map());
+  }
 
   /** Returns the number of signals with this name that the handler has received. */
   consumed(name: string): number {
@@ -363,6 +373,13 @@ export class NamedSignals {
     return this.#byName.get(name)?.open.some(({ isSettled }) => !isSettled) === true;
   }
 
+  /** Returns true if this name has more pending waits than signals that have arrived for them. */
+  needs(name: string): boolean {
+    const waits = this.#waits(name);
+    waits.open = waits.open.filter(({ isSettled }) => !isSettled);
+    return waits.open.length > this.#arrived.filter((signal) => signal.name === name).length;
+  }
+
   add(name: string, operation: Operation): void {
     const waits = this.#waits(name);
     const early = waits.early.shift();
@@ -370,7 +387,7 @@ export class NamedSignals {
     else this.#settle(waits, operation, early);
   }
 
-  deliver(name: string, { result, toNewest }: SignalNotification): void {
+  deliver(name: string, { result, toNewest }: Pick<SignalNotification, "result" | "toNewest">): void {
     const waits = this.#waits(name);
     const operation = toNewest === true ? takeNewest(waits) : takeOldest(waits);
     if (operation !== undefined) this.#settle(waits, operation, result);

@@ -78,6 +78,7 @@ import {
   OperationTable,
   type Awaited,
   type DurablePromise,
+  type NamedSignals,
   type OperationKind,
   type Reader,
 } from "./operations.ts";
@@ -120,6 +121,7 @@ export class Session implements SdkEnd {
   readonly #program: Program;
   readonly #commands: Commands;
   readonly #operations = new OperationTable();
+  readonly namedSignals: NamedSignals = this.#operations.named;
   readonly positions: Positions;
   readonly #steps: Steps;
   #isOver = false;
@@ -411,11 +413,13 @@ export class Session implements SdkEnd {
   }
 
   /** Throws a NestedOperationError if `ctx` is used inside a step. Also logs the first use after the handler has finished. */
-  assertOutsideStep(what: string): void {
+  assertOutsideStep(
+    what: string,
+    advice = "Call it before or after the step, and pass in any result that the step needs.",
+  ): void {
     if (this.#steps.isInside)
       throw new NestedOperationError(
-        `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ` +
-          "Call it before or after the step, and pass in any result that the step needs.",
+        `${what} cannot be used inside a ctx.run step, because a step is recorded as a single result. ${advice}`,
       );
     if (!this.#reportsLateCall) return;
     this.#reportsLateCall = false;

@@ -9,6 +9,7 @@ import {
   type Result,
   type SdkMessage,
   type StartMessage,
+  type StreamWrite,
 } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
@@ -16,7 +17,9 @@ import { intervalMs, waitMs } from "../definition/durations.ts";
 import { retryAfterMs, retryDelayMs, stepRetryPolicy, type StepRetryPolicy } from "../definition/retry.ts";
 import {
   amongCauses,
+  CancelledError,
   isError,
+  isInstance,
   isPauseError,
   PauseError,
   StepExhaustedError,
@@ -49,7 +52,9 @@ import {
 } from "./failure.ts";
 import type { Operation } from "./operations.ts";
 import type { SchemaNotes } from "./schema-notes.ts";
-import { ENDS_ATTEMPT, type StepOptions } from "./step-options.ts";
+import type { StepDefinition, StepState } from "./step-definition.ts";
+import { ENDS_ATTEMPT } from "./step-options.ts";
+import { StepOutput } from "./step-output.ts";
 import type { StoredValues } from "./stored-values.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
@@ -103,6 +108,10 @@ export class Steps {
 
   listenerFailed(error: unknown): void {
     logFailedListener(this, error);
+  }
+
+  createOutput(send: (write: StreamWrite) => void): StepOutput {
+    return new StepOutput(this, send);
   }
 
   /** True once the attempt has ended, or has nothing left to do but send its output. */
@@ -204,45 +213,6 @@ export class Steps {
 
 const RECORDED = new Error("the result of this step has already been recorded");
 
-/**
- * - held: The replay is not over.
- * - waiting: An earlier execution must finish first.
- * - put off: The attempt is draining, so the next attempt executes the step.
- * - failed: The step's error ends the attempt, after other running steps have had time to finish.
- * - proposed: The result has been sent but not yet recorded.
- */
-type StepState =
-  | "held"
-  | "waiting"
-  | "running"
-  | "put off"
-  | "backing off"
-  | "failed"
-  | "proposed"
-  | "dropped";
-
-interface StepDefinition {
-  readonly run: (step: StepContext) => unknown;
-  readonly options: StepOptions | undefined;
-  readonly place: ValuePlace;
-  readonly completionId: number;
-  /** The step's idempotency key, if it is not derived from the invocation id. */
-  readonly keptKey: string | undefined;
-  readonly commandIndex: number;
-  readonly failures: number;
-  /**
-   * True if the step has an undo function, its command is already in the journal, and `start.retryCount` is positive. That
-   * count excludes lost attempts, and is reset by a new command, a suspension or an operator's resume.
-   */
-  readonly mayNeedUndo: boolean;
-  /** The remainder of a backoff that started in an earlier attempt. */
-  readonly delayMs: number;
-  /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
-  readonly context: CapturedContext | undefined;
-  /** For an undo, the step that it undoes. That step's executions must finish first. */
-  readonly undoes: RunStep | undefined;
-}
-
 /** One `ctx.run` call. It executes the function, retries it, and proposes its result for the journal. */
 export class RunStep {
   readonly name: string;
@@ -278,7 +248,7 @@ export class RunStep {
   #hasTimedOut: boolean;
   #delayMs: number;
 
-  constructor(steps: Steps, operation: Operation, step: StepDefinition) {
+  constructor(steps: Steps, operation: Operation, step: StepDefinition<RunStep>) {
     const { options } = step;
     this.#steps = steps;
     this.name = operation.name;
@@ -323,7 +293,10 @@ export class RunStep {
       return;
     }
     const wanted = this.#left.find(({ isAborted }) => !isAborted);
-    if (wanted !== undefined) {
+    if (wanted?.output?.isComplete === false) {
+      wanted.abort(new Error("the output of this execution was withdrawn"), environment.elapsed());
+      if (wanted.end !== undefined) environment.left.take(wanted);
+    } else if (wanted !== undefined) {
       this.#adopt(wanted);
       return;
     }
@@ -357,6 +330,7 @@ export class RunStep {
     if (execution.ownedIn === this.#steps.start.attempt - 1) this.#hasTimedOut = execution.followsTimeout;
     this.state = "running";
     this.#own(execution);
+    execution.output?.resend();
     if (execution.end !== undefined) this.executionEnded(execution, execution.end);
     else this.#startClock(execution, elapsed() - execution.startedAt);
   }
@@ -422,8 +396,14 @@ export class RunStep {
 
   executionEnded(execution: Execution, end: ExecutionEnd): void {
     if (this.#execution !== execution || this.state !== "running") return;
-    if (end.kind === "returned") this.#succeed(end.value);
-    else this.#fail(end.error);
+    if (end.kind === "threw") return this.#fail(end.error);
+    execution.output?.flush();
+    this.#succeed(end.value);
+  }
+
+  executionWrote(execution: Execution, write: StreamWrite): void {
+    if (this.#execution !== execution || this.state !== "running") return;
+    this.#steps.send({ type: MessageType.StepOutput, ...write, completionId: this.completionId });
   }
 
   /**
@@ -438,6 +418,11 @@ export class RunStep {
         execution.abort(reason, elapsed());
         if (!blocks || execution.end !== undefined) left.take(execution);
       }
+    }
+    const output = this.#execution?.output;
+    if (output !== undefined && isInstance(reason, CancelledError)) {
+      output.flush();
+      this.#steps.send({ type: MessageType.StepStopped, completionId: this.completionId });
     }
     this.state = "dropped";
     this.#endExecution(reason, blocks);

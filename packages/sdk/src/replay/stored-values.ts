@@ -19,6 +19,7 @@ import type { Reader } from "./operations.ts";
 const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "awakeable",
   "signal",
+  "event",
   "promise",
   "output",
 ]);
@@ -90,6 +91,11 @@ export class StoredValues {
   state(name: string): ValuePlace {
     const { service, key } = this.#start;
     return { kind: "state", service, key, name, ...scopeOf(this.#start) };
+  }
+
+  list(name: string): ValuePlace {
+    const { service, key } = this.#start;
+    return { kind: "list", service, key, name, ...scopeOf(this.#start) };
   }
 
   promise(name: string): ValuePlace {

@@ -7,11 +7,11 @@ import {
   definitionOf,
   handlersIn,
   referenceTo,
-  requireSchema,
   type Definition,
 } from "../definition/definition.ts";
 import type { AnyHandler, HandlerFunction, HandlerSpec } from "../definition/handler.ts";
 import type { InputArgs, References } from "../definition/references.ts";
+import { requireSchema } from "../definition/require-schema.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { servable } from "./servable.ts";
 

@@ -20,6 +20,7 @@ import type { HandlerMeters } from "../metrics/handler-meters.ts";
 import type { Sample } from "../metrics/sample.ts";
 import type { Urgency } from "../partition/batcher.ts";
 import type { InvocationAddress } from "../partition/invocation-ids.ts";
+import type { StreamListener } from "../partition/stream-watchers.ts";
 
 /** The handlers served at an address, whether or not they are registered as a deployment. */
 export type Code = Readonly<Pick<DeploymentRow, "id" | "url" | "headers" | "manifest">>;
@@ -80,6 +81,8 @@ export interface EngineAccess {
    * removes the listener.
    */
   onCompleted(id: string, listener: (result: Result) => void): () => void;
+  /** Calls `listener` whenever entries of a stream have become durable. The returned function removes the listener. */
+  watchStream(key: string, listener: StreamListener): () => void;
   /**
    * Returns the ID for a new invocation. The ID is random, or derived deterministically from the idempotency key. Use
    * `runOf` to find a workflow's existing run.

@@ -48,13 +48,15 @@ import { defaultCheckpointThresholds } from "../partition/checkpointer.ts";
 import { type InvocationAddress, InvocationIds } from "../partition/invocation-ids.ts";
 import { PartitionProcessor, type Recovery } from "../partition/processor.ts";
 import { Retention } from "../partition/retention.ts";
+import type { StreamListener } from "../partition/stream-watchers.ts";
 import { declaredObjection } from "../schedules/schedule-review.ts";
 import { recordsOfTimers } from "../schedules/ticks.ts";
-import { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { CheckedRelease } from "./checked-release.ts";
 import type { Code, EngineAccess, EngineHealth } from "./engine-access.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-limits.ts";
 import type { EngineOptions, EngineOutside } from "./engine-options.ts";
+import { tracerOf } from "./engine-tracer.ts";
 import {
   measureDeployments,
   measureDisk,
@@ -283,6 +285,10 @@ export class Engine implements EngineAccess {
 
   onCompleted(id: string, listener: (result: Result) => void): () => void {
     return this.#processor.onCompleted(id, listener);
+  }
+
+  watchStream(key: string, listener: StreamListener): () => void {
+    return this.#processor.streams.watch(key, listener);
   }
 
   invocationIdFor(address: InvocationAddress): string {
@@ -576,16 +582,6 @@ export class Engine implements EngineAccess {
     for (const { wire } of this.#wires.values()) wire.close();
     this.#processor.abandon();
   }
-}
-
-function tracerOf(
-  { clock, spans }: EngineOptions,
-  processor: PartitionProcessor,
-): InvocationTracer | undefined {
-  if (spans === undefined) return undefined;
-  const tracer = new InvocationTracer(processor.tables, { engine: processor.clock, wall: clock }, spans);
-  processor.onEveryCompletion((id, result) => tracer.completed(id, result));
-  return tracer;
 }
 
 /** Identifies the address for which a transport was created. If it changes, the deployment needs a new transport. */

@@ -11,6 +11,7 @@ import {
   newestFailure,
   objectKeyOf,
   reasonOf,
+  splitTopicKey,
   timerDue,
   type AwaitingSet,
   type Invocation,
@@ -291,6 +292,14 @@ function operationWait(operation: OpenOperation, now: number): Wait {
         info: { kind: "promise", detail: `the promise "${detail}"`, since, name: detail },
         sentence: `waiting for promise \`${detail}\` ${long}`,
       };
+    case "event": {
+      const { name, key } = splitTopicKey(operation.detail);
+      const keyed = key === "" ? "" : ` with the key "${listed(key)}"`;
+      return {
+        info: { kind: "event", detail: `the event "${name}"${keyed}`, since, name },
+        sentence: `waiting for event \`${name}\`${keyed} ${long}`,
+      };
+    }
     case "run":
       return stepWait(operation, now);
   }

@@ -48,6 +48,8 @@ const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
   MessageType.AttachInvocation,
   MessageType.GetInvocationOutput,
   MessageType.Reschedule,
+  MessageType.EmitEvent,
+  MessageType.RequestEvent,
 ]);
 
 /** A record with at least this many calls and sends is a fan-out. */

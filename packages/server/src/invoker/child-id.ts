@@ -2,10 +2,11 @@ import type { Tables } from "@holdfast/engine";
 import { MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { InvocationIds } from "../partition/invocation-ids.ts";
+import { recipientsOf } from "../partition/recipients.ts";
 
 /**
  * Returns the ID of the invocation that a command creates or refers to. The state machine cannot generate the ID, because it
- * must not use randomness.
+ * must not use randomness. For an event, returns its recipients as JSON.
  */
 export function childIdOf(
   message: SdkMessage,
@@ -26,6 +27,14 @@ export function childIdOf(
       if (target.kind === "workflow") return "";
       return ids.forInvocation({ ...target, isRun: false });
     }
+    case MessageType.EmitEvent:
+      return JSON.stringify(
+        recipientsOf(
+          tables,
+          { name: message.event, key: message.key, scope: message.scope || undefined },
+          (address) => ids.forInvocation(address, tables),
+        ),
+      );
     default:
       return undefined;
   }

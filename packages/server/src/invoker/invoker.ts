@@ -6,6 +6,7 @@
  */
 
 import {
+  withListItems,
   DEPLOYMENT_UNAVAILABLE,
   isAnyWaitingForSlot,
   isCancel,
@@ -245,7 +246,11 @@ export class Invoker implements AttemptEffects {
   #deliver(effect: DeliverEffect): void {
     if (this.#waiting.hold(effect) || this.#waitingForBudget.hold(effect)) return;
     const session = this.#session(effect.id, effect.attempt);
-    session?.deliver(effect.entry);
+    const { tables } = this.#options;
+    // A later record may have removed the journal, and with it the lists that the journal has read.
+    if (effect.entry.type !== MessageType.ReadListCompletion) session?.deliver(effect.entry);
+    else if (this.#attempts.get(effect.id)?.rowIn(tables) !== undefined)
+      session?.deliver(withListItems(tables, effect.entry, true));
     // A cancel does not interrupt an undo that is running after a failure.
     if (isCancel(effect.entry) && !this.#openSteps(effect.id).some(isUndoName)) session?.interrupt?.();
   }

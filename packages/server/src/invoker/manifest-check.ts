@@ -1,7 +1,9 @@
 /** Validates endpoint manifests. No field is used without validation. */
 
 import {
+  BATCH_SIZE_MAX,
   DURATIONS,
+  EVENT_NAME,
   FLAG_OPTIONS,
   HANDLER_NAME,
   HEADER_NAME,
@@ -141,6 +143,7 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   return (
     tagsProblem(owner, handler["tags"]) ??
     webhookProblem(owner, handler) ??
+    subscriptionProblem(owner, handler) ??
     optionsProblem(owner, handler) ??
     declaredProblem(service, name, handler["kind"] as HandlerKind, handler["schedules"])
   );
@@ -152,6 +155,18 @@ function webhookProblem(owner: string, handler: Json): string | undefined {
   const { idempotencyHeader: header } = handler;
   if (header === undefined || (typeof header === "string" && HEADER_NAME.test(header))) return undefined;
   return `idempotencyHeader of ${owner} must be a lowercase header name`;
+}
+
+function subscriptionProblem(owner: string, { on = [], batch, kind }: Json): string | undefined {
+  if (!Array.isArray(on) || on.some((name) => typeof name !== "string" || !EVENT_NAME.test(name)))
+    return `"on" of ${owner} must be a list of event names`;
+  if (batch === undefined) return undefined;
+  const { size, withinMs } = isObject(batch) ? batch : {};
+  const isCount = (value: unknown, min: number, max: number): boolean =>
+    Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
+  if (kind !== "run" && isCount(size, 1, BATCH_SIZE_MAX) && isCount(withinMs, 0, Number.MAX_SAFE_INTEGER))
+    return undefined;
+  return `${owner} has the invalid batch ${shown(batch)}`;
 }
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {

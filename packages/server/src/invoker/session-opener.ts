@@ -1,6 +1,7 @@
 /** Opens the session of an attempt and sends its journal. Long journals share a budget for each tick. */
 
 import {
+  withListItems,
   tellOfPassed,
   tellOfSchemas,
   type Invocation,
@@ -8,6 +9,7 @@ import {
   type StartAttemptEffect,
   type Tables,
 } from "@holdfast/engine";
+import { MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../partition/engine-clock.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
@@ -62,12 +64,17 @@ export class SessionOpener {
       });
     };
     const length = start.knownEntries;
-    if (journalCost(length, row.journalBytes) <= JOURNAL_SLICE_COST) return open(tables.journal(row, length));
+    const hasLists = row.extras?.lists !== undefined;
+    if (!hasLists && journalCost(length, row.journalBytes) <= JOURNAL_SLICE_COST)
+      return open(tables.journal(row, length));
     const read = (index: number): readonly JournalEntry[] | undefined => {
       const current = attempt.rowIn(this.#options.tables);
       if (current === undefined) return undefined;
       const { first, entries } = tables.journalPart(current, index);
-      return entries.slice(index - first);
+      const part = entries.slice(index - first);
+      // The items of a list are not in the journal and can be large, so a part ends with the first read of a list.
+      const end = hasLists ? part.findIndex(({ type }) => type === MessageType.ReadListCompletion) + 1 : 0;
+      return end === 0 ? part : part.slice(0, end).map((entry) => withListItems(tables, entry));
     };
     const session = new LoadingSession({ length, isStreamed: wire.streamsJournal === true, read, open });
     this.#loading.add([attempt, session], attempt.meter);

@@ -332,5 +332,6 @@ function eventOf({ awaiting, open }: Readonly<Invocation>): EventKind {
   if (completions.length > 1 || (only !== undefined && others > 1)) return "any";
   if (only === undefined) return "signal";
   const kind = open.get(only)?.kind;
+  if (kind === "event") return "signal";
   return kind === "run" ? "step" : (kind ?? "any");
 }

@@ -35,6 +35,7 @@ import { EngineClock } from "./engine-clock.ts";
 import { HeldProposals } from "./held-proposals.ts";
 import { asError, outcomeUnknown, unrecordable } from "./proposal-errors.ts";
 import { restartAttempts, runningInvocations } from "./running-invocations.ts";
+import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
 
 /** The time that `close` waits for a shared log. */
@@ -92,6 +93,7 @@ export class PartitionProcessor {
   readonly #checkpointer: Checkpointer;
   readonly #timers: TimerService;
   readonly #held: HeldProposals;
+  readonly streams: StreamWatchers = new StreamWatchers();
   readonly #completions: Completions;
   #everyCompletion: ((id: string, result: Result) => void) | undefined;
   /** The engine's own waits for durability. They have no time limit. */
@@ -448,6 +450,9 @@ export class PartitionProcessor {
         return;
       case "clear-timer":
         this.#timers.clear(effect.key);
+        return;
+      case "stream-written":
+        this.streams.announce(effect);
         return;
       case "start-attempt":
       case "deliver":

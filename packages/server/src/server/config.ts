@@ -19,7 +19,8 @@ import {
 import { readHttpUrl, readReceivers } from "../alerts/receivers.ts";
 import { excessReason } from "../base/strict-json.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
-import { environmentName, settings, type NumberSetting, type Setting, type SettingKey } from "./settings.ts";
+import type { NumberSetting, Setting } from "./setting-kinds.ts";
+import { environmentName, settings, type SettingKey } from "./settings.ts";
 import { hostOf, originOf } from "./written-names.ts";
 
 type ValueOf<S extends Setting> = S["type"] extends "number"

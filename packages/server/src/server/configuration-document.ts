@@ -2,7 +2,8 @@
 
 import { shownSetting } from "@holdfast/protocol";
 
-import { environmentName, settings, type Setting } from "./settings.ts";
+import type { Setting } from "./setting-kinds.ts";
+import { environmentName, settings } from "./settings.ts";
 
 const HEADER = `# Configuration
 

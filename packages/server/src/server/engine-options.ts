@@ -92,6 +92,9 @@ function foldSettings(values: Config): FoldSettings {
     journalBytesMax: values["limits.journalBytesMax"],
     stateValueBytesMax: values["limits.stateValueBytesMax"],
     stateBytesMax: values["limits.stateBytesMax"],
+    streamBytesMax: values["limits.streamBytesMax"],
+    streamRetentionMs: values["retention.streams"],
+    eventRetentionMs: values["retention.events"],
     inboxMax: values["limits.inboxMax"],
     restateVersionMax: values["restate.protocolVersionMax"],
   };

@@ -34,7 +34,8 @@ import type { Listeners } from "./listeners.ts";
 import { logOperator } from "./log-events.ts";
 import { watchProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
-import { settings, type Setting } from "./settings.ts";
+import type { Setting } from "./setting-kinds.ts";
+import { settings } from "./settings.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 export type ServedParts = {

@@ -5,7 +5,7 @@
  */
 
 import { defaultFoldSettings as fold } from "@holdfast/engine";
-import { DAY, HOUR, MINUTE, SECOND, type ErrorCode } from "@holdfast/protocol";
+import { STREAM_BYTES_MAX, STREAM_RETENTION_MS_MIN, DAY, MINUTE, SECOND } from "@holdfast/protocol";
 import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
@@ -19,85 +19,22 @@ import {
 import { LOG_LEVELS } from "../logging/log-line.ts";
 import { OUTBOX_DEFAULTS } from "../outbox/outbox-address.ts";
 import { defaultCheckpointThresholds as checkpoint } from "../partition/checkpointer.ts";
-
-export type SettingUnit = "bytes" | "ms" | "count";
-
-type Common = {
-  readonly meaning: string;
-  /** True if no API may show the value. */
-  readonly isSecret?: boolean;
-};
-
-export type NumberSetting = Common & {
-  readonly type: "number";
-  readonly default: number;
-  readonly unit: SettingUnit;
-  readonly min: number;
-  readonly max: number;
-  /** The error that is returned when the limit is exceeded. Set only for limits on external input, not for tuning parameters. */
-  readonly code?: ErrorCode;
-};
-export type TextSetting = Common & { readonly type: "text"; readonly default: string };
-export type ListSetting = Common & {
-  readonly type: "list";
-  readonly default: readonly string[];
-  /** The kind of each item, if items can be written in more than one way. See `written-names.ts`. */
-  readonly of?: "host" | "origin";
-};
-export type ChoiceSetting = Common & {
-  readonly type: "choice";
-  readonly default: string;
-  readonly choices: readonly string[];
-};
-export type Setting = NumberSetting | TextSetting | ListSetting | ChoiceSetting;
-
-const KIB = 1024;
-const MIB = 1024 * KIB;
-const GIB = 1024 * MIB;
-const YEAR = 365 * DAY;
+import {
+  KIB,
+  MIB,
+  text,
+  list,
+  choice,
+  secret,
+  bytes,
+  count,
+  limit,
+  duration,
+  port,
+  type Setting,
+} from "./setting-kinds.ts";
 
 const retry = fold.retryPolicy;
-
-function text(defaultValue: string, meaning: string): TextSetting {
-  return { type: "text", default: defaultValue, meaning };
-}
-
-function list(defaultValue: readonly string[], meaning: string, of?: ListSetting["of"]): ListSetting {
-  return { type: "list", default: defaultValue, meaning, ...(of && { of }) };
-}
-
-function choice(defaultValue: string, choices: readonly string[], meaning: string): ChoiceSetting {
-  return { type: "choice", default: defaultValue, choices, meaning };
-}
-
-function secret<Kind extends Setting>(setting: Kind): Kind {
-  return { ...setting, isSecret: true };
-}
-
-function bytes(defaultValue: number, meaning: string, code?: ErrorCode): NumberSetting {
-  const range = { min: 1, max: 1024 * GIB };
-  return { type: "number", unit: "bytes", default: defaultValue, meaning, ...range, ...(code && { code }) };
-}
-
-function count(defaultValue: number, meaning: string, code?: ErrorCode): NumberSetting {
-  const range = { min: 1, max: 1_000_000_000 };
-  return { type: "number", unit: "count", default: defaultValue, meaning, ...range, ...(code && { code }) };
-}
-
-/** Defines a time or size limit. Its minimum excludes values that are too small to work at all. */
-function limit(unit: "bytes" | "ms", defaultValue: number, meaning: string, code: ErrorCode): NumberSetting {
-  const [min, max] = unit === "ms" ? [100, HOUR] : [128 * MIB, 64 * GIB];
-  return { type: "number", unit, default: defaultValue, meaning, min, max, code };
-}
-
-/** Defines a duration setting. Its value may be written with a unit, such as "10m". */
-function duration(defaultMs: number, meaning: string, min = 0): NumberSetting {
-  return { type: "number", unit: "ms", default: defaultMs, meaning, min, max: 100 * YEAR };
-}
-
-function port(defaultPort: number, meaning: string): NumberSetting {
-  return { type: "number", unit: "count", default: defaultPort, meaning, min: 0, max: 65_535 };
-}
 
 export const settings = {
   data: text(
@@ -544,6 +481,16 @@ export const settings = {
     fold.workflowRetentionMs,
     "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
   ),
+  "retention.streams": duration(
+    fold.streamRetentionMs,
+    "Retention period of a stream's items, unless a writer sets its own",
+    STREAM_RETENTION_MS_MIN,
+  ),
+  "retention.events": duration(
+    fold.eventRetentionMs,
+    "Period in which a later wait can receive an event, and in which an event with the same ID is a duplicate",
+    1_000,
+  ),
   "retention.diskBudgetBytes": bytes(
     engine.diskBudgetBytes,
     "Disk space for completed invocations. The oldest are removed first, except those that an idempotency key or a workflow still needs",
@@ -570,6 +517,13 @@ export const settings = {
     "Maximum total size of the state of one key",
     "message-too-large",
   ),
+  "limits.streamBytesMax": {
+    ...bytes(
+      fold.streamBytesMax,
+      "Size above which a stream's oldest items are removed, unless a writer sets its own",
+    ),
+    max: STREAM_BYTES_MAX,
+  },
   "limits.inboxMax": count(
     fold.inboxMax,
     "Maximum number of invocations that wait for one object key",

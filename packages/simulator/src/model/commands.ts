@@ -120,6 +120,12 @@ function perform(
     case MessageType.PeekPromise:
     case MessageType.CompletePromise:
       return accessPromise(state, invocation, command, record);
+    case MessageType.WriteStream:
+    case MessageType.AppendList:
+    case MessageType.ReadList:
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      throw new Error("The model does not cover streams, lists and events");
     default:
       return accessState(state, invocation, command, record);
   }

@@ -157,6 +157,7 @@ function effectText(effect: Effect): string | undefined {
     case "set-timer":
     case "clear-timer":
     case "deployments-changed":
+    case "stream-written":
       return undefined;
   }
 }

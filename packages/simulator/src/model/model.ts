@@ -98,6 +98,8 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "set-tag-paths":
     case "keep-documents":
       return;
+    case "emit-event":
+      throw new Error("The model does not cover events");
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");
     default:

@@ -193,6 +193,8 @@ function callerOf(invokedBy: InvokedBy | undefined): string {
       return `subscription ${invokedBy.id} (topic ${invokedBy.topic}, partition ${invokedBy.partition}, offset ${invokedBy.offset})`;
     case "outbox":
       return `outbox row ${invokedBy.row}`;
+    case "event":
+      return `event ${invokedBy.name} (${invokedBy.eventId})`;
     case "ingress":
     case undefined:
       return "the ingress";

@@ -5,6 +5,8 @@ import type { Refusal } from "../../rules/fold.ts";
 import { attachInvocation, getInvocationOutput } from "./attach.ts";
 import { callHandler, sendToHandler } from "./call.ts";
 import type { CommandContext } from "./context.ts";
+import { emitEventCommand, requestEventCommand } from "./event.ts";
+import { appendList, readList } from "./list.ts";
 import { completePromise, getPromise, peekPromiseCommand } from "./promise.ts";
 import { rescheduleCommand } from "./reschedule.ts";
 import { completeAwakeable, sendSignalCommand } from "./signal.ts";
@@ -17,6 +19,7 @@ import {
   setState,
 } from "./state.ts";
 import { run, sleep, output } from "./steps.ts";
+import { writeStream } from "./stream.ts";
 
 /**
  * Applies a command. Each command's function calls `record` after validating the command and before appending any other
@@ -67,6 +70,16 @@ export function applyCommand(
       return getInvocationOutput(context, message, record);
     case MessageType.Reschedule:
       return rescheduleCommand(context, message, record);
+    case MessageType.WriteStream:
+      return writeStream(context, message, record);
+    case MessageType.AppendList:
+      return appendList(context, message, record);
+    case MessageType.ReadList:
+      return readList(context, message, record);
+    case MessageType.EmitEvent:
+      return emitEventCommand(context, message, record);
+    case MessageType.RequestEvent:
+      return requestEventCommand(context, message, record);
     default:
       return {
         code: "protocol-violation",

@@ -45,11 +45,13 @@ import { attemptIsOver } from "../../rules/refusals.ts";
 import { countRecovery, countStall } from "../../rules/release-outcomes.ts";
 import { recordSchemaNote } from "../../rules/schemas.ts";
 import { needlessSuspensionMessage } from "../../rules/stored-messages.ts";
+import { closeExecutions } from "../../rules/streams.ts";
 import { isBadKey } from "../../rules/submit.ts";
 import { takeTags } from "../../rules/tags.ts";
 import { timeAfter } from "../../rules/timers.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./context.ts";
+import { writeStepOutput } from "./stream.ts";
 
 const OK: Outcome = { ok: true };
 
@@ -103,10 +105,16 @@ function applyMessage(context: RecordContext, sent: SessionMessage): Refusal | u
     case MessageType.SetTags:
       takeTags(fold.tables, row, message.tags);
       return undefined;
+    case MessageType.StepOutput:
+      return writeStepOutput(context, message);
+    case MessageType.StepStopped:
+      closeExecutions(fold, row, "stopped", message.completionId);
+      return undefined;
     case MessageType.RunAttemptFailed: {
       const operation = row.open.get(message.completionId);
       if (operation === undefined) return undefined;
       if (operation.kind !== "run") return refuseUnknownStep(message.completionId, operation.kind);
+      closeExecutions(fold, row, "withdrawn", message.completionId);
       countStall(fold, row);
       row.open.set(message.completionId, {
         ...operation,
@@ -225,6 +233,7 @@ function proposeRunResult(context: RecordContext, completionId: number, result: 
   }
   if (operation?.kind !== "run") return refuseUnknownStep(completionId, operation?.kind);
   context.hasOverfilled ||= isOverfull(fold.tables.settings, row);
+  closeExecutions(fold, row, result.kind === "failure" ? "withdrawn" : "recorded", completionId);
   recordRunResult(fold, row, completionId, result, context.hasOverfilled);
   noteProgress(row);
   countRecovery(fold, row);
@@ -270,6 +279,7 @@ function refuseLongJournal(
 
 /** Rejections that a retry cannot resolve, because the same code would be rejected again. */
 const PERMANENT_REFUSALS = new Set([
+  "event-invalid",
   "journal-too-long",
   "message-too-large",
   "state-not-allowed",

@@ -10,13 +10,14 @@ import {
 import type { Invocation, ObjectRow } from "../../rows.ts";
 import type { Fold, Refusal } from "../../rules/fold.ts";
 import { answer } from "../../rules/journal.ts";
+import { clearLists } from "../../rules/lists.ts";
 import { editObject } from "../../rules/locks.ts";
 import { byCodeUnit } from "../../tables/key-order.ts";
 import { objectKeyOf } from "../../tables/tables.ts";
 import type { CommandContext } from "./context.ts";
 import { refuseReusedId } from "./steps.ts";
 
-function refuseRead(row: Invocation): Refusal | undefined {
+export function refuseRead(row: Invocation): Refusal | undefined {
   if (row.target.kind !== "plain") return undefined;
   return {
     code: "state-not-allowed",
@@ -24,7 +25,7 @@ function refuseRead(row: Invocation): Refusal | undefined {
   };
 }
 
-function refuseWrite(row: Invocation): Refusal | undefined {
+export function refuseWrite(row: Invocation): Refusal | undefined {
   if (row.target.kind === "exclusive" || row.target.kind === "run") return undefined;
   const { service, handler } = row.target;
   return {
@@ -78,6 +79,7 @@ export function clearState(
   if (refusal !== undefined) return refusal;
   record();
   const object = edit(fold, row);
+  if (clearLists(fold, object, command.key)) object.stateVersion += 1;
   const removed = object.state.get(command.key);
   if (removed === undefined) return undefined;
   object.state.delete(command.key);
@@ -96,7 +98,7 @@ export function clearAllState(
   if (refusal !== undefined) return refusal;
   record();
   const object = edit(fold, row);
-  if (object.state.size === 0) return undefined;
+  if (!clearLists(fold, object) && object.state.size === 0) return undefined;
   object.state.clear();
   object.stateBytes = 0;
   object.stateVersion += 1;

@@ -87,6 +87,7 @@ export function entryTextOf(tables: Tables, body: RecordBody): AuditEntryText | 
     case "attempt-lost":
     case "timers-fired":
     case "expire":
+    case "emit-event":
     case "keep-documents":
       return undefined;
     default:

@@ -6,6 +6,7 @@ import {
   randomSeedOf,
   settingsOfSchedule,
   trialStart,
+  withListItems,
   usesRestateSdk,
   type Invocation,
   type JournalEntry,
@@ -62,7 +63,7 @@ export function invocationCase(
     current: row.deployment ?? tables.service(service)?.deployment,
     createdAt: row.createdAt,
     input() {
-      const journal = tables.journal(row);
+      const journal = tables.journal(row).map((entry) => withListItems(tables, entry));
       const start = trialStart(tables, row, journal, engine.now());
       if (!looksAhead) return { start, journal };
       const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);

@@ -23,6 +23,7 @@ const URGENCY: Readonly<Record<WaitInfo["kind"], number>> = {
   promise: 2,
   awakeable: 2,
   signal: 2,
+  event: 2,
   timer: 1,
   limit: 1,
   step: 1,

@@ -148,6 +148,10 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
     }
     case "outbox":
       return { kind: "outbox", row: source.id };
+    case "event": {
+      const [name = "", ...id] = source.id.split(" ");
+      return { kind: "event", name, eventId: id.join(" ") };
+    }
   }
 }
 

@@ -26,6 +26,7 @@ import { listed } from "../../base/shown-length.ts";
 import { iso } from "../../base/shown-time.ts";
 import { failureInfo } from "../../engine/failure-view.ts";
 import { previewOf } from "../value-preview.ts";
+import { describeExtension, showExtensionResult } from "./extension-view.ts";
 import { executionsOf, stepKeysOf, type Placed } from "./step-executions.ts";
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -150,7 +151,7 @@ export class JournalView {
   }
 
   #showCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
-    Object.assign(view, showResult(message.result));
+    Object.assign(view, showExtensionResult(message) ?? showResult(message.result));
     view.completionId = message.completionId;
     const command = this.#complete(message, { entry, index: view.index });
     if (command === undefined) this.#orphans.set(message.completionId, view);
@@ -242,6 +243,12 @@ function describe(message: Command): Shown {
       return { detail: "list state keys" };
     case MessageType.GetEagerStateKeys:
       return { detail: `list state keys: ${message.keys.join(", ")}` };
+    case MessageType.WriteStream:
+    case MessageType.AppendList:
+    case MessageType.ReadList:
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      return describeExtension(message);
     default:
       return describeMeeting(message);
   }

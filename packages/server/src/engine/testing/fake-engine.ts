@@ -158,6 +158,11 @@ export class FakeEngine implements EngineAccess {
     else refuse(refusal);
   }
 
+  /** This engine runs no handlers, so nothing writes to a stream. */
+  watchStream(): () => void {
+    return () => {};
+  }
+
   onCompleted(id: string, listener: (result: Result) => void): () => void {
     const listeners = this.#listeners.get(id) ?? new Set();
     this.#listeners.set(id, listeners.add(listener));

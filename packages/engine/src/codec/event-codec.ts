@@ -1,0 +1,81 @@
+/** Encodes the rows and the record of events. */
+import type {
+  BatchedEvent,
+  BatchRow,
+  EventRow,
+  NewEvent,
+  PendingEventRow,
+  Recipient,
+  Start,
+} from "../event-rows.ts";
+import type { EmitEventRecord } from "../record.ts";
+import type { BinaryReader, BinaryWriter } from "./binary.ts";
+import { readAll, rowCodec, type RowCodec } from "./row-version.ts";
+
+export function jsonCodec<Row>(what: string): RowCodec<Row> {
+  return rowCodec(
+    what,
+    (writer, row) => writer.string(JSON.stringify(row)),
+    (reader) => reader.json() as Row,
+  );
+}
+
+export const EVENT_CODEC: RowCodec<EventRow> = rowCodec("An event", writeEvent, readEvent);
+
+export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
+  "A pending event",
+  (writer, row) => {
+    writeNamedEvent(writer, row);
+    writer.string(JSON.stringify(row.starts));
+  },
+  (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as Start[] }),
+);
+
+export const BATCH_CODEC: RowCodec<BatchRow> = rowCodec(
+  "A batch",
+  (writer, { events, ...rest }) => {
+    writer.string(JSON.stringify(rest));
+    writer.uint(events.length);
+    for (const event of events) writeNamedEvent(writer, event);
+  },
+  (reader) => ({
+    ...(reader.json() as Omit<BatchRow, "events">),
+    events: readAll(reader, () => readNamedEvent(reader)),
+  }),
+);
+
+export function writeEmitEvent(writer: BinaryWriter, { event, recipients }: EmitEventRecord): void {
+  writer.string(event.name);
+  writer.string(event.key);
+  writer.optionalString(event.scope);
+  writer.optionalString(event.id);
+  writer.bytes(event.value);
+  writer.string(JSON.stringify(recipients));
+}
+
+export function readEmitEvent(reader: BinaryReader): EmitEventRecord {
+  const [name, key] = [reader.string(), reader.string()];
+  const [scope, id] = [reader.optionalString(), reader.optionalString()];
+  const event: NewEvent = { name, key, scope, id, value: reader.bytes() };
+  return { kind: "emit-event", event, recipients: reader.json() as Recipient[] };
+}
+
+function writeEvent(writer: BinaryWriter, { position, id, value }: EventRow): void {
+  writer.uint(position);
+  writer.string(id);
+  writer.bytes(value);
+}
+
+function readEvent(reader: BinaryReader): EventRow {
+  return { position: reader.uint(), id: reader.string(), value: reader.bytes() };
+}
+
+function writeNamedEvent(writer: BinaryWriter, event: BatchedEvent): void {
+  writeEvent(writer, event);
+  writer.string(event.name);
+  writer.string(event.key);
+}
+
+function readNamedEvent(reader: BinaryReader): BatchedEvent {
+  return { ...readEvent(reader), name: reader.string(), key: reader.string() };
+}

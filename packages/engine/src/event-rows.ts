@@ -1,0 +1,87 @@
+/**
+ * The rows of events. A *topic* holds the retained events of one name, key and scope, and the invocations that are waiting
+ * for the next one. Every event has a *position*, which orders all events of the partition.
+ */
+import type { BatchRule } from "@holdfast/protocol";
+
+import type { Target } from "./rows.ts";
+
+/** Identifies a topic. `key` is "" if the event has none. */
+export type TopicName = { readonly name: string; readonly key: string; readonly scope?: string | undefined };
+
+export type NewEvent = TopicName & {
+  /** Events with the same name, scope and ID are duplicates. */
+  readonly id?: string | undefined;
+  readonly value: Uint8Array;
+};
+
+/** A subscribed handler, and the ID for its invocation. The proposer chooses the ID. */
+export type Recipient = { readonly service: string; readonly handler: string; readonly id: string };
+
+export type EventRow = {
+  readonly position: number;
+  /** The sender's ID, or one that is derived from the position. */
+  readonly id: string;
+  readonly value: Uint8Array;
+};
+
+export type TopicRow = {
+  /** Unique in the partition. The keys of the topic's events and waiters contain it. */
+  readonly id: number;
+  /** The retained events have the offsets first <= n < next. */
+  first: number;
+  next: number;
+  /**
+   * The waiters have the sequence numbers head <= n < tail, with gaps for invocations that have completed. The event of each
+   * waiter before `due` has arrived.
+   */
+  head: number;
+  due: number;
+  tail: number;
+  waiters: number;
+  /** True while a timer for the next slice of deliveries exists. */
+  isDelivering: boolean;
+};
+
+/** An invocation that is waiting for the event at `offset`. */
+export type EventWaiterRow = {
+  readonly topic: string;
+  readonly id: string;
+  readonly completionId: number;
+  readonly offset: number;
+};
+
+/** A recipient as it was resolved when the event was accepted. */
+export type Start = { readonly id: string; readonly target: Target; readonly batch?: BatchRule };
+
+/** An accepted event whose subscribers have not all been started. */
+export type PendingEventRow = EventRow & {
+  readonly name: string;
+  readonly key: string;
+  /** The remaining subscribers, in reverse order. */
+  readonly starts: Start[];
+};
+
+export type BatchedEvent = EventRow & { readonly name: string; readonly key: string };
+
+/** The events that are waiting to start a handler together. */
+export type BatchRow = {
+  readonly id: string;
+  readonly target: Target;
+  readonly timer: string;
+  bytes: number;
+  readonly events: BatchedEvent[];
+};
+
+/** The counters of all events: one row. */
+export type EventLogRow = {
+  /** The position of the newest event. */
+  position: number;
+  /** The pending events have the sequence numbers head <= n < tail. */
+  head: number;
+  tail: number;
+  /** True while a timer for the next slice of starts exists. */
+  isStarting: boolean;
+  /** The number of topics with `isDelivering`. */
+  delivering: number;
+};

@@ -1,0 +1,49 @@
+/** The commands that send events and wait for them. */
+import {
+  eventProblem,
+  flowProblem,
+  type EmitEventCommand,
+  type RequestEventCommand,
+} from "@holdfast/protocol";
+
+import type { Recipient, TopicName } from "../../event-rows.ts";
+import { requestEvent } from "../../rules/event-waits.ts";
+import type { Refusal } from "../../rules/fold.ts";
+import { acceptEvent, planEvent } from "../emit-event.ts";
+import { takeId } from "./call.ts";
+import type { CommandContext } from "./context.ts";
+import { refuseReusedId } from "./steps.ts";
+
+/** The proposer provides the recipients as JSON, in the place of an invocation id. */
+export function emitEventCommand(
+  context: CommandContext,
+  command: EmitEventCommand,
+  record: () => void,
+): Refusal | undefined {
+  const recipients = JSON.parse(takeId(context)) as Recipient[];
+  const event = { ...topicOf(command), id: command.id || undefined, value: command.value };
+  const plan = planEvent(context.fold, event, recipients, context.row.id);
+  if ("code" in plan) return plan;
+  record();
+  if (!plan.isDuplicate) acceptEvent(context.fold, event, plan.starts);
+  return undefined;
+}
+
+export function requestEventCommand(
+  { fold, row }: Pick<CommandContext, "fold" | "row">,
+  command: RequestEventCommand,
+  record: () => void,
+): Refusal | undefined {
+  const topic = topicOf(command);
+  const problem = eventProblem(topic) ?? flowProblem(topic.scope === undefined ? {} : { scope: topic.scope });
+  if (problem !== undefined) return { code: "protocol-violation", message: problem };
+  const refusal = refuseReusedId(row, command.completionId);
+  if (refusal !== undefined) return refusal;
+  record();
+  requestEvent(fold, row, topic, command);
+  return undefined;
+}
+
+function topicOf({ event, key, scope }: EmitEventCommand | RequestEventCommand): TopicName {
+  return { name: event, key, scope: scope || undefined };
+}

@@ -1,0 +1,102 @@
+/**
+ * Starts the handlers that subscribe to events. Events wait in one queue, so every handler and key receives them in the order
+ * in which they were accepted. A start leaves the queue in the record that creates its invocation or adds it to a batch.
+ */
+import { encodeMessage, EVENTS_HEADER, joinBatch, MessageType, type EventHeader } from "@holdfast/protocol";
+
+import { must } from "../assert.ts";
+import type { BatchedEvent, PendingEventRow, Start } from "../event-rows.ts";
+import { BATCH_BYTES_MAX } from "../limits.ts";
+import { batchKey, pendingEventKey } from "../tables/event-tables.ts";
+import type { Fold } from "./fold.ts";
+import { continueLater, spend, spendOnCopy } from "./slices.ts";
+import { submit } from "./submit.ts";
+import { clearTimer, setTimer, timeAfter } from "./timers.ts";
+
+export function queueStarts(fold: Fold, event: PendingEventRow): void {
+  if (event.starts.length === 0) return;
+  const { events } = fold.tables;
+  const log = events.editLog();
+  events.pending.insert(pendingEventKey(log.tail), event, true);
+  log.tail += 1;
+  runStarts(fold);
+}
+
+/** Runs the timer of the next slice. */
+export function continueStarts(fold: Fold): void {
+  fold.tables.events.editLog().isStarting = false;
+  runStarts(fold);
+}
+
+/** Every record that accepts an event spends its budget here, so the queue also advances between slices. */
+function runStarts(fold: Fold): void {
+  const { events } = fold.tables;
+  const log = events.editLog();
+  while (log.head < log.tail && spend(fold)) {
+    const key = pendingEventKey(log.head);
+    const { starts, ...event } = events.pending.edit(key);
+    const start = must(starts.pop(), "start of a pending event");
+    if (starts.length === 0) {
+      events.pending.delete(key);
+      log.head += 1;
+    }
+    if (start.batch === undefined) startHandler(fold, start, [event], false);
+    else addToBatch(fold, start, event);
+  }
+  if (log.head === log.tail || log.isStarting) return;
+  log.isStarting = true;
+  continueLater(fold, "event-starts", "");
+}
+
+function addToBatch(fold: Fold, { id, target, batch: rule }: Start, event: BatchedEvent): void {
+  const { batches } = fold.tables.events;
+  const { size, withinMs } = must(rule, "batch rule");
+  const key = batchKey(target);
+  const bytes = event.value.length + event.key.length + event.id.length;
+  // A release may have lowered the size since the batch was opened.
+  const open = batches.get(key);
+  if (open !== undefined && (open.bytes + bytes > BATCH_BYTES_MAX || open.events.length >= size))
+    startBatch(fold, key);
+  if (batches.get(key) === undefined) {
+    const timer = setTimer(fold, timeAfter(fold, withinMs), { kind: "batch", id: key, completionId: 0 });
+    batches.insert(key, { id, target, timer, bytes: 0, events: [] });
+  }
+  const batch = batches.edit(key);
+  batch.events.push(event);
+  batch.bytes += bytes;
+  if (batch.events.length >= size) startBatch(fold, key);
+}
+
+/** Starts the handler of a batch with the events that the batch has collected. */
+export function startBatch(fold: Fold, key: string): void {
+  const { batches } = fold.tables.events;
+  const batch = must(batches.get(key), key);
+  batches.delete(key);
+  if (fold.tables.timers.get(batch.timer) !== undefined) clearTimer(fold, batch.timer);
+  startHandler(fold, batch, batch.events, true);
+}
+
+function startHandler(
+  fold: Fold,
+  { id, target }: Start,
+  events: readonly BatchedEvent[],
+  isBatch: boolean,
+): void {
+  const last = must(events.at(-1), "event to deliver");
+  const described = events.map(({ name, key, id: eventId, value }): EventHeader =>
+    isBatch ? [name, key, eventId, value.length] : [name, key, eventId],
+  );
+  const value = isBatch ? joinBatch(events.map((event) => event.value)) : last.value;
+  spendOnCopy(fold, value);
+  const headers = [[EVENTS_HEADER, JSON.stringify(described)] as const];
+  submit(fold, {
+    id,
+    target,
+    input: encodeMessage({ type: MessageType.Input, headers, value }),
+    inputHash: 0,
+    idempotencyKey: undefined,
+    startAt: 0,
+    source: { kind: "event", id: `${last.name} ${last.id}` },
+    extras: { eventsAfter: last.position },
+  });
+}

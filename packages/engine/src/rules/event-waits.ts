@@ -1,0 +1,107 @@
+/**
+ * Delivers events to the invocations that are waiting for them.
+ *
+ * Invariant: a waiter is registered only if its topic has no event for it, and it stores the offset of the next event. Its
+ * delivery removes the waiter and completes the operation in the same record, so each waiter receives exactly that event.
+ */
+import { encodeReceivedEvent, MessageType, type RequestEventCommand } from "@holdfast/protocol";
+
+import type { EventRow, EventWaiterRow, TopicName } from "../event-rows.ts";
+import { SKIPS_PER_UNIT } from "../limits.ts";
+import type { Invocation } from "../rows.ts";
+import { POSITIONS_PER_MS, topicKey, waiterKey } from "../tables/event-tables.ts";
+import type { Tables } from "../tables/tables.ts";
+import { dropEmptyTopic, editTopic, eventAfter, eventAt } from "./event-topics.ts";
+import type { Fold } from "./fold.ts";
+import { answer } from "./journal.ts";
+import { continueLater, spend, spendOnCopy } from "./slices.ts";
+
+/** Returns the position after which the events of an invocation's lifetime begin. */
+export function startPosition({ extras, createdAt }: Readonly<Invocation>): number {
+  return extras?.eventsAfter ?? createdAt * POSITIONS_PER_MS - 1;
+}
+
+/** Completes a request with the next event, either immediately or when that event arrives. */
+export function requestEvent(
+  fold: Fold,
+  row: Invocation,
+  name: TopicName,
+  request: RequestEventCommand,
+): void {
+  const { tables } = fold;
+  const { completionId } = request;
+  const key = topicKey(name);
+  const after = request.after || startPosition(row) - request.lookBackMs * POSITIONS_PER_MS;
+  const known = tables.events.topics.get(key);
+  const event = known === undefined ? undefined : eventAfter(tables, known, after);
+  if (event !== undefined) return complete(fold, row, completionId, event);
+  const topic = editTopic(tables, key);
+  const waiter = waiterKey(topic, topic.tail);
+  tables.events.waiters.insert(waiter, { topic: key, id: row.id, completionId, offset: topic.next }, true);
+  topic.tail += 1;
+  topic.waiters += 1;
+  const operation = { kind: "event", detail: key, since: fold.at, timer: waiter } as const;
+  row.open.set(completionId, { ...operation, failures: 0, lastFailure: "", nextTryAt: 0 });
+}
+
+/** Call after an event was stored. All current waiters of the topic become its recipients. */
+export function wakeWaiters(fold: Fold, key: string): void {
+  const topic = fold.tables.events.topics.edit(key);
+  topic.due = topic.tail;
+  if (!topic.isDelivering) deliverDue(fold, key);
+}
+
+/** Runs one slice of the deliveries of a topic. */
+export function deliverDue(fold: Fold, key: string): void {
+  const { tables } = fold;
+  const topic = tables.events.topics.edit(key);
+  for (let skipped = 0; topic.head < topic.due && topic.waiters > 0 && fold.budget > 0; topic.head++) {
+    const waiter = waiterKey(topic, topic.head);
+    const row = tables.events.waiters.get(waiter);
+    if (row !== undefined || ++skipped % SKIPS_PER_UNIT === 0) spend(fold);
+    if (row !== undefined) deliver(fold, waiter, row);
+  }
+  if (topic.waiters === 0) topic.head = topic.due = topic.tail;
+  const isDelivering = topic.head < topic.due;
+  if (isDelivering !== topic.isDelivering) tables.events.editLog().delivering += isDelivering ? 1 : -1;
+  topic.isDelivering = isDelivering;
+  if (isDelivering) continueLater(fold, "event-waiters", key);
+}
+
+/** Delivers the accepted events that no slice has brought to an invocation yet, so that its timeout does not overtake them. */
+export function deliverAcceptedEvents(fold: Fold, id: string): void {
+  const { events, invocations } = fold.tables;
+  if (events.log.delivering === 0) return;
+  for (const { kind, timer } of [...(invocations.get(id)?.open.values() ?? [])]) {
+    const waiter = kind === "event" ? events.waiters.get(timer) : undefined;
+    if (waiter !== undefined && waiter.offset < (events.topics.get(waiter.topic)?.next ?? 0))
+      deliver(fold, timer, waiter);
+  }
+}
+
+/** Removes a waiter, unless it has been delivered. */
+export function removeEventWaiter(tables: Tables, key: string): void {
+  const waiter = tables.events.waiters.get(key);
+  if (waiter === undefined) return;
+  tables.events.waiters.delete(key);
+  const topic = tables.events.topics.edit(waiter.topic);
+  topic.waiters -= 1;
+  dropEmptyTopic(tables, waiter.topic, topic);
+}
+
+function deliver(fold: Fold, key: string, { topic, id, completionId, offset }: EventWaiterRow): void {
+  const { tables } = fold;
+  const event = eventAt(tables, tables.events.topics.edit(topic), offset);
+  removeEventWaiter(tables, key);
+  // The invocation may have completed, with the removal of its waiter left to a later slice.
+  if (tables.invocations.get(id)?.open.get(completionId)?.timer !== key) return;
+  const row = tables.invocations.edit(id);
+  row.open.delete(completionId);
+  complete(fold, row, completionId, event);
+}
+
+function complete(fold: Fold, row: Invocation, completionId: number, event: EventRow): void {
+  spendOnCopy(fold, event.value);
+  const result = { kind: "value", value: encodeReceivedEvent(event) } as const;
+  answer(fold, row, MessageType.RequestEventCompletion, completionId, result);
+}

@@ -1,0 +1,190 @@
+/**
+ * Appends to streams, and decides which output of a step counts.
+ *
+ * Invariant: an execution is open only while the attempt that wrote its items is running. Every open execution gets exactly
+ * one closing entry, in the record that stores the step's result, reports its failure or ends its attempt.
+ */
+import {
+  flowProblem,
+  STREAM_BYTES_MAX,
+  STREAM_ITEM_BYTES_MAX,
+  STREAM_RETENTION_MS_MIN,
+  streamNameProblem,
+  type Result,
+  type StreamWrite,
+} from "@holdfast/protocol";
+
+import { must } from "../assert.ts";
+import { defaultFoldSettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../limits.ts";
+import type { Invocation } from "../rows.ts";
+import type { SequenceEntry, StreamRow } from "../sequence-rows.ts";
+import { firstOffset, streamKey } from "../tables/sequence-tables.ts";
+import { timerDue } from "../tables/tables.ts";
+import { endedByRequest } from "./ended-by-request.ts";
+import { setExtras, type Fold, type Refusal } from "./fold.ts";
+import { spend } from "./slices.ts";
+import { clearTimer, setTimer } from "./timers.ts";
+
+const NO_BYTES = new Uint8Array(0);
+/** A page covers at most this fraction of the retention period, which bounds how much longer an entry is kept. */
+const PAGE_SPAN = 1 / 4;
+
+/** Returns the reason why an invocation cannot make a write, if any. */
+export function refuseWrite({ tables }: Fold, row: Invocation, write: StreamWrite): Refusal | undefined {
+  if (write.items.some(({ length }) => length > STREAM_ITEM_BYTES_MAX))
+    return { code: "message-too-large", message: `A stream item exceeds ${STREAM_ITEM_BYTES_MAX} bytes` };
+  const writers = tables.sequences.streams.get(keyOf(write))?.writers;
+  if (writers?.has(row.id) === true) return undefined;
+  const { key: name, scope } = write;
+  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowProblem({ scope }));
+  if (problem !== undefined) return { code: "protocol-violation", message: problem };
+  if ((row.extras?.streams?.length ?? 0) >= STREAMS_PER_INVOCATION_MAX) {
+    const message = `An invocation can write to at most ${STREAMS_PER_INVOCATION_MAX} streams. Write to the others from separate invocations`;
+    return { code: "limit-exceeded", message };
+  }
+  if ((writers?.size ?? 0) < STREAM_WRITERS_MAX) return undefined;
+  const message = `The stream "${name}" has reached its limit of ${STREAM_WRITERS_MAX} in-flight writers`;
+  return { code: "overloaded", message };
+}
+
+/** Appends the items of a write that `refuseWrite` has accepted. `step` is the completion id of the writing step, or 0. */
+export function writeItems(fold: Fold, row: Invocation, write: StreamWrite, step: number): void {
+  if (write.items.length === 0) return;
+  const key = keyOf(write);
+  const stream = editStream(fold, key);
+  let executions = stream.writers.get(row.id);
+  if (executions === undefined) {
+    stream.writers.set(row.id, (executions = new Map<number, number>()));
+    const written = { key, createdAt: stream.createdAt, offset: stream.next };
+    setExtras(row, { streams: [...(row.extras?.streams ?? []), written] });
+  }
+  if (step !== 0 && !executions.has(step)) executions.set(step, stream.next + 1);
+  setLimits(fold, stream, write);
+  const tag = executions.get(step) ?? 0;
+  for (const value of write.items) append(fold, stream, { kind: "item", writer: row.id, tag, value });
+  finishAppending(fold, key, stream);
+}
+
+/** Closes the current execution of a step in all streams that it has written to. Without `step`, closes those of all steps. */
+export function closeExecutions(
+  fold: Fold,
+  row: Readonly<Invocation>,
+  kind: "recorded" | "stopped" | "withdrawn",
+  step?: number,
+): void {
+  if (row.extras?.streams === undefined) return;
+  const { streams } = fold.tables.sequences;
+  for (const { key } of row.extras.streams) {
+    const open = must(streams.get(key)?.writers.get(row.id), `writer of ${key}`);
+    if (step === undefined ? open.size === 0 : !open.has(step)) continue;
+    const stream = streams.edit(key);
+    const executions = must(stream.writers.get(row.id), `writer of ${key}`);
+    for (const each of step === undefined ? [...executions.keys()] : [step]) {
+      const tag = must(executions.get(each), "execution");
+      executions.delete(each);
+      if (kind === "withdrawn") stream.withdrawn.set(tag, stream.next);
+      append(fold, stream, { kind, writer: row.id, tag, value: NO_BYTES });
+    }
+    finishAppending(fold, key, stream);
+  }
+}
+
+/** Appends the outcome of an invocation to the streams that it has written to. */
+export function endStreams(fold: Fold, row: Readonly<Invocation>, result: Result): void {
+  if (row.extras?.streams === undefined) return;
+  closeExecutions(fold, row, "withdrawn");
+  for (const { key } of row.extras.streams) {
+    const stream = fold.tables.sequences.streams.edit(key);
+    stream.writers.delete(row.id);
+    append(fold, stream, { kind: streamOutcome(row, result), writer: row.id, tag: 0, value: NO_BYTES });
+    finishAppending(fold, key, stream);
+  }
+}
+
+export function streamOutcome(
+  row: Readonly<Invocation>,
+  result: Result,
+): "succeeded" | "failed" | "cancelled" {
+  if (result.kind !== "failure") return "succeeded";
+  return endedByRequest({ ...row, result }) ? "cancelled" : "failed";
+}
+
+/** Runs the timer of a stream. */
+export function expireStream(fold: Fold, key: string): void {
+  const { streams } = fold.tables.sequences;
+  const stream = streams.edit(key);
+  stream.timer = "";
+  trim(fold, key, stream);
+  if (stream.pages.length === 0 && stream.writers.size === 0) streams.delete(key);
+}
+
+function keyOf({ key, scope }: StreamWrite): string {
+  return streamKey({ name: key, scope });
+}
+
+function editStream({ tables, at }: Fold, key: string): StreamRow {
+  const { streams } = tables.sequences;
+  if (streams.get(key) === undefined) {
+    const sequence = { id: tables.takeNumber(), next: 0, bytes: 0, pages: [] };
+    const limits = { retentionMs: 0, bytesMax: 0, timer: "" };
+    streams.insert(key, { ...sequence, createdAt: at, ...limits, writers: new Map(), withdrawn: new Map() });
+  }
+  return streams.edit(key);
+}
+
+function setLimits(fold: Fold, stream: StreamRow, { retentionMs, bytesMax }: StreamWrite): void {
+  if (bytesMax !== 0) stream.bytesMax = bytesMax;
+  if (retentionMs === 0 || retentionMs === stream.retentionMs) return;
+  stream.retentionMs = retentionMs;
+  if (stream.timer !== "") clearTimer(fold, stream.timer);
+  stream.timer = "";
+}
+
+function retentionOf({ tables }: Fold, stream: StreamRow): number {
+  const ms =
+    stream.retentionMs || (tables.settings.streamRetentionMs ?? defaultFoldSettings.streamRetentionMs);
+  return Math.max(ms, STREAM_RETENTION_MS_MIN);
+}
+
+/** The newest page is exempt from the size limit, so that readers can receive the newest write. */
+function isTooLarge({ tables }: Fold, stream: StreamRow): boolean {
+  const bytesMax = stream.bytesMax || (tables.settings.streamBytesMax ?? defaultFoldSettings.streamBytesMax);
+  return stream.bytes > Math.min(bytesMax, STREAM_BYTES_MAX) && stream.pages.length > 1;
+}
+
+function append(fold: Fold, stream: StreamRow, entry: SequenceEntry): void {
+  fold.tables.sequences.append(stream, entry, fold.at, retentionOf(fold, stream) * PAGE_SPAN);
+}
+
+function finishAppending(fold: Fold, key: string, stream: StreamRow): void {
+  fold.effects.push({ kind: "stream-written", key, createdAt: stream.createdAt, next: stream.next });
+  const hasRoom = !isTooLarge(fold, stream);
+  if (hasRoom && stream.timer !== "") return;
+  // Pages are removed by a timer, which fires after this record is durable. Readers that keep up have the entries by then.
+  const isDueNow = stream.timer !== "" && timerDue(stream.timer) <= fold.at;
+  if (isDueNow) return;
+  if (stream.timer !== "") clearTimer(fold, stream.timer);
+  setTrimTimer(fold, key, stream);
+}
+
+/** Removes the pages that exceed the stream's limits, within the record's budget. */
+function trim(fold: Fold, key: string, stream: StreamRow): void {
+  while (trimDue(fold, stream) <= fold.at && spend(fold)) fold.tables.sequences.removeOldestPage(stream);
+  const first = firstOffset(stream);
+  for (const [execution, offset] of stream.withdrawn) {
+    if (offset >= first) break;
+    stream.withdrawn.delete(execution);
+  }
+  if (stream.pages.length > 0) setTrimTimer(fold, key, stream);
+}
+
+/** Returns the time at which the oldest page must be removed. */
+function trimDue(fold: Fold, stream: StreamRow): number {
+  const oldest = stream.pages[0];
+  if (oldest === undefined) return Number.POSITIVE_INFINITY;
+  return isTooLarge(fold, stream) ? fold.at : oldest.lastAt + retentionOf(fold, stream);
+}
+
+function setTrimTimer(fold: Fold, key: string, stream: StreamRow): void {
+  stream.timer = setTimer(fold, trimDue(fold, stream), { kind: "stream", id: key, completionId: 0 });
+}

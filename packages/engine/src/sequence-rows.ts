@@ -1,0 +1,64 @@
+/** The rows of streams and lists. Both are sequences: entries that are only appended, and are stored in pages. */
+
+/** Positions in this list are stored, so only append to it. The last three kinds are the outcomes of an invocation. */
+export const ENTRY_KINDS = [
+  "item",
+  "recorded",
+  "stopped",
+  "withdrawn",
+  "succeeded",
+  "failed",
+  "cancelled",
+] as const;
+
+export type SequenceEntry = {
+  readonly kind: (typeof ENTRY_KINDS)[number];
+  /** In a stream, the invocation that the entry belongs to. "" in a list. */
+  readonly writer: string;
+  /**
+   * In a stream, the step execution that the entry belongs to, or 0. An execution is identified by the offset of its first
+   * item plus one. In a list, a hash of all items up to and including this one.
+   */
+  readonly tag: number;
+  /** Empty unless the entry is an item. */
+  readonly value: Uint8Array;
+};
+
+export type PageRow = { readonly entries: SequenceEntry[] };
+
+/** Describes a page: the offset of its first entry, its size in bytes, and the times of its first and last entries. */
+export type PageSummary = { readonly first: number; bytes: number; readonly firstAt: number; lastAt: number };
+
+export type Sequence = {
+  /** Unique in the partition. The keys of the pages contain it. */
+  readonly id: number;
+  /** The offset of the next entry. Offsets start at 0. */
+  next: number;
+  bytes: number;
+  /** The retained pages, oldest first. They cover all offsets from the first page's up to `next`. */
+  readonly pages: PageSummary[];
+};
+
+export type StreamRow = Sequence & {
+  /** Distinguishes the stream from an earlier one with the same name, whose offsets also started at 0. */
+  readonly createdAt: number;
+  /** The limits that a writer has set, or 0 for the server's. */
+  retentionMs: number;
+  bytesMax: number;
+  /** The key of the timer that removes the oldest page. "" if there are no pages. */
+  timer: string;
+  /** The in-flight invocations that have written to the stream, with their open executions by completion id. */
+  readonly writers: Map<string, Map<number, number>>;
+  /** For each withdrawn execution, the offset of its `withdrawn` entry. In offset order, and removed with that entry. */
+  readonly withdrawn: Map<number, number>;
+};
+
+/** A stream that an invocation has written to, and the offset of the invocation's first entry. */
+export type WrittenStream = { readonly key: string; readonly createdAt: number; readonly offset: number };
+
+export type ListRow = Sequence & {
+  /** The `tag` of the last entry. */
+  hash: number;
+  /** One reference for the object that has the list, and one for each journal that contains a read of it. */
+  references: number;
+};

@@ -1,0 +1,83 @@
+/** Stores events, their waiters and their pending starts in the `meta` table. */
+import { BATCH_CODEC, EVENT_CODEC, jsonCodec, PENDING_EVENT_CODEC } from "../codec/event-codec.ts";
+import type {
+  BatchRow,
+  EventLogRow,
+  EventRow,
+  EventWaiterRow,
+  PendingEventRow,
+  TopicName,
+  TopicRow,
+} from "../event-rows.ts";
+import type { Target } from "../rows.ts";
+import { metaTable, type RowSource, type Table } from "./table.ts";
+
+const LOG_KEY = "event-log";
+const TOPICS = "topics/";
+
+/** Positions are about this multiple of the time in milliseconds, and increase by at least one for each event. */
+export const POSITIONS_PER_MS = 256;
+
+/** Scopes and event names contain no space, so the key is unambiguous. */
+export function topicKey({ name, key, scope = "" }: TopicName): string {
+  return `${TOPICS}${scope} ${name} ${key}`;
+}
+
+export function splitTopicKey(topic: string): TopicName {
+  const [scope = "", name = "", ...key] = topic.slice(TOPICS.length).split(" ");
+  return { name, key: key.join(" "), ...(scope === "" ? {} : { scope }) };
+}
+
+export function eventKey(topic: Readonly<TopicRow>, offset: number): string {
+  return `events/${topic.id}/${offset}`;
+}
+
+export function eventIdKey({ name, scope = "" }: TopicName, id: string): string {
+  return `event-ids/${scope} ${name} ${id}`;
+}
+
+export function waiterKey(topic: Readonly<TopicRow>, seq: number): string {
+  return `event-waiters/${topic.id}/${seq}`;
+}
+
+export function pendingEventKey(seq: number): string {
+  return `pending-events/${seq}`;
+}
+
+export function batchKey({ service, handler, key, scope = "" }: Target): string {
+  return `batches/${scope} ${service} ${handler} ${key}`;
+}
+
+export class EventTables {
+  readonly topics: Table<TopicRow>;
+  readonly events: Table<EventRow>;
+  /** The position of each retained event whose sender gave it an ID. */
+  readonly ids: Table<number>;
+  readonly waiters: Table<EventWaiterRow>;
+  readonly pending: Table<PendingEventRow>;
+  readonly batches: Table<BatchRow>;
+  /** The only row of `#logs`, which is pinned in memory. It is inserted when it first changes. */
+  readonly log: Readonly<EventLogRow>;
+  readonly #logs: Table<EventLogRow>;
+
+  constructor(source: RowSource) {
+    this.topics = metaTable(source, jsonCodec("A topic"));
+    this.events = metaTable(source, EVENT_CODEC);
+    this.ids = metaTable(source, jsonCodec("An event ID"));
+    this.waiters = metaTable(source, jsonCodec("An event waiter"));
+    this.pending = metaTable(source, PENDING_EVENT_CODEC);
+    this.batches = metaTable(source, BATCH_CODEC);
+    this.#logs = metaTable(source, jsonCodec("The event log"), () => true);
+    this.log = this.#logs.get(LOG_KEY) ?? { position: 0, head: 0, tail: 0, isStarting: false, delivering: 0 };
+  }
+
+  get tables(): ReadonlyArray<Table<never>> {
+    const { topics, events, ids, waiters, pending, batches } = this;
+    return [topics, events, ids, waiters, pending, batches, this.#logs] as unknown as Array<Table<never>>;
+  }
+
+  editLog(): EventLogRow {
+    if (this.#logs.peek(LOG_KEY) === undefined) this.#logs.insert(LOG_KEY, this.log);
+    return this.#logs.edit(LOG_KEY);
+  }
+}

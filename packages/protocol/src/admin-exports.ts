@@ -1,0 +1,165 @@
+/** The names of the admin API that the package exports. */
+export type {
+  BulkProgress,
+  BulkRequest,
+  InvocationActionResponse,
+  InputChange,
+  RestartPlan,
+  RestartStepCount,
+  RestartStep,
+} from "./admin/actions.ts";
+export type {
+  DeploymentInfo,
+  DeploymentReachability,
+  HandlerInfo,
+  RegisterDeploymentRequest,
+  RegisterDeploymentResponse,
+  ServiceChange,
+  ServiceInfo,
+  Wire,
+} from "./admin/deployments.ts";
+export type {
+  BlockedBy,
+  Blocker,
+  DecisionInfo,
+  FailureInfo,
+  InvocationDetail,
+  InvocationEvent,
+  InvocationReason,
+  InvocationSummary,
+  InvokedBy,
+  JournalEntryInfo,
+  OpenDecision,
+  ValuePreview,
+  WaitInfo,
+} from "./admin/invocations.ts";
+export type {
+  LimitRuleInfo,
+  LimitRuleRequest,
+  LimitRuleUse,
+  PauseRequest,
+  ResumeResponse,
+} from "./admin/limit-rules.ts";
+export {
+  SERIES_KINDS,
+  type HistoryFilter,
+  type HistoryInfo,
+  type HistoryPoint,
+  type HistoryQuantiles,
+  type HistorySeries,
+  type Release,
+  type SeriesKind,
+} from "./admin/history.ts";
+export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
+export type { ServerCounts } from "./admin/counts.ts";
+export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
+export type { Page } from "./admin/page.ts";
+export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
+export type {
+  ClusterInfo,
+  ClusterServerInfo,
+  ConfigEntryInfo,
+  HealthInfo,
+  LimitInfo,
+  PartitionInfo,
+  VersionInfo,
+} from "./admin/server.ts";
+export type {
+  KeyQueue,
+  ObjectInfo,
+  ObjectList,
+  PromiseInfo,
+  StateChangeRequest,
+  StateChangeResponse,
+  StateInfo,
+  StateKeyInfo,
+} from "./admin/state.ts";
+export {
+  JOURNALS_END,
+  CheckTally,
+  type CheckedInvocation,
+  type CheckGroup,
+  type CheckReport,
+  type CheckRequest,
+  isReplacedSchedule,
+  type JournalLine,
+  type JournalsOptions,
+  TagTally,
+} from "./admin/check.ts";
+export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
+export {
+  checkHeadline,
+  checkNotes,
+  checkSentence,
+  hasVerdicts,
+  scheduleSentence,
+  withoutOtherServices,
+} from "./admin/check-text.ts";
+export {
+  confirmedFrom,
+  rollBackCautions,
+  rollBackFailures,
+  rollBackSentences,
+  uncheckable,
+  type RollBack,
+  type RollBackRequest,
+} from "./admin/roll-back.ts";
+export {
+  mayConcernOpenWork,
+  sinceVerdict,
+  takeOverSentences,
+  UNSERVED_CAUSES,
+  unservedHeadline,
+  type SinceName,
+  type UnservedCause,
+} from "./admin/versions.ts";
+export {
+  SCHEDULE_STATUSES,
+  type BackfillRequest,
+  type BackfillResponse,
+  type ScheduleCreation,
+  type ScheduleFilter,
+  type ScheduleInfo,
+  type Schedules,
+  type ScheduleTarget,
+  type ScheduleTime,
+} from "./admin/schedules.ts";
+export {
+  ALERT_FORMATS,
+  type AlertFormat,
+  type AlertTestReport,
+  type AlertTestRequest,
+  type AlertTestResponse,
+  type AlertTestResult,
+} from "./admin/alerts.ts";
+export { pauseLine } from "./admin/limit-rules.ts";
+export {
+  acknowledgementText,
+  closureText,
+  INCIDENT_KINDS,
+  INCIDENT_SEVERITIES,
+  incidentCountsText,
+  needsAttention,
+  incidentTimes,
+  sentenceTime,
+  withClockTimes,
+  type HitTag,
+  type AcknowledgeRequest,
+  type Incident,
+  type IncidentAcknowledgement,
+  type IncidentCounts,
+  type IncidentAction,
+  type IncidentKind,
+  type IncidentReport,
+  type IncidentSeverity,
+} from "./admin/incidents.ts";
+export { INCIDENT_EVENT_KINDS, type IncidentDetail, type IncidentEvent } from "./admin/incident-timeline.ts";
+export type {
+  KafkaClusterInfo,
+  KafkaProperties,
+  RecordFailure,
+  SubscriptionDetail,
+  SubscriptionInfo,
+  SubscriptionRequest,
+  Subscriptions,
+} from "./admin/subscriptions.ts";

@@ -1,0 +1,42 @@
+/** The fields that all commands share. */
+
+export type Header = readonly [name: string, value: string];
+
+/** Fields that every command may have. `name` and `callSite` are for operators, and do not affect the engine's decisions. */
+export type CommandMeta = {
+  /** Name given by the user. Part of the replay comparison. */
+  readonly name?: string;
+  /** Where in the user's code the command was issued, e.g. "deploy.ts:14:9". Never part of the replay comparison. */
+  readonly callSite?: string;
+  /** A 32-bit hash of the user's value (a call's input or a state value). Never part of the replay comparison. */
+  readonly inputHash?: number;
+  /**
+   * Set if the handler received no notification between the previous command and this one. The command therefore cannot
+   * depend on any result that appears between the two commands in the journal. Never part of the replay comparison.
+   */
+  readonly isAlongside?: true;
+  /** The completion id of the last notification received, if it was a result. Never part of the replay comparison. */
+  readonly afterResult?: number;
+  /** The command is a step without an undo function. Older SDKs do not set this. Never part of the replay comparison. */
+  readonly hasNoUndo?: true;
+  /**
+   * For a step that the SDK runs for an `undo` option, the completion id of the step that it reverses. Older SDKs do not set
+   * this. Never part of the replay comparison.
+   */
+  readonly undoes?: number;
+  /**
+   * The number of cancellations delivered before this command. Always set on the first command and on calls. Other commands
+   * omit a zero if `isAlongside` or `afterResult` is set. Older SDKs do not set it. Never part of the replay comparison.
+   */
+  readonly cancelsBefore?: number;
+  /**
+   * The number of signal and awakeable waits that the handler had started before the last cancellation counted in
+   * `cancelsBefore`. Omitted if zero. Never part of the replay comparison.
+   */
+  readonly waitsBeforeCancel?: number;
+  /**
+   * How many random values, awakeables and signals the handler had used before this command. Only the SDK interprets and compares
+   * the pairs (`Positions`). Older SDKs do not set this.
+   */
+  readonly positions?: readonly Header[];
+};

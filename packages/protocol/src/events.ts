@@ -1,0 +1,74 @@
+/** The names, limits and headers of events. */
+
+export const EVENT_NAME = /^[A-Za-z][\w./:-]{0,199}$/;
+export const EVENT_NAME_RULE =
+  'an event name is a letter followed by letters, digits, "_", "-", ".", ":" or "/", up to 200 characters in total';
+/** The maximum length of an event's key and of its ID, in characters. */
+export const EVENT_KEY_LENGTH_MAX = 1_024;
+export const EVENT_BYTES_MAX = 1024 * 1024;
+export const BATCH_SIZE_MAX = 1_000;
+
+/**
+ * The header of an invocation that events started. Its value is a JSON array with one `EventHeader` for each event. The
+ * ingress removes this header from requests.
+ */
+export const EVENTS_HEADER = "x-holdfast-events";
+
+/** `bytes` is present in a batch, and is the length of the event's value in the input. See `joinBatch`. */
+export type EventHeader = readonly [name: string, key: string, id: string, bytes?: number];
+
+/** A handler's `batch` option, as it appears in the manifest. */
+export type BatchRule = { readonly size: number; readonly withinMs: number };
+
+/** An event definition, as the SDK's `event` creates it. A program in another repository can write one by hand. */
+export interface EventRef<Input = unknown, Value = Input> {
+  readonly name: string;
+  /** Derives the event's key from its payload. */
+  readonly keyOf?: ((payload: never) => string) | undefined;
+  /** Types only, never present at run time. */
+  readonly "~types"?: { readonly input: Input; readonly value: Value };
+}
+
+/** The fields that identify an event, apart from its scope. */
+export type EventAddress = { readonly name: string; readonly key: string; readonly id?: string | undefined };
+
+/** Returns the reason why an event cannot be sent, or undefined if it can. */
+export function eventProblem({ name, key, id }: EventAddress, bytes = 0): string | undefined {
+  if (!EVENT_NAME.test(name)) return `${JSON.stringify(name.slice(0, 200))} is not valid: ${EVENT_NAME_RULE}`;
+  if (id === "") return "The event ID is empty. Omit it, or pass a string that identifies the event";
+  if (Math.max(key.length, id?.length ?? 0) > EVENT_KEY_LENGTH_MAX)
+    return `The key and the ID of an event can have at most ${EVENT_KEY_LENGTH_MAX} characters each`;
+  if (bytes > EVENT_BYTES_MAX)
+    return `The event has ${bytes} bytes, but the limit is ${EVENT_BYTES_MAX}. Store large data elsewhere, and send its address`;
+  return undefined;
+}
+
+/** Takes the place of an empty value in a batch. */
+const NULL = Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c);
+const [OPEN, COMMA, CLOSE] = [0x5b, 0x2c, 0x5d];
+
+/** Builds the input of a batch. If the values are JSON, the result is a JSON array. */
+export function joinBatch(values: readonly Uint8Array[]): Uint8Array {
+  const parts = values.map((value) => (value.length === 0 ? NULL : value));
+  const input = new Uint8Array(parts.reduce((sum, part) => sum + part.length + 1, 1));
+  let at = 0;
+  for (const part of parts) {
+    input[at] = at === 0 ? OPEN : COMMA;
+    input.set(part, at + 1);
+    at += part.length + 1;
+  }
+  input[at] = CLOSE;
+  return input;
+}
+
+/** Reverses `joinBatch`. Returns undefined if the lengths do not describe the input, because an operator has edited it. */
+export function splitBatch(input: Uint8Array, lengths: readonly number[]): Uint8Array[] | undefined {
+  const values: Uint8Array[] = [];
+  let at = 0;
+  for (const length of lengths) {
+    if (input[at] !== (at === 0 ? OPEN : COMMA)) return undefined;
+    values.push(input.subarray(at + 1, at + 1 + length));
+    at += 1 + (length || NULL.length);
+  }
+  return at === input.length - 1 ? values : undefined;
+}

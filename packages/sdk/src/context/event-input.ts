@@ -1,0 +1,93 @@
+/** Reads the input of an invocation that events started. A codec binds each value to its event, not to the handler. */
+import {
+  decodeValue,
+  EVENTS_HEADER,
+  splitBatch,
+  type EventHeader,
+  type InputCommand,
+} from "@holdfast/protocol";
+
+import type { Subscription } from "../definition/event.ts";
+import { PauseError } from "../errors.ts";
+import type { Session } from "../replay/session.ts";
+import { scopeOf } from "../replay/stored-values.ts";
+import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
+
+/** Returns the events that started an invocation, or undefined if it was called. */
+export function eventsOf({ headers }: InputCommand): readonly EventHeader[] | undefined {
+  const header = headers.find(([name]) => name === EVENTS_HEADER);
+  return header === undefined ? undefined : (JSON.parse(header[1]) as EventHeader[]);
+}
+
+export function isBatch(events: readonly EventHeader[] | undefined): boolean {
+  return events?.[0]?.[3] !== undefined;
+}
+
+/** Returns the payload, or an array of payloads if the handler takes batches. */
+export function decodeEvents(
+  { environment: { codec }, start }: Session,
+  subscription: Subscription | undefined,
+  events: readonly EventHeader[],
+  input: Uint8Array,
+): unknown {
+  const takesBatches = subscription?.batch !== undefined;
+  if (isBatch(events) && !takesBatches)
+    throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
+  // Without a custom codec the batch is a JSON array, which an operator may have edited for a restart.
+  if (isBatch(events) && codec.decode === decodeValue) return decodeValue(input);
+  const values = isBatch(events)
+    ? splitBatch(
+        input,
+        events.map(([, , , bytes = 0]) => bytes),
+      )
+    : [input];
+  if (values === undefined) throw new PauseError("a batch of events cannot be edited if a codec is in use");
+  const payloads = events.map(([name, key], index) =>
+    codec.decode(values[index] ?? input, { kind: "event", name, key, ...scopeOf(start) }),
+  );
+  return takesBatches ? payloads : payloads[0];
+}
+
+const batchSchemas = new WeakMap<StandardSchema, StandardSchema>();
+
+/** Returns the schema for the input of a subscriber that has no `input` option, if its events have one. */
+export function schemaOfEvents(
+  { events: subscribed, batch }: Subscription,
+  events: readonly EventHeader[],
+): StandardSchema | undefined {
+  const schemas = events.map(([name]) => subscribed.find((each) => each.name === name)?.schema);
+  const [first] = schemas;
+  if (batch === undefined) return first;
+  if (schemas.some((schema) => schema !== first)) return arraySchema((index) => schemas[index]);
+  if (first === undefined) return undefined;
+  if (!batchSchemas.has(first))
+    batchSchemas.set(
+      first,
+      arraySchema(() => first),
+    );
+  return batchSchemas.get(first);
+}
+
+type Validation = StandardResult<unknown> | Promise<StandardResult<unknown>>;
+
+function arraySchema(schemaAt: (index: number) => StandardSchema | undefined): StandardSchema {
+  const validate = (input: unknown): Validation => {
+    if (!Array.isArray(input)) return { issues: [{ message: "Expected an array of events" }] };
+    const results = input.map(
+      (value: unknown, index) => (schemaAt(index)?.["~standard"].validate(value) ?? { value }) as Validation,
+    );
+    return results.some((result) => result instanceof Promise)
+      ? Promise.all(results.map(async (result) => await result)).then(joined)
+      : joined(results as Array<StandardResult<unknown>>);
+  };
+  return { "~standard": { validate } };
+}
+
+function joined(results: ReadonlyArray<StandardResult<unknown>>): StandardResult<unknown> {
+  const issues = results.flatMap(({ issues = [] }, index) =>
+    issues.map(({ message, path = [] }): StandardIssue => ({ message, path: [index, ...path] })),
+  );
+  return issues.length > 0
+    ? { issues }
+    : { value: results.map((result) => ("value" in result ? result.value : undefined)) };
+}

@@ -1,0 +1,123 @@
+/** Implements `ctx.emit` and `ctx.waitFor`. */
+import {
+  decodeReceivedEvent,
+  eventProblem,
+  MessageType,
+  type Duration,
+  type NotificationResult,
+} from "@holdfast/protocol";
+
+import { milliseconds } from "../definition/durations.ts";
+import { requireEvent } from "../definition/event.ts";
+import { UsageError } from "../errors.ts";
+import type { Entry } from "../replay/commands.ts";
+import type { Operation } from "../replay/operations.ts";
+import type { Session } from "../replay/session.ts";
+import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
+import { optionalText, textFrom } from "./arguments.ts";
+import { scopeFrom } from "./call-address.ts";
+import type { CheckedWaits } from "./checked-waits.ts";
+import { withRecordedDurations } from "./recorded-durations.ts";
+
+export function emitEvent(
+  session: Session,
+  given: unknown,
+  payload: unknown,
+  options: EmitOptions | undefined,
+  entry: Entry,
+): void {
+  const { name, keyOf } = requireEvent(given, "ctx.emit");
+  const chosen = optionalText(options?.key, "The option key");
+  const key =
+    chosen ??
+    (keyOf === undefined ? "" : textFrom(keyOf(payload as never), `The key of the event "${name}"`));
+  const id = optionalText(options?.id, "The option id");
+  const scope = scopeFrom(session.start, options);
+  const value = session.values.encode(payload, `event "${name}"`, { kind: "event", name, key, ...scope });
+  const problem = eventProblem({ name, key, id }, value.length);
+  if (problem !== undefined) throw new UsageError(`${problem}.`);
+  session.issue(
+    { type: MessageType.EmitEvent, event: name, key, scope: scope.scope ?? "", id: id ?? "", value },
+    entry,
+  );
+}
+
+/** The events of one name, key and scope. */
+interface Topic {
+  /** Names the waits in messages and in `NamedSignals`. */
+  readonly label: string;
+  readonly address: { readonly event: string; readonly key: string; readonly scope: string };
+  /** The position of the last event that the engine has delivered, or 0. */
+  after: number;
+  request: Operation<void> | undefined;
+}
+
+/**
+ * Requests the events of each topic one at a time, and passes them to the waits as if they were named signals. An event that
+ * arrives after its wait has timed out is therefore kept for the next wait.
+ *
+ * Invariant: a topic has an open request whenever it has more waits than kept events.
+ */
+export class EventWaits {
+  readonly #session: Session;
+  readonly #checks: CheckedWaits;
+  readonly #topics = new Map<string, Topic>();
+
+  constructor(session: Session, checks: CheckedWaits) {
+    this.#session = session;
+    this.#checks = checks;
+  }
+
+  wait(given: unknown, givenKey: unknown, options: WaitForOptions | undefined, entry: Entry): Operation {
+    const session = this.#session;
+    const { name, schema } = requireEvent(given, "ctx.waitFor");
+    const key = textFrom(
+      givenKey,
+      "The key passed to ctx.waitFor",
+      'ctx.waitFor(event, key), with "" if the event has no key',
+    );
+    const problem = eventProblem({ name, key });
+    if (problem !== undefined) throw new UsageError(`${problem}.`);
+    const scope = scopeFrom(session.start, options);
+    const lookBack: Duration | undefined = withRecordedDurations(session, options?.lookBack ?? undefined);
+    const lookBackMs = milliseconds(lookBack, "lookBack") ?? 0;
+    const topic = this.#topic({ event: name, key, scope: scope.scope ?? "" });
+    const place = { kind: "event", name, key, ...scope } as const;
+    const read =
+      schema === undefined ? session.values.reader(place) : this.#checks.received(topic.label, place, schema);
+    const operation = session.expect(
+      "waitFor",
+      topic.label,
+      { kind: "named signal", name: topic.label },
+      read,
+    );
+    if (topic.request?.isSettled !== false) this.#request(topic, lookBackMs, entry);
+    return operation;
+  }
+
+  #topic(address: Topic["address"]): Topic {
+    const { event, key, scope } = address;
+    const label = `event ${event} with the key ${JSON.stringify(key)}${scope === "" ? "" : ` in the scope ${scope}`}`;
+    let topic = this.#topics.get(label);
+    if (topic === undefined)
+      this.#topics.set(label, (topic = { label, address, after: 0, request: undefined }));
+    return topic;
+  }
+
+  #request(topic: Topic, lookBackMs: number, entry: Entry): void {
+    const { namedSignals } = this.#session;
+    const { label, address, after } = topic;
+    if (!namedSignals.needs(label)) return;
+    const build = (completionId: number) =>
+      ({ type: MessageType.RequestEvent, ...address, after, lookBackMs, completionId }) as const;
+    const receive = (result: NotificationResult): void => {
+      if (result.kind !== "value") return;
+      const { position, value } = decodeReceivedEvent(result.value);
+      topic.after = position;
+      namedSignals.deliver(label, { result: { kind: "value", value }, toNewest: true });
+      this.#request(topic, 0, entry);
+    };
+    topic.request = this.#session.request("event request", label, build, receive, entry);
+    namedSignals.requests.set(label, topic.request.awaits);
+  }
+}

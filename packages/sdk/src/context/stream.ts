@@ -1,0 +1,19 @@
+/** Implements `ctx.stream`. */
+import { MessageType } from "@holdfast/protocol";
+
+import type { Session } from "../replay/session.ts";
+import { itemEncoder, streamAddress } from "../replay/stream-address.ts";
+import type { StreamOptions, StreamWriter } from "../stream-types.ts";
+
+const INSIDE_STEP =
+  "Write through the step's argument: ctx.run(name, (step) => step.stream(name).write(item)).";
+
+export function handlerStream(session: Session, name: string, options?: StreamOptions): StreamWriter {
+  const address = streamAddress(session.start, name, options);
+  const encode = itemEncoder(session.values, address);
+  const write = (item: unknown): void => {
+    session.assertOutsideStep("ctx.stream", INSIDE_STEP);
+    session.issue({ type: MessageType.WriteStream, ...address, items: [encode(item)] }, write);
+  };
+  return { write };
+}

@@ -1,0 +1,95 @@
+/** Defines events, and the options with which a handler subscribes to them. */
+import {
+  BATCH_SIZE_MAX,
+  EVENT_NAME,
+  EVENT_NAME_RULE,
+  type BatchRule,
+  type Duration,
+  type EventRef,
+  type HandlerKind,
+} from "@holdfast/protocol";
+
+import { shown, UsageError } from "../errors.ts";
+import type { StandardSchema } from "../standard-schema.ts";
+import { milliseconds } from "./durations.ts";
+import { requireSchema } from "./require-schema.ts";
+
+/** The return type of `event`. Senders pass an `Input`, and recipients get the `Value` that the schema makes of it. */
+export interface EventDefinition<Input = unknown, Value = Input> extends EventRef<Input, Value> {
+  readonly schema?: StandardSchema<Input, Value> | undefined;
+}
+
+export interface EventOptions<Input, Value> {
+  /** Validates the payload when a handler or a wait receives it. */
+  readonly schema?: StandardSchema<Input, Value>;
+  /** Derives the event's key from its payload. The key selects the waits, the object and the workflow that receive it. */
+  readonly key?: (payload: NoInfer<Input>) => string;
+}
+
+/** Collects events into one invocation. */
+export interface BatchOptions {
+  /** The maximum number of events, up to 1,000. */
+  readonly size: number;
+  /** The maximum time for which the first event of a batch waits for others. */
+  readonly within: Duration;
+}
+
+/** A handler's validated `on` and `batch` options. */
+export interface Subscription {
+  readonly events: readonly EventDefinition[];
+  readonly batch: BatchRule | undefined;
+}
+
+/**
+ * Defines an event. Sending it starts every handler that subscribes to it, and wakes every invocation that is waiting for it.
+ *
+ * @param name The name in the address: `POST /restate/events/{name}`.
+ * @example
+ * export const paid = event("order/paid", { schema: Payment, key: (payment) => payment.orderId });
+ */
+export function event<Input = unknown, Value = Input>(
+  name: string,
+  options: EventOptions<Input, Value> = {},
+): EventDefinition<Input, Value> {
+  if (typeof name !== "string" || !EVENT_NAME.test(name))
+    throw new TypeError(`Invalid event name ${shown(name)}: ${EVENT_NAME_RULE}.`);
+  const { schema, key } = options;
+  requireSchema(schema, `schema of the event "${name}"`);
+  if (key !== undefined && typeof key !== "function")
+    throw new TypeError(`The key option of the event "${name}" must be a function, but is ${shown(key)}.`);
+  return { name, schema, keyOf: key };
+}
+
+/** Throws a UsageError if `given` is not an event definition. */
+export function requireEvent(given: unknown, what: string): EventDefinition {
+  const { name } = (given ?? {}) as Partial<EventRef>;
+  if (typeof given === "object" && typeof name === "string" && EVENT_NAME.test(name))
+    return given as EventDefinition;
+  throw new UsageError(`${what} requires the result of event(), but got ${shown(given)}.`);
+}
+
+/** Validates the `on` and `batch` options of the handler `what`. Returns undefined if it subscribes to nothing. */
+export function subscriptionOf(
+  what: string,
+  kind: HandlerKind,
+  spec: { readonly on?: unknown; readonly batch?: BatchOptions; readonly verify?: unknown },
+): Subscription | undefined {
+  // An option that is present but undefined is usually an event that a circular import has not defined yet.
+  const events =
+    "on" in spec ? [spec.on].flat().map((each) => requireEvent(each, `The option on of ${what}`)) : [];
+  if (events.length > 0 && spec.verify !== undefined)
+    throw new UsageError(`${what} cannot have both verify and on, because an event has no signature.`);
+  const batch = spec.batch ?? undefined;
+  if (batch === undefined) return events.length === 0 ? undefined : { events, batch };
+  if (events.length === 0)
+    throw new UsageError(`${what} has the option batch, which requires the option on.`);
+  if (kind === "run")
+    throw new UsageError(`${what} cannot take batches, because a workflow runs once per key.`);
+  const withinMs = milliseconds(batch.within, "batch.within");
+  const { size } = batch;
+  if (Number.isInteger(size) && size >= 1 && size <= BATCH_SIZE_MAX && withinMs !== undefined)
+    return { events, batch: { size, withinMs } };
+  throw new UsageError(
+    `The option batch of ${what} requires a size from 1 to ${BATCH_SIZE_MAX} and a duration, e.g. { size: 100, within: "5s" }.`,
+  );
+}

@@ -1,0 +1,54 @@
+/** Validates the name and options of a stream, and encodes its items. */
+import {
+  flowProblem,
+  STREAM_BYTES_MAX,
+  STREAM_ITEM_BYTES_MAX,
+  STREAM_RETENTION_MS_MIN,
+  streamNameProblem,
+  type StartMessage,
+  type StreamWrite,
+} from "@holdfast/protocol";
+
+import { milliseconds } from "../definition/durations.ts";
+import { MessageTooLargeError, shown, UsageError } from "../errors.ts";
+import type { StreamOptions } from "../stream-types.ts";
+import type { StoredValues } from "./stored-values.ts";
+
+export type StreamAddress = Omit<StreamWrite, "items">;
+
+/** Throws a UsageError if the name or an option is invalid. */
+export function streamAddress(start: StartMessage, name: unknown, options?: StreamOptions): StreamAddress {
+  if (typeof name !== "string")
+    throw new UsageError(`The name of a stream must be a string, but got ${shown(name)}.`);
+  const scope = options?.scope ?? start.scope ?? "";
+  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowProblem({ scope }));
+  if (problem !== undefined) throw new UsageError(`${problem}.`);
+  const retentionMs = milliseconds(options?.retention ?? undefined, "retention");
+  if (retentionMs !== undefined && retentionMs < STREAM_RETENTION_MS_MIN)
+    throw new UsageError('The retention of a stream must be at least "1s".');
+  const bytesMax = options?.bytesMax ?? undefined;
+  if (
+    bytesMax !== undefined &&
+    !(Number.isInteger(bytesMax) && bytesMax >= 1 && bytesMax <= STREAM_BYTES_MAX)
+  )
+    throw new UsageError(
+      `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${shown(bytesMax)}.`,
+    );
+  return { key: name.toWellFormed(), scope, retentionMs: retentionMs ?? 0, bytesMax: bytesMax ?? 0 };
+}
+
+/** Returns a function that encodes an item of the stream. */
+export function itemEncoder(
+  values: StoredValues,
+  { key, scope }: StreamAddress,
+): (item: unknown) => Uint8Array {
+  const what = `item of the stream ${JSON.stringify(key)}`;
+  const place = { kind: "stream", name: key, ...(scope === "" ? {} : { scope }) } as const;
+  return (item) => {
+    const bytes = values.encode(item, what, place);
+    if (bytes.length <= STREAM_ITEM_BYTES_MAX) return bytes;
+    throw new MessageTooLargeError(
+      `an ${what} has ${bytes.length} bytes, but the limit is ${STREAM_ITEM_BYTES_MAX}. Write it in several items.`,
+    );
+  };
+}

@@ -1,0 +1,13 @@
+import type { EmitEventRecord, NewEvent } from "@holdfast/engine";
+
+import { recipientsOf } from "../partition/recipients.ts";
+import type { EngineAccess } from "./engine-access.ts";
+
+/** Builds the record for an event. Propose it in the same tick, because it lists the current subscribers. */
+export function eventRecord(
+  engine: Pick<EngineAccess, "tables" | "invocationIdFor">,
+  event: NewEvent,
+): EmitEventRecord {
+  const recipients = recipientsOf(engine.tables, event, (address) => engine.invocationIdFor(address));
+  return { kind: "emit-event", event, recipients };
+}
