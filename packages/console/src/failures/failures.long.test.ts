@@ -92,4 +92,18 @@ describe("the failures page", IN_BROWSER, () => {
     assert.equal(total, CALLS + 1);
     assert.equal(priced, CALLS, "the step before the failed one is not executed again");
   });
+
+  test("starts no resume job for a group that has only permanent failures", async () => {
+    const { invocations } = harness.holdfast.admin;
+    const earlier = new Set((await invocations.bulkActions()).map(({ id }) => id));
+    const page = await harness.open("/failures");
+    await press(page.getByRole("listitem").filter({ hasText: "has no address" }), "Retry all 2…");
+    await press(page.getByRole("dialog"), "Retry 2");
+    await page.getByText("Retrying 2 invocations.").waitFor();
+    const added = (await invocations.bulkActions()).filter(({ id, dryRun }) => !dryRun && !earlier.has(id));
+    assert.deepEqual(
+      added.map(({ action }) => action),
+      ["restart"],
+    );
+  });
 });

@@ -157,6 +157,11 @@ async function runEach(
 ): Promise<readonly BulkProgress[]> {
   const ended: BulkProgress[] = [];
   for (const request of requests) {
+    // An action without matches would add an empty job. The dry run cannot decide this, because statuses change.
+    if (!dryRun) {
+      const { items, nextCursor } = await invocations.list({ ...request.filter, limit: 1 });
+      if (items.length === 0 && nextCursor === undefined) continue;
+    }
     let progress = await invocations.bulk({ ...request, dryRun });
     while (!progress.finished) {
       onProgress?.(sum(ended, ({ done }) => done) + progress.done);
