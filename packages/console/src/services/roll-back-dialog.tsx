@@ -2,7 +2,7 @@
  * The rollback dialog. It shows which invocations would move to the earlier release and which would not, and asks for
  * confirmation. Afterwards, it offers to undo the rollback.
  */
-import type { RollBack } from "@holdfast/client";
+import { HoldfastClientError, type RollBack } from "@holdfast/client";
 import {
   confirmedFrom,
   counted,
@@ -46,10 +46,7 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
   const [unchecked, setUnchecked] = useState(false);
   const [done, setDone] = useState<{ readonly rollBack: RollBack; readonly because: string }>();
   const { isBusy, problem, submitting } = useWork();
-  const { value: plan, error } = useAnswer(
-    () => admin.services.rollBack(service, { dryRun: true, unchecked, ...(to !== undefined && { to }) }),
-    [service, to, String(unchecked)],
-  );
+  const { plan, error, refreshIfOutdated } = usePlan({ service, to }, unchecked);
   if (done !== undefined) return <Done {...done} onAsk={onAsk} onChange={onChange} onEnd={onEnd} />;
   const isBreaking = plan !== undefined && plan.breaks.length > 0;
   const rollBack = submitting(async (event) => {
@@ -61,7 +58,12 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
       breaking: isBreaking,
       unchecked,
     };
-    setDone({ rollBack: await admin.services.rollBack(service, { ...confirmed, because }), because });
+    try {
+      setDone({ rollBack: await admin.services.rollBack(service, { ...confirmed, because }), because });
+    } catch (failure) {
+      refreshIfOutdated(failure);
+      throw failure;
+    }
     onChange();
   });
   return (
@@ -103,6 +105,29 @@ export function RollBackDialog({ asked: { service, to }, onAsk, onChange, onEnd 
       </div>
     </form>
   );
+}
+
+type Planned = {
+  /** Undefined until the first plan arrives, and while an outdated plan is being replaced. */
+  readonly plan: RollBack | undefined;
+  readonly error: unknown;
+  readonly refreshIfOutdated: (failure: unknown) => void;
+};
+
+function usePlan({ service, to }: RollBackAsked, unchecked: boolean): Planned {
+  const { admin } = useSession();
+  const [outdated, setOutdated] = useState<RollBack>();
+  const { value, error, askAgain } = useAnswer(
+    () => admin.services.rollBack(service, { dryRun: true, unchecked, ...(to !== undefined && { to }) }),
+    [service, to, String(unchecked)],
+  );
+  const refreshIfOutdated = (failure: unknown): void => {
+    // After any other error, the rollback may have succeeded, and only the same plan is safe to retry.
+    if (!(failure instanceof HoldfastClientError) || failure.code !== "deployment-contended") return;
+    setOutdated(value);
+    askAgain();
+  };
+  return { plan: value === outdated ? undefined : value, error, refreshIfOutdated };
 }
 
 function Told({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {

@@ -228,4 +228,22 @@ describe("services in the console", IN_BROWSER, () => {
     await dialog.getByText("Restarted 1 of 1.").waitFor();
     await harness.reaches("fees", "take", ({ result }) => result === "success");
   });
+
+  test("a rollback that a new release has outdated is rejected, and the dialog shows a new plan", async () => {
+    const ping = async (): Promise<string> => "pong";
+    await harness.deploy([service("probe", { ping })]);
+    const second = await harness.deploy([service("probe", { ping, second: ping })]);
+    const page = await harness.open("/services/probe");
+    await press(page, "Roll back…");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByText("Handler probe/second would be removed.").waitFor();
+    await harness.deploy([service("probe", { ping, second: ping, third: ping })]);
+    await dialog.getByLabel(/^Reason/).fill("probes fail");
+    await press(dialog, "Roll back anyway");
+    await dialog.getByText("Review the plan again.").waitFor();
+    await dialog.getByText("Handler probe/third would be removed.").waitFor();
+    await press(dialog, "Roll back anyway");
+    await dialog.getByRole("heading", { name: "Rolled back probe" }).waitFor();
+    assert.equal((await harness.holdfast.admin.services.get("probe")).deployment, second);
+  });
 });
