@@ -31,7 +31,7 @@ export function LogLine({ number, entry, search, showsSource }: LogLineProps): J
           </span>
         )}
         <samp>
-          {splitAtMatches(plainLine(text), search).map((part, index) =>
+          {splitAtMatches(plainLine(text, search), search).map((part, index) =>
             index % 2 === 0 ? part : <mark key={index}>{part}</mark>,
           )}
         </samp>

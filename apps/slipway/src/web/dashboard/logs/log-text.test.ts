@@ -22,6 +22,17 @@ it("removes colors, keeps tabs, and escapes other control characters", () => {
   assert.equal(plainLine("\u001B[1;32mok\u001B[0m\tdone\u202E"), "ok\tdone\\u202e");
 });
 
+it("shows only the last update of progress output", () => {
+  assert.equal(plainLine("Pulling 10%\rPulling 55%\r\u001B[KPulled"), "Pulled");
+  assert.equal(plainLine("\rPulling 10%\rPulling 100%\r\u001B[0m"), "Pulling 100%");
+  assert.equal(plainLine("\r"), "");
+});
+
+it("shows all updates of progress output if the search matches only an earlier one", () => {
+  assert.equal(plainLine("Pulling\rDone", "PULL"), "Pulling\\rDone");
+  assert.equal(plainLine("Pulling\rDone", "done"), "Done");
+});
+
 it("shows only the text of a hyperlink", () => {
   assert.equal(plainLine("\u001B]8;;https://example.com\u001B\\docs\u001B]8;;\u0007"), "docs");
 });

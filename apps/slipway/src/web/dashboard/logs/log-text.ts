@@ -9,14 +9,28 @@ const ERROR =
 /** Matches lines that report zero errors. */
 const NO_ERROR = /\b(0|no) errors?\b|\berrors?:? 0\b/i;
 
+/** Progress output rewrites its line after each carriage return. Returns the text that it wrote last. */
+function lastUpdate(line: string): string {
+  return (
+    withoutStyles(line)
+      .split("\r")
+      .findLast((update) => update !== "") ?? ""
+  );
+}
+
 export function isErrorLine(line: string): boolean {
-  const text = withoutStyles(line);
+  const text = lastUpdate(line);
   return ERROR.test(text) && !NO_ERROR.test(text);
 }
 
-/** Removes terminal colors, and escapes all other control characters except tabs. */
-export function plainLine(line: string): string {
-  return withoutStyles(line).replaceAll(/[^\t]+/g, (part) => shownLine(part));
+/**
+ * Removes terminal colors, and escapes all other control characters except tabs. Omits the earlier updates of progress
+ * output, unless `search` matches only those.
+ */
+export function plainLine(line: string, search = ""): string {
+  const last = lastUpdate(line);
+  const shown = last.toLowerCase().includes(search.toLowerCase()) ? last : withoutStyles(line);
+  return shown.replaceAll(/[^\t]+/g, (part) => shownLine(part));
 }
 
 /** Splits a line into parts. The parts with odd indexes equal `search`, ignoring case. */
