@@ -93,6 +93,17 @@ describe("a project's page", IN_BROWSER, () => {
     await page.context().close();
   });
 
+  test("keeps the error of a log stream that fails immediately after new lines", async () => {
+    const page = await harness.open("/");
+    const event = (text) => `data: ${JSON.stringify({ entries: [{ source: "fra", text }], end: text })}\n\n`;
+    const body = `${event("first")}${event("second")}data: invalid\n\n`;
+    await page.route("**/logs?*", (route) => route.fulfill({ contentType: "text/event-stream", body }));
+    await page.goto(`${harness.url}/#/projects/shop/production/logs`);
+    await page.getByRole("log").getByText("second").waitFor();
+    await page.getByRole("alert").getByText("JSON").waitFor();
+    await page.context().close();
+  });
+
   test("searches the whole log, and loads earlier lines without gaps", async () => {
     harness.print(versions[0], "build", Array.from({ length: 700 }, (_, n) => `line ${n}\n`).join(""));
     const page = await harness.open(`/deployments/${versions[0]}`);

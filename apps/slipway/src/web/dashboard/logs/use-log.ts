@@ -70,6 +70,9 @@ export function useLog(
     };
     read().catch((problem: unknown) => {
       if (signal.aborted) return;
+      // A later flush would clear the error.
+      clearTimeout(timer);
+      if (arrived.length > 0) flush();
       isContinuing = false;
       update({ problem });
     });
