@@ -135,4 +135,8 @@ test("a merged finding has an exact start only if its earliest part has one", ()
   assert.equal(startWith({ since: 5 * MINUTE }), undefined);
   assert.equal(startWith({ since: 5 * MINUTE, firstFailureAt: 6 * MINUTE }), 6 * MINUTE);
   assert.equal(startWith({ since: 10 * MINUTE }), 9 * MINUTE);
+  const rounded = { ...part, since: 5 * MINUTE };
+  const exact = { ...rounded, firstFailureAt: 8 * MINUTE };
+  assert.equal(mergeFindings([exact, rounded])[0].firstFailureAt, undefined);
+  assert.equal(mergeFindings([rounded, exact])[0].firstFailureAt, undefined);
 });

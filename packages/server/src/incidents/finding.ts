@@ -116,11 +116,12 @@ function merge(worse: Finding, other: Finding): Finding {
     return texts.length === 0 ? {} : { [field]: texts.join(separator) };
   };
   const starts = [worse, other].flatMap((each) => exactFailureStart(each) ?? []);
-  const isExact = exactFailureStart(worse.since <= other.since ? worse : other) !== undefined;
+  const since = Math.min(worse.since, other.since);
+  const isExact = [worse, other].every((each) => each.since > since || exactFailureStart(each) !== undefined);
   const labels = new Set(worse.actions.map(({ label }) => label));
   return {
     ...kept,
-    since: Math.min(worse.since, other.since),
+    since,
     ...(isExact && { firstFailureAt: Math.min(...starts) }),
     calls: worse.calls + other.calls,
     ...(impact === "" ? {} : { impact }),
