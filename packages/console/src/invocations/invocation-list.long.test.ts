@@ -61,6 +61,21 @@ describe("many invocations in the console", IN_BROWSER, () => {
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
   });
 
+  test("a request to stop a bulk action shows its error", async () => {
+    const page = await harness.openApart("/invocations?reason=retry");
+    const json = { id: "bulk_1", matched: 1, done: 0, failedCount: 0, leftOutCount: 0, finished: false };
+    await page.route("**/bulk**", (route) =>
+      route.request().method() === "GET" || route.request().url().endsWith("/bulk")
+        ? route.fulfill({ json })
+        : route.fulfill({ status: 403, json: { code: "forbidden", message: "Stopping is not allowed" } }),
+    );
+    await choose(page, 0);
+    await press(page.getByRole("region", { name: "Selection" }), "Pause");
+    await press(page, "Stop");
+    await page.getByRole("alert").getByText("Stopping is not allowed").waitFor();
+    await page.context().close();
+  });
+
   test("the overview resumes all paused invocations after showing their count", async () => {
     const page = await harness.open("/");
     await page

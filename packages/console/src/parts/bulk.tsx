@@ -12,6 +12,7 @@ import { useMay, useSession, withReason } from "../frame/session.ts";
 import { requestFor, type BulkOffer } from "./bulk-offers.ts";
 import { countedFilter } from "./counted-filter.ts";
 import { EditForm, StepCounts, type RestartEdit } from "./restart-edit.tsx";
+import { Problem, useWork } from "./use-work.tsx";
 
 const REFUSALS_SHOWN = 10;
 
@@ -232,7 +233,8 @@ type ProgressProps = {
 
 function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
   const { admin } = useSession();
-  const onStop = (): void => void admin.invocations.stopBulk(progress.id);
+  const { problem, perform } = useWork();
+  const onStop = (): void => void perform(async () => void (await admin.invocations.stopBulk(progress.id)));
   const { matched, done, failedCount, leftOutCount, finished, stopped } = progress;
   return (
     <div class="bulk-progress">
@@ -246,6 +248,7 @@ function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
           {shownCount(done)} of {shownCount(matched)} <button onClick={onStop}>Stop</button>
         </p>
       )}
+      {!finished && problem !== undefined && <Problem text={problem} />}
       <p role="status">
         {finished && `${shownCount(done)} ${offer.done}. `}
         {stopped !== undefined && `Ended early: ${stopped}. `}
