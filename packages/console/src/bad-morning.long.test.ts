@@ -192,7 +192,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       await you.link("search");
       await you.link("7d");
       const chart = you.page.getByRole("figure", { name: "write the index" });
-      await you.sees(/9\d\d ms since the release at .*, previously 150 ms/, chart);
+      await you.sees(/9\d\dms since the release at .*, previously 150ms/, chart);
     },
   ],
 };

@@ -2,8 +2,8 @@
 import type { HistoryInfo, HistorySeries } from "@holdfast/protocol";
 import {
   ChartGroup,
-  compactDuration,
   Section,
+  shownDuration,
   shownMoment,
   type ChartSpec,
   type TimeRange,
@@ -54,11 +54,11 @@ function stepChart(history: HistoryInfo, series: HistorySeries, namesHandler: bo
   return {
     title: namesHandler ? `${handler}: ${step}` : `${step}`,
     quantity: "duration",
-    figure: compactDuration(slower?.afterMs ?? sumOf(series, 2) / sumOf(series, 1)),
+    figure: shownDuration(slower?.afterMs ?? sumOf(series, 2) / sumOf(series, 1)),
     caption:
       slower === undefined
         ? "on average"
-        : `since the release at ${shownMoment(slower.since, history.now)}, previously ${compactDuration(slower.beforeMs)}`,
+        : `since the release at ${shownMoment(slower.since, history.now)}, previously ${shownDuration(slower.beforeMs)}`,
     tone: slower === undefined ? undefined : "retry",
     lines: [
       { name: "Mean", color: slower === undefined ? "blue" : "amber", values: meansOf(history, series) },

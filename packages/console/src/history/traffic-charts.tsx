@@ -3,7 +3,6 @@ import type { HistoryInfo } from "@holdfast/protocol";
 import {
   ChartGroup,
   ChartPlaceholders,
-  compactDuration,
   compactNumber,
   compactPercent,
   failureTone,
@@ -13,6 +12,7 @@ import {
   rateUnitOf,
   sharesOf,
   shownCount,
+  shownDuration,
   totalOf,
   valuesOf,
   ZoomBar,
@@ -178,8 +178,8 @@ function latencyChart({ history, traffic: { duration }, subject }: Context): Cha
   return {
     title: "Latency",
     quantity: "duration",
-    figure: overall === undefined ? "–" : `p50 ${compactDuration(overall.p50)}`,
-    caption: overall === undefined ? "" : `p99 ${compactDuration(overall.p99)}`,
+    figure: overall === undefined ? "–" : `p50 ${shownDuration(overall.p50)}`,
+    caption: overall === undefined ? "" : `p99 ${shownDuration(overall.p99)}`,
     lines,
     link: { name: "Slowest", href: linkTo(["invocations"], { ...subject, ...created, sort: "duration" }) },
   };

@@ -1,5 +1,5 @@
 import { incidentTimes, type Incident } from "@holdfast/protocol";
-import { Badge, compactAge, linkTo } from "@holdfast/ui";
+import { Badge, linkTo, shownAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { incidentState, LocalText } from "./incident-state.tsx";
@@ -32,7 +32,7 @@ function Row({ incident }: { readonly incident: Incident }): JSX.Element {
       </span>
       <small>
         {acknowledged !== undefined && "Acknowledged · "}
-        {compactAge(lastedMs)}
+        {shownAge(lastedMs)}
       </small>
     </li>
   );

@@ -3,7 +3,6 @@ import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
 import {
   Badge,
-  compactDuration,
   compactNumber,
   compactPercent,
   EmptyState,
@@ -12,6 +11,7 @@ import {
   linkTo,
   Name,
   queryOf,
+  shownDuration,
   Sparkline,
   totalOf,
   type Intervals,
@@ -153,10 +153,10 @@ function Figures({
         </span>
       </td>
       <td role="cell" class="number optional">
-        {p50 === undefined ? "–" : compactDuration(p50)}
+        {p50 === undefined ? "–" : shownDuration(p50)}
       </td>
       <td role="cell" class="number optional">
-        {p99 === undefined ? "–" : compactDuration(p99)}
+        {p99 === undefined ? "–" : shownDuration(p99)}
       </td>
       <td
         role="cell"

@@ -16,12 +16,12 @@ test("ticks are round in the unit that is shown", () => {
   assert.equal(labels("rate", [0.3]), "0, 0.1, 0.2, 0.3");
   assert.equal(labels("share", [0]), "0%, 1%");
   assert.equal(labels("share", [1]), "0%, 25%, 50%, 75%, 100%");
-  assert.equal(labels("duration", [40_000, 100_000]), "0 ms, 30 s, 1 min, 1.5 min, 2 min");
+  assert.equal(labels("duration", [40_000, 100_000]), "0ms, 30s, 1m, 1m 30s, 2m");
   assert.equal(labels("bytes", [70 * 2 ** 30]), "0 bytes, 32 GiB, 64 GiB, 96 GiB");
 });
 
 test("a workflow of days does not flatten calls of milliseconds", () => {
-  assert.equal(labels("duration", [30, 3 * 86_400_000]), "10 ms, 10 s, 1 h, 10 d");
+  assert.equal(labels("duration", [30, 3 * 86_400_000]), "10ms, 10s, 1h, 10d");
 });
 
 test("two to five ascending ticks enclose values of any size", () => {

@@ -2,7 +2,8 @@
 import { shownBytes } from "@holdfast/protocol";
 
 import type { Tone } from "../components/state-mark.tsx";
-import { compactDuration, compactNumber, compactPercent } from "../text/compact.ts";
+import { compactNumber, compactPercent } from "../text/compact.ts";
+import { shownDuration } from "../text/shown-time.ts";
 import type { Quantity } from "./axis-ticks.ts";
 import type { Values } from "./intervals.ts";
 
@@ -39,7 +40,7 @@ const FORMATS: Readonly<Record<Quantity, (value: number) => string>> = {
   rate: compactNumber,
   count: compactNumber,
   share: compactPercent,
-  duration: compactDuration,
+  duration: shownDuration,
   bytes: (value) => shownBytes(Math.round(value)),
 };
 

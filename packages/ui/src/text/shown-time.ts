@@ -1,25 +1,26 @@
 /** Formats durations and timestamps for display. */
 
-import { DAY, HOUR, MINUTE, SECOND } from "@holdfast/protocol";
+import { formatDuration, MINUTE, SECOND } from "@holdfast/protocol";
 
-const UNITS = [
-  ["d", DAY],
-  ["h", HOUR],
-  ["min", MINUTE],
-  ["s", SECOND],
-] as const;
+const FRACTIONS_BELOW = 10;
 const TENTHS_BELOW = 10 * SECOND;
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
-/** Formats a duration with at most two units, rounded down: "118 ms", "1.2 s", "5 h 12 min", "2 d 4 h". */
+/**
+ * Formats a duration with at most two units, in the notation of the server's messages: "0.25ms", "118ms", "1.2s", "5h 12m".
+ * From one second on, the duration is rounded down.
+ */
 export function shownDuration(given: number): string {
-  const ms = Math.max(0, Math.floor(given));
-  if (ms < SECOND) return `${ms} ms`;
-  if (ms < TENTHS_BELOW) return `${Math.floor(ms / 100) / 10} s`;
-  const first = UNITS.findIndex(([, size]) => ms >= size);
-  const [[unit, size] = UNITS[3], next] = UNITS.slice(first);
-  const rest = next === undefined ? 0 : Math.floor((ms % size) / next[1]);
-  return `${Math.floor(ms / size)} ${unit}${rest === 0 || next === undefined ? "" : ` ${rest} ${next[0]}`}`;
+  if (given < FRACTIONS_BELOW) return `${Number(Math.max(0, given).toPrecision(2))}ms`;
+  const ms = Math.round(given);
+  if (ms < SECOND) return `${ms}ms`;
+  if (ms < TENTHS_BELOW) return `${Math.floor(ms / 100) / 10}s`;
+  return formatDuration(ms - (ms % SECOND), 2);
+}
+
+/** Formats an age in one unit, rounded down: "under 1m", "12m", "5h" or "3d". */
+export function shownAge(ms: number): string {
+  return ms < MINUTE ? "under 1m" : formatDuration(ms, 1);
 }
 
 const two = (number: number): string => String(number).padStart(2, "0");

@@ -42,7 +42,7 @@ describe("a project's page", IN_BROWSER, () => {
     await page.getByRole("figure", { name: "Errors" }).getByText("10% 5xx responses").waitFor();
     await page
       .getByRole("figure", { name: "Latency" })
-      .getByText(/^Latency p50 (9\.\d+|10(\.\d)?) ms p99 9\d\d ms$/)
+      .getByText(/^Latency p50 (9\.\d+|10(\.\d)?)ms p99 9\d\dms$/)
       .waitFor();
     await page.getByRole("figure", { name: "Errors" }).getByText("#1, #2, #3").waitFor();
     await page.getByText("10% of the requests in the last 15 minutes failed.").waitFor();

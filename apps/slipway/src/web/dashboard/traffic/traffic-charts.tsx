@@ -2,7 +2,6 @@
 import {
   ChartGroup,
   ChartPlaceholders,
-  compactDuration,
   compactNumber,
   compactPercent,
   errorText,
@@ -12,6 +11,7 @@ import {
   refreshMsOf,
   Section,
   sharesOf,
+  shownDuration,
   timeRangeOf,
   TimeRangePicker,
   totalOf,
@@ -102,8 +102,8 @@ function chartsOf(traffic: TrafficView): readonly ChartSpec[] {
     {
       title: "Latency",
       quantity: "duration",
-      figure: overall === undefined ? "–" : `p50 ${compactDuration(overall.p50)}`,
-      caption: overall === undefined ? "" : `p99 ${compactDuration(overall.p99)}`,
+      figure: overall === undefined ? "–" : `p50 ${shownDuration(overall.p50)}`,
+      caption: overall === undefined ? "" : `p99 ${shownDuration(overall.p99)}`,
       lines: [
         { name: "p50", color: "blue", values: column("p50") },
         { name: "p99", color: "violet", values: column("p99") },
