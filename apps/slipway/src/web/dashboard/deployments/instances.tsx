@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
 import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail } from "../../../operations/views.ts";
+import { Restarts } from "../parts/restarts.tsx";
 import { At, Since } from "../parts/times.tsx";
 
 const STATES: Readonly<Record<InstanceStatus, State>> = {
@@ -55,12 +56,7 @@ function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
             up <Since time={startedAt} />
           </>
         )}
-        {restarts > 0 && (
-          <span class="retry">
-            {" "}
-            · {restarts} {restarts === 1 ? "restart" : "restarts"}
-          </span>
-        )}
+        <Restarts count={restarts} />
       </small>
       <Badge {...state} />
       {lastExit !== undefined && (

@@ -3,6 +3,7 @@ import { Badge, linkTo, Name, Section, type State } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentDetail, PlacedInstance } from "../../../operations/views.ts";
+import { Restarts } from "../parts/restarts.tsx";
 
 export function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element {
   const { project, environment, regions, instances, workers = [] } = deployment;
@@ -47,12 +48,7 @@ function Row({ name, kind, instances }: RowProps): JSX.Element {
       </span>
       <small>
         {instances.length === 0 ? "No instances" : `${healthy} of ${instances.length} healthy`}
-        {restarts > 0 && (
-          <span class="retry">
-            {" "}
-            · {restarts} {restarts === 1 ? "restart" : "restarts"}
-          </span>
-        )}
+        <Restarts count={restarts} />
       </small>
       <Badge {...stateOf(instances, healthy)} />
     </li>
