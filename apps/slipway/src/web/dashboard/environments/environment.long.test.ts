@@ -54,6 +54,18 @@ describe("a project's page", IN_BROWSER, () => {
     await page.context().close();
   });
 
+  test("on a phone, the actions share one row and the latency fits on one line", async () => {
+    await harness.world.deploy({ environment: "preview" });
+    const page = await harness.open("/projects/shop");
+    await page.setViewportSize({ width: 390, height: 844 });
+    const figure = page.getByRole("button", { name: /^Latency/ }).locator("b");
+    assert.equal(await figure.evaluate((element) => element.getClientRects().length), 1);
+    const menu = await page.getByLabel("Environment: production").boundingBox();
+    const stop = await page.getByRole("button", { name: "Stop…" }).boundingBox();
+    assert.equal(stop.y, menu.y);
+    await page.context().close();
+  });
+
   test("merges the instances' logs by time, follows them, and filters them by instance and text", async () => {
     const live = versions[2];
     const at = new Date().setHours(0, 0, 1, 0);
