@@ -61,6 +61,20 @@ describe("many invocations in the console", IN_BROWSER, () => {
     assert.equal((await statuses()).filter((status) => status === "paused").length, 2);
   });
 
+  test("on a phone, the selection bar keeps its height when it offers more actions", async () => {
+    const page = await harness.openApart("/invocations");
+    await page.setViewportSize({ width: 390, height: 844 });
+    await choose(page, 0);
+    const bar = page.getByRole("region", { name: "Selection" });
+    const { height } = await bar.boundingBox();
+    await press(bar, /^Select all/);
+    await bar.getByRole("button", { name: "Restart…" }).waitFor();
+    assert.equal((await bar.boundingBox()).height, height);
+    await press(bar, "Kill…");
+    await page.getByRole("dialog", { name: /^Kill/ }).waitFor();
+    await page.context().close();
+  });
+
   test("a request to stop a bulk action shows its error", async () => {
     const page = await harness.openApart("/invocations?reason=retry");
     const json = { id: "bulk_1", matched: 1, done: 0, failedCount: 0, leftOutCount: 0, finished: false };

@@ -44,20 +44,22 @@ export function SelectionBar(props: SelectionBarProps): JSX.Element | null {
           Clear
         </button>
       </span>
-      {offers.map((offer) => {
-        const isAsked = isAll || offer.warning !== undefined;
-        return (
-          <button
-            key={offer.name}
-            class={offer.request.action === "kill" ? "final" : undefined}
-            disabled={bulk.isBusy}
-            onClick={() => bulk.begin(offer, isAll ? filter : { ids: [...selection] }, isAsked)}
-          >
-            {offer.name}
-            {isAsked && "…"}
-          </button>
-        );
-      })}
+      <div>
+        {offers.map((offer) => {
+          const isAsked = isAll || offer.warning !== undefined;
+          return (
+            <button
+              key={offer.name}
+              class={offer.request.action === "kill" ? "final" : undefined}
+              disabled={bulk.isBusy}
+              onClick={() => bulk.begin(offer, isAll ? filter : { ids: [...selection] }, isAsked)}
+            >
+              {offer.name}
+              {isAsked && "…"}
+            </button>
+          );
+        })}
+      </div>
     </section>
   );
 }
