@@ -15,7 +15,7 @@ import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admi
 import { IN_BROWSER, launch } from "../../ui/src/testing/browser.ts";
 import { findHardToUse, openTab, press, summary } from "../../ui/src/testing/tabs.ts";
 import { badMorning } from "./testing/bad-morning.ts";
-import { Visitor } from "./testing/visitor.ts";
+import { Operator } from "./testing/operator.ts";
 
 const CLICKS_MAX = 3;
 const PHONE = { width: 390, height: 844 };
@@ -34,16 +34,16 @@ const openPayments = (you) => you.link(/^billing\/charge has been failing/, inci
 const dialog = (you) => you.page.getByRole("dialog");
 const list = (you) => you.page.getByRole("table", { name: "Invocations" });
 
-async function visitor(viewport, usesKeys): Promise<Visitor> {
+async function operator(viewport, usesKeys): Promise<Operator> {
   const page = await openTab({ browser, complaints, look: { viewport } });
-  return new Visitor(page, morning.server.adminUrl, usesKeys);
+  return new Operator(page, morning.server.adminUrl, usesKeys);
 }
 
 /**
  * The navigation paths that answer each question. Each path starts at the overview. A question with several parts has one
  * path per part.
  */
-const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> = {
+const QUESTIONS: Record<string, ReadonlyArray<(you: Operator) => Promise<void>>> = {
   "What needs someone right now?": [
     async (you) => {
       const titles = await incidents(you)
@@ -110,7 +110,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Visitor) => Promise<void>>> 
       await summary(you.page, /^Running step download \(2h so far\)/);
     },
   ],
-  "What happens if nobody acts?": [
+  "What happens if no operator acts?": [
     async (you) => {
       await openPayments(you);
       await you.sees(/Retries run out between .*\d\d:\d\d and .*\d\d:\d\d\. Each call is then paused/);
@@ -215,7 +215,7 @@ describe("the bad morning", IN_BROWSER, () => {
   for (const viewport of [PHONE, DESKTOP]) {
     for (const usesKeys of [false, true]) {
       test(`${viewport.width} pixels, ${usesKeys ? "keyboard" : "mouse"}`, async (t) => {
-        const you = await visitor(viewport, usesKeys);
+        const you = await operator(viewport, usesKeys);
         t.after(() => you.page.context().close());
         const counts: string[] = [];
         for (const [question, ways] of Object.entries(QUESTIONS)) {
@@ -268,7 +268,7 @@ describe("the bad morning", IN_BROWSER, () => {
   });
 
   test("the wrong value can be fixed with the keyboard", async () => {
-    const you = await visitor(DESKTOP, true);
+    const you = await operator(DESKTOP, true);
     await you.begin();
     await QUESTIONS["Where is a wrong value put right?"][0](you);
     await you.type(you.page.getByLabel("onShelf as JSON"), "40");
@@ -281,7 +281,7 @@ describe("the bad morning", IN_BROWSER, () => {
   test("after a pause and a rollback, done by keyboard on a phone, every order is paid once", async () => {
     const { holdfast, charged } = morning;
     const paid = () => [...charged.values()].filter((order) => order.startsWith("unpaid-"));
-    const you = await visitor(PHONE, true);
+    const you = await operator(PHONE, true);
     // The server does not keep an incident that lasted less than a minute.
     const metrics = async () => (await fetch(`${morning.server.adminUrl}/metrics`)).text();
     await until(async () => /^holdfast_incident\{.*"billing"/m.test(await metrics()), "the incident counts");
@@ -303,7 +303,7 @@ describe("the bad morning", IN_BROWSER, () => {
     const worst = async () => (await holdfast.admin.incidents()).open[0];
     await until(
       async () => (await worst()).actions.every(({ kind }) => kind !== "roll-back"),
-      "no roll back is offered",
+      "no rollback is offered",
     );
     assert.match((await worst()).title, /^billing\/charge has been failing since the release at /);
     await you.button("Resume billing/charge", dialog(you));

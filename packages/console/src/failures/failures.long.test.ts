@@ -11,7 +11,7 @@ import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
 const CALLS = 12;
-let isMended = false;
+let isFixed = false;
 let priced = 0;
 
 /** Two versions of one service. The newer one has a bug. */
@@ -25,7 +25,7 @@ const second = service("billing", {
   charge: async (ctx, order: number) => {
     await ctx.run("price", () => void priced++);
     return ctx.run("card", () => {
-      if (isMended) return order;
+      if (isFixed) return order;
       if (order % 2 === 0) throw new TerminalError(`card of order ${order} is undefined`);
       throw new Error(`card of order ${order} is undefined`);
     });
@@ -80,7 +80,7 @@ describe("the failures page", IN_BROWSER, () => {
     const dialog = page.getByRole("dialog", { name: "Retry failed invocations" });
     await dialog.getByText(`${CALLS / 2} failed invocations will restart`).waitFor();
     // Some invocations may be retried automatically before the bulk action reaches them.
-    isMended = true;
+    isFixed = true;
     await press(dialog, /^Retry \d+$/);
     await page.getByText(/^Retrying \d+ invocations/).waitFor();
     const { invocations } = harness.holdfast.admin;

@@ -13,11 +13,11 @@ import { ConsoleHarness } from "../testing/console-harness.ts";
 import { HOSTILE } from "../testing/sample-services.ts";
 
 const FAILING = 6;
-let isMended = false;
+let isFixed = false;
 
 const bank = service("bank", {
   charge: handler({ retry: { initial: "1h", max: "1h" } }, async () => {
-    if (!isMended) throw new Error(`connection refused ${HOSTILE}`);
+    if (!isFixed) throw new Error(`connection refused ${HOSTILE}`);
     return "paid";
   }),
   later: async () => "done",
@@ -110,7 +110,7 @@ describe("many invocations in the console", IN_BROWSER, () => {
     const page = await harness.open("/invocations?reason=retry&service=bank");
     await summary(page, "6 invocations");
     await choose(page, 0);
-    isMended = true;
+    isFixed = true;
     await press(page, "Select all 6");
     await press(page, "Retry now…");
     await press(page, "Retry 6 now");

@@ -113,7 +113,7 @@ describe("the dashboard", IN_BROWSER, () => {
     harness.print(
       second,
       "build",
-      `> tsc\nsrc/a.ts(3,7): error TS2322: a text is no number\n${"more\n".repeat(300)}`,
+      `> tsc\nsrc/a.ts(3,7): error TS2322: a string is not a number\n${"more\n".repeat(300)}`,
     );
     const page = await harness.open(`/deployments/${second}?log=build`);
     const log = page.getByRole("log", { name: "Log of build" });

@@ -122,14 +122,14 @@ describe("git push", { skip, concurrency: true }, () => {
     await assert.rejects(harness.push("--atomic", ":main", ":a"), /cannot delete the production branch/);
 
     await harness.git("reset", "--hard", good);
-    await harness.commit("mended");
+    await harness.commit("fixed");
     await harness.push(":a", ":b", "main:b/c", "main:master");
-    assert.deepEqual(await harness.live(), { main: "good", master: "mended", "b/c": "mended" });
+    assert.deepEqual(await harness.live(), { main: "good", master: "fixed", "b/c": "fixed" });
     await assert.rejects(harness.push(`${good}:refs/heads/master`), /non-fast-forward/);
 
     await harness.world.look();
     await harness.push("main:a");
-    assert.equal((await harness.live()).a, "mended");
+    assert.equal((await harness.live()).a, "fixed");
   });
 
   it("accepts concurrent pushes, including the first ones, and recovers from losing its repository", async () => {

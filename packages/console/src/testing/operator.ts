@@ -6,7 +6,7 @@ import type { Locator, Page } from "playwright-core";
 /** Greater than the number of tab stops on any page. */
 const TABS_MAX = 400;
 
-export class Visitor {
+export class Operator {
   readonly page: Page;
   /** The number of clicks since the overview was loaded. With the keyboard, Enter counts as a click and Tab does not. */
   clicks = 0;
