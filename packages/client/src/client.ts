@@ -5,6 +5,15 @@ import {
   type AnyHandlerRef,
   type ArgsOf,
   type Duration,
+  type CancelStreamOptions,
+  type EmitResponse,
+  type EmitResult,
+  type EventList,
+  type EventRef,
+  type ReadStreamOptions,
+  type SendEventOptions,
+  type StreamEvent,
+  type StreamTokenOptions,
   type FlowControl,
   type QueueOptions,
   type IngressHealth,
@@ -16,6 +25,7 @@ import { defaultFetch } from "#default-fetch";
 
 import { addressOf, callPath, limitHeader } from "./address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
+import { emitEvent, emitEvents } from "./events.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
 import {
   promisePath,
@@ -25,6 +35,7 @@ import {
   type PayloadOf,
 } from "./promise-handle.ts";
 import { Servers } from "./servers.ts";
+import { cancelStream, createStreamToken, readStream } from "./streams.ts";
 import { bodyOf, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
 
 /** Options for `connect`. */
@@ -205,6 +216,54 @@ export class Client {
   async rejectAwakeable(id: string, reason: string): Promise<boolean> {
     const request = { method: "POST", body: bodyOf({ message: reasonText(reason) }, "reason") };
     return accepted(await this.#transport.send(["restate", "awakeables", id, "reject"], request));
+  }
+
+  /**
+   * Yields the events of a stream, which does not have to exist yet. If the connection breaks, the iteration reconnects
+   * and resumes after the last event.
+   *
+   * @example for await (const event of holdfast.stream("build/42", { invocationId })) console.log(event);
+   */
+  stream<Item = unknown>(
+    name: string,
+    options: ReadStreamOptions = {},
+  ): AsyncGenerator<StreamEvent<Item>, void> {
+    return readStream(this.#transport, name, options);
+  }
+
+  /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
+  async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
+    return await createStreamToken(this.#transport, name, options);
+  }
+
+  /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
+  cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
+    return cancelStream(this.#transport, name, options);
+  }
+
+  /**
+   * Sends an event, and resolves once it is durable.
+   *
+   * @example await holdfast.emit(paid, { orderId: "4711" }, { id: "payment-17" });
+   */
+  async emit<Input>(
+    event: EventRef<Input, unknown>,
+    payload: NoInfer<Input>,
+    options: SendEventOptions = {},
+  ): Promise<EmitResponse> {
+    return await emitEvent(this.#transport, { ...options, event, payload });
+  }
+
+  /**
+   * Sends up to 100 events in order, and returns a result for each. If an event is invalid, this throws and sends nothing.
+   * Otherwise, each event is accepted or rejected independently, so check every `status`.
+   *
+   * @example await holdfast.emitAll(payments.map((payload) => ({ event: paid, payload, id: payload.id })));
+   */
+  async emitAll<Inputs extends readonly unknown[]>(
+    events: readonly [...EventList<Inputs>],
+  ): Promise<EmitResult[]> {
+    return await emitEvents(this.#transport, events);
   }
 
   /** Returns the names of the services that can be called. */

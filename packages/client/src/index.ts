@@ -15,6 +15,22 @@ export type { Change, ChangeOptions } from "./admin/changes.ts";
 export { InvocationAdmin, type FailureOptions, type ListOptions } from "./admin/invocation-admin.ts";
 export { LimitRuleAdmin } from "./admin/limit-rule-admin.ts";
 export { StateAdmin } from "./admin/state-admin.ts";
+export { StreamItems } from "@holdfast/protocol";
+export type {
+  CancelStreamOptions,
+  EmitResponse,
+  EmitResult,
+  EventCodec,
+  EventList,
+  EventToSend,
+  ReadStreamOptions,
+  SendEventOptions,
+  StartedHandler,
+  StreamCodec,
+  StreamEvent,
+  StreamTokenOptions,
+  StreamTokenSource,
+} from "@holdfast/protocol";
 export type {
   BlockedBy,
   Blocker,

@@ -24,7 +24,7 @@ export async function retryOverloaded(
 }
 
 /** Resolves after `ms`, or as soon as the signal is aborted. */
-function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
+export function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const wake = (): void => {
       clearTimeout(timer);

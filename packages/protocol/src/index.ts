@@ -457,6 +457,7 @@ export type {
 } from "./extension-messages.ts";
 export {
   STREAM_BYTES_MAX,
+  STREAM_END_ID,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
   streamNameProblem,
@@ -464,4 +465,30 @@ export {
   type StreamName,
   type StreamOutcome,
 } from "./streams.ts";
+export {
+  decodeStreamEvent,
+  STREAM_HEARTBEAT_MS,
+  StreamItems,
+  type CancelStreamOptions,
+  type CancelStreamResponse,
+  type ReadStreamOptions,
+  type StreamCodec,
+  type StreamTokenOptions,
+  type StreamTokenResponse,
+  type StreamTokenSource,
+} from "./stream-api.ts";
+export {
+  encodeEvent,
+  requireListLength,
+  requireValidEvent,
+  validatePayload,
+  type EmitResponse,
+  type EmitResult,
+  type EncodedEvent,
+  type EventCodec,
+  type EventList,
+  type EventToSend,
+  type SendEventOptions,
+  type StartedHandler,
+} from "./event-api.ts";
 export * from "./admin-exports.ts";

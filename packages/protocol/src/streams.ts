@@ -5,6 +5,8 @@ export const STREAM_NAME_LENGTH_MAX = 1_024;
 /** The upper bound of a stream's size limit. The stream's row lists all of its pages. */
 export const STREAM_BYTES_MAX = 256 * 1024 * 1024;
 export const STREAM_RETENTION_MS_MIN = 1_000;
+/** The ID of the last event that a reader of one invocation receives. */
+export const STREAM_END_ID = "end";
 
 /** Identifies a stream. The same name in a different scope is a different stream. */
 export type StreamName = { readonly name: string; readonly scope?: string | undefined };

@@ -2,6 +2,15 @@
 export { RecordVersionError } from "@holdfast/engine";
 export {
   HoldfastError,
+  StreamItems,
+  type CancelStreamOptions,
+  type EmitResponse,
+  type EmitResult,
+  type EventToSend,
+  type ReadStreamOptions,
+  type SendEventOptions,
+  type StreamEvent,
+  type StreamTokenOptions,
   type ErrorCode,
   type InvocationFilter,
   type InvocationSummary,

@@ -7,8 +7,8 @@ import { request as requestHttp, type IncomingMessage } from "node:http";
 import { request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
 
-/** Responses of this type are streamed line by line for as long as the connection lasts. */
-const LINES_TYPE = "application/x-ndjson";
+/** Responses of these types are streamed line by line for as long as the connection lasts. */
+const LINES_TYPE = /^(?:application\/x-ndjson|text\/event-stream)\b/;
 /** Larger bodies, such as backups, are streamed instead of buffered. */
 const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -39,7 +39,7 @@ async function exchange(input: string | URL | Request, init: RequestInit): Promi
   });
   const { statusCode: status = 0, rawHeaders } = message;
   const { "content-length": length, "content-type": type } = message.headers;
-  if (Number(length) > KEPT_BYTES_MAX || type === LINES_TYPE)
+  if (Number(length) > KEPT_BYTES_MAX || LINES_TYPE.test(type ?? ""))
     return new Response(Readable.toWeb(message) as ReadableStream, { status, headers: pairs(rawHeaders) });
   const chunks: Uint8Array[] = [];
   for await (const chunk of message) chunks.push(chunk as Uint8Array);

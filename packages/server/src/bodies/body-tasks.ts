@@ -8,6 +8,7 @@ import type { ErrorCode, HoldfastError } from "@holdfast/protocol";
 
 import { isJson } from "../base/json-syntax.ts";
 import { prepareInput, checkValue } from "./call-input.ts";
+import { parseEventList } from "./event-list.ts";
 import { failureResponse } from "./failure-response.ts";
 import { extractValue, inspectJson } from "./json-inspection.ts";
 import { promiseResponse } from "./promise-response.ts";
@@ -21,6 +22,7 @@ type Tasks = {
   readonly failureResponse: typeof failureResponse;
   readonly inspectJson: typeof inspectJson;
   readonly isJson: typeof isJson;
+  readonly parseEventList: typeof parseEventList;
   readonly prepareInput: typeof prepareInput;
   readonly promiseResponse: typeof promiseResponse;
   readonly readRejection: typeof readRejection;
@@ -41,6 +43,7 @@ const TASKS: {
   failureResponse,
   inspectJson,
   isJson,
+  parseEventList,
   prepareInput,
   promiseResponse,
   readRejection,

@@ -4,12 +4,13 @@
  */
 
 import { randomBytes } from "node:crypto";
-import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 
 import { HoldfastError, IngressHeader, type ErrorSource, type ProblemJson } from "@holdfast/protocol";
 
 import type { Clock } from "../base/clock.ts";
 import { checkAccess, type AccessRules } from "../http/access.ts";
+import { isEventStreamRequest } from "../http/event-stream-path.ts";
 import type { Forwarded, HttpHandler, HttpRequest, HttpResponse } from "../http/exchange.ts";
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import { readBody } from "../http/request-body.ts";
@@ -48,6 +49,8 @@ export type ForwardingOptions = {
   readonly client: PeerClient;
   readonly rules: AccessRules;
   readonly limit: { readonly bytesMax: number; readonly name: string; readonly budget: ReceiveBudget };
+  /** Aborts when this server starts to close its ports. */
+  readonly closing?: AbortSignal;
   readonly onDefect: (error: unknown) => void;
 };
 
@@ -83,6 +86,11 @@ export function forwarding(options: ForwardingOptions): HttpHandler {
   const { source, rules, limit, onDefect } = options;
   // Admin requests use plain HTTP, because they are rare and some of their responses are streams.
   const attempt = source === "ingress" ? overLinks(options) : overHttp(options);
+  const attemptStream = overHttp(options);
+  const readers = new Set<ServerResponse>();
+  options.closing?.addEventListener("abort", () => {
+    for (const reader of readers) reader.destroy();
+  });
   return (req, res) => {
     const refuse = (error: unknown): void => sendError(res, error, source, onDefect);
     try {
@@ -90,11 +98,19 @@ export function forwarding(options: ForwardingOptions): HttpHandler {
       checkAccess(rules, req);
       const take = (body: Uint8Array): void => {
         const request: Request = { req, res, body: new Uint8Array(body), isOver: false, giveUp: () => {} };
+        // A stream has its own connection, for back-pressure. If the leader fails, the response ends and the client resumes.
+        const reader = "write" in res && isEventStreamRequest(req.method, req.url) ? res : undefined;
+        if (reader !== undefined) {
+          readers.add(reader);
+          reader.shouldKeepAlive = false;
+          reader.req.socket.once("end", () => reader.destroy());
+        }
         res.on("close", () => {
+          if (reader !== undefined) readers.delete(reader);
           request.isOver = true;
           request.giveUp();
         });
-        forward(options, attempt, request).catch(refuse);
+        forward(options, reader === undefined ? attempt : attemptStream, request).catch(refuse);
       };
       readBody(req, limit, take, refuse);
     } catch (error) {

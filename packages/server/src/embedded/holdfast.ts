@@ -264,6 +264,7 @@ export class Holdfast extends LocalClient {
   }
 
   async #close(): Promise<void> {
+    this.localStreams.stop();
     await this.#parts.running.disposeAsync();
     if (this.waiting > 0)
       this.#parts.onWarning(

@@ -23,6 +23,20 @@ import {
   type AnyWorkflowRef,
   type ArgsOf,
   type Failure,
+  encodeEvent,
+  requireListLength,
+  validatePayload,
+  type EncodedEvent,
+  type EventToSend,
+  type CancelStreamOptions,
+  type EmitResponse,
+  type EmitResult,
+  type EventList,
+  type EventRef,
+  type ReadStreamOptions,
+  type SendEventOptions,
+  type StreamEvent,
+  type StreamTokenOptions,
   readQueueOptions,
   type FlowControl,
   type QueueOptions,
@@ -54,6 +68,8 @@ import {
   resumeRule,
 } from "../engine/limit-rule-changes.ts";
 import { newRuleWarning } from "../engine/limit-rule-warning.ts";
+import { sendEvent, sendEvents } from "../engine/send-events.ts";
+import { createStreamToken } from "../engine/stream-tokens.ts";
 import { awakeableInput } from "../ingress/awakeables.ts";
 import { joinRedelivery } from "../ingress/deliveries.ts";
 import { schemaOfPromise } from "../ingress/promises.ts";
@@ -63,6 +79,7 @@ import { changesOf, type LimitRules } from "./limit-rules.ts";
 import { prepareLocalInput } from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { localSchedules } from "./local-schedules.ts";
+import { localStreamName, LocalStreams } from "./local-streams.ts";
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
@@ -185,6 +202,7 @@ function requireKey({ service }: AnyHandlerRef, key: unknown): string {
 export class LocalClient {
   /** Creates, reads and updates schedules. Schedules declared in service definitions are managed automatically. */
   readonly schedules: Schedules;
+  protected readonly localStreams: LocalStreams;
   readonly #engine: Engine;
   readonly #onWarning: (message: string) => void;
   #waiting = 0;
@@ -193,6 +211,7 @@ export class LocalClient {
     this.#engine = engine;
     this.#onWarning = onWarning;
     this.schedules = localSchedules(engine, onWarning);
+    this.localStreams = new LocalStreams(engine);
   }
 
   /** The number of results that are currently being awaited. */
@@ -298,6 +317,54 @@ export class LocalClient {
    */
   list(filter: InvocationFilter = {}): AsyncIterable<InvocationSummary> {
     return listInvocations(this.#engine, filter);
+  }
+
+  /**
+   * Yields the events of a stream, which does not have to exist yet. Throws `shutting-down` when the engine closes.
+   *
+   * @example for await (const event of holdfast.stream("build/42", { invocationId })) console.log(event);
+   */
+  stream<Item = unknown>(
+    name: string,
+    options: ReadStreamOptions = {},
+  ): AsyncGenerator<StreamEvent<Item>, void> {
+    return this.localStreams.read(name, options);
+  }
+
+  /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
+  async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
+    return (await createStreamToken(this.#engine, localStreamName(name, options.scope), options)).token;
+  }
+
+  /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
+  cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
+    return this.localStreams.cancel(name, options);
+  }
+
+  /**
+   * Sends an event, and resolves once it is durable.
+   *
+   * @example await holdfast.emit(paid, { orderId: "4711" }, { id: "payment-17" });
+   */
+  async emit<Input>(
+    event: EventRef<Input, unknown>,
+    payload: NoInfer<Input>,
+    options: SendEventOptions = {},
+  ): Promise<EmitResponse> {
+    return sendEvent(this.#engine, await encodedEvent({ ...options, event, payload }));
+  }
+
+  /**
+   * Sends up to 100 events in order, and returns a result for each. If an event is invalid, this throws and sends nothing.
+   * Otherwise, each event is accepted or rejected independently, so check every `status`.
+   *
+   * @example await holdfast.emitAll(payments.map((payload) => ({ event: paid, payload, id: payload.id })));
+   */
+  async emitAll<Inputs extends readonly unknown[]>(
+    events: readonly [...EventList<Inputs>],
+  ): Promise<EmitResult[]> {
+    requireListLength(events.length);
+    return sendEvents(this.#engine, await Promise.all(events.map(encodedEvent)));
   }
 
   async #propose(action: RecordBody): Promise<void> {
@@ -480,6 +547,10 @@ export class LocalClient {
       });
     });
   }
+}
+
+async function encodedEvent(event: EventToSend): Promise<EncodedEvent> {
+  return encodeEvent(event, await validatePayload(event));
 }
 
 function startTime(now: number, delay: string | number | undefined): number {

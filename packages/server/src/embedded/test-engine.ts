@@ -267,20 +267,27 @@ export class TestEngine extends LocalClient {
 
   /**
    * Simulates a crash, and returns a new engine that has recovered from the durable state. Pass `services` to restart with
-   * new code.
+   * new code. Open stream readers resume on the new engine.
    */
   async restart(services: readonly Servable[] = this.#parts.options.services): Promise<TestEngine> {
     this.#standstill.stop();
     this.#hasCrashed = true;
     this.engine.abandon();
     this.#replays?.stop();
+    const restarted = this.#recover(services);
+    this.localStreams.stop(restarted.then(({ localStreams }) => localStreams).catch(() => undefined));
+    return await restarted;
+  }
+
+  async #recover(services: readonly Servable[]): Promise<TestEngine> {
     this.#replays?.requireTold();
-    return TestEngine.#start({ ...this.#parts, options: { ...this.#parts.options, services } });
+    return await TestEngine.#start({ ...this.#parts, options: { ...this.#parts.options, services } });
   }
 
   /** Closes the engine. Does nothing if `restart` has replaced it. */
   async close(): Promise<void> {
     if (this.#hasCrashed) return;
+    this.localStreams.stop();
     this.#standstill.stop();
     this.#replays?.stop();
     await this.engine.close();

@@ -5,7 +5,13 @@
  * Invariant: the feed returns only durable entries, so a reader never sees an item that a crash could undo.
  */
 import { firstOffset, streamKey, streamOutcome, type SequenceEntry, type StreamRow } from "@holdfast/engine";
-import { HoldfastError, type StreamEvent, type StreamName, type StreamOutcome } from "@holdfast/protocol";
+import {
+  HoldfastError,
+  STREAM_END_ID,
+  type StreamEvent,
+  type StreamName,
+  type StreamOutcome,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "./engine-access.ts";
 
@@ -25,8 +31,6 @@ type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | 
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
-/** The ID of the last event of a feed for one invocation. */
-const END_ID = "end";
 const POSITION = /^([0-9a-z]{1,11})-(\d{1,15})$/;
 const NONE: readonly StoredStreamEvent[] = [];
 
@@ -71,7 +75,7 @@ export class StreamFeed {
 
   /** The value of `after` with which a new feed would continue from here. */
   get position(): string {
-    if (this.#isOver) return END_ID;
+    if (this.#isOver) return STREAM_END_ID;
     return this.#createdAt === undefined ? NO_STREAM : `${this.#createdAt.toString(36)}-${this.#offset}`;
   }
 
@@ -122,7 +126,7 @@ export class StreamFeed {
     this.#durableOffset = stream?.next ?? 0;
     if (from === "now" && after === undefined) this.#offset = this.#durableOffset;
     if (invocationId !== undefined) this.#follow(invocationId, stream, wake);
-    if (after === END_ID && invocationId !== undefined) this.#isOver = true;
+    if (after === STREAM_END_ID && invocationId !== undefined) this.#isOver = true;
     else if (after === undefined || after === NO_STREAM) this.#reportsTrimmed = true;
     else this.#resume(after, stream);
     this.#stops.push(
@@ -144,7 +148,11 @@ export class StreamFeed {
     const row = invocations.get(id);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
     const written = row.extras?.streams?.find(({ key }) => key === this.#key);
-    if (written !== undefined && written.createdAt !== stream?.createdAt && this.#request.after !== END_ID)
+    if (
+      written !== undefined &&
+      written.createdAt !== stream?.createdAt &&
+      this.#request.after !== STREAM_END_ID
+    )
       throw this.#trimmed();
     this.#offset = Math.max(this.#offset, written?.offset ?? this.#durableOffset);
     if (row.result !== undefined) {
@@ -201,7 +209,7 @@ export class StreamFeed {
 
   #end(outcome: StreamOutcome): StoredStreamEvent {
     this.#isOver = true;
-    return { type: "end", id: END_ID, invocationId: this.#request.invocationId ?? "", outcome };
+    return { type: "end", id: STREAM_END_ID, invocationId: this.#request.invocationId ?? "", outcome };
   }
 
   #trimmed(): HoldfastError {

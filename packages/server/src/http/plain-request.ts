@@ -10,6 +10,8 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
+import { isEventStreamRequest } from "./event-stream-path.ts";
+
 export type PlainRequest = {
   readonly method: string;
   readonly url: string;
@@ -91,6 +93,7 @@ export class PlainRequestReader {
     if (!URL.test(url)) return "unusual";
     const { streamedPaths = [] } = this.#limits;
     if (streamedPaths.some((path) => url.startsWith(path))) return "unusual";
+    if (urlAt === 4 && isEventStreamRequest("GET", url)) return "unusual";
 
     const block = this.#readBlock(bytes.toString("latin1", lineEnd, end));
     if (block === undefined || block.bodyBytes > this.#limits.bodyBytesMax) return "unusual";

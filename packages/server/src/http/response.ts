@@ -102,7 +102,8 @@ export function sendProblem(
   if (LATER.has(problem.error)) {
     headers.push("retry-after", RETRY_AFTER_S);
   }
-  if (problem.error === "unauthorized") headers.push("www-authenticate", "Bearer");
+  if (problem.error === "unauthorized" || problem.error === "stream-token-invalid")
+    headers.push("www-authenticate", "Bearer");
   sendJsonText(res, problem.code, json, headers);
 }
 

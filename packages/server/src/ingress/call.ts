@@ -46,12 +46,14 @@ import type { IngressSettings } from "./ingress-settings.ts";
 import { refusalOf, sendResult } from "./outcome.ts";
 import { checkRule, outputTypeOf, type OutputType } from "./restate-rules.ts";
 import { flowOfRequest, requireQueueing } from "./scopes.ts";
+import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequests } from "./waiting.ts";
 
 export type IngressContext = {
   readonly engine: EngineAccess;
   readonly settings: IngressSettings;
   readonly waiting: WaitingRequests;
+  readonly streamReaders: StreamReaders;
   readonly storedHeaders: HeaderFilter;
   readonly onDefect: (error: unknown) => void;
   /** The caller's name. Undefined if authentication is disabled. */

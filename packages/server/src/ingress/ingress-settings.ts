@@ -1,6 +1,7 @@
 import type { ReceiveBudget } from "../http/receive-budget.ts";
 import type { Admission } from "./admission.ts";
 import type { Authenticate } from "./auth/authenticator.ts";
+import type { StreamReaders } from "./stream-readers.ts";
 
 /** Settings of the ingress. */
 export type IngressSettings = {
@@ -23,6 +24,10 @@ export type IngressSettings = {
   readonly refuseCrossSite: boolean;
   /** Authenticates the caller. Undefined if authentication is disabled. */
   readonly authenticate: Authenticate | undefined;
+  /** Selects the authenticated callers that may access all streams and send events. Without it, none may. */
+  readonly isBackend?: (principal: string) => boolean;
+  /** Serves the readers of streams. Pass it to set their limit, and to close them at shutdown. */
+  readonly streamReaders?: StreamReaders;
 };
 
 /** The default limits on the contents of one call. */

@@ -2,6 +2,7 @@
 
 import { IngressHeader } from "@holdfast/protocol";
 
+import { systemClock } from "../base/clock.ts";
 import { andThen, catchErrors } from "../bodies/body-processor.ts";
 import type { EngineAccess } from "../engine/engine-access.ts";
 import { checkAccess, isOriginAllowed, type AccessRules } from "../http/access.ts";
@@ -14,6 +15,8 @@ import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { exemptAddress } from "./deliveries.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { handleRestatePath, requireMethod } from "./restate-routes.ts";
+import { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
+import { streamTokenOf } from "./stream-routes.ts";
 import { WaitingRequests } from "./waiting.ts";
 
 const EXPOSED_HEADERS = [
@@ -42,6 +45,8 @@ export function createIngress(
     engine,
     settings,
     waiting: new WaitingRequests(engine, settings.waitingCallsMax),
+    streamReaders:
+      settings.streamReaders ?? new StreamReaders(engine, systemClock, STREAM_READERS_MAX, onDefect),
     storedHeaders: headerFilter(settings.storedHeaders),
     onDefect,
     principal: undefined,
@@ -56,7 +61,8 @@ export function createIngress(
       // The client has disconnected while the request was queued.
       if (res.destroyed) return;
       catchErrors(() => {
-        if (authenticate === undefined) return route(context, req, res);
+        // The routes of streams verify a stream token themselves.
+        if (authenticate === undefined || streamTokenOf(req) !== undefined) return route(context, req, res);
         const exempt = exemptAddress(engine.tables, req);
         if (exempt !== undefined) return handleCall(context, req, res, exempt, exempt.query);
         // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.

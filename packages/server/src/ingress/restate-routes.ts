@@ -12,8 +12,10 @@ import { addressOfParts, hasPublicHandler } from "./addressing.ts";
 import { attach, output, status } from "./attach.ts";
 import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
+import { handleEvents } from "./event-routes.ts";
 import { peekPromise, requirePromise, settlePromise, type PromiseContext, type Verb } from "./promises.ts";
 import { requireFlow } from "./scopes.ts";
+import { handleStream } from "./stream-routes.ts";
 import {
   soughtById,
   soughtByIdempotencyKey,
@@ -31,7 +33,7 @@ type Exchange = {
 };
 
 /** The routes that are available within a scope. */
-const SCOPED: ReadonlySet<string> = new Set(["call", "send", "workflow", "promises"]);
+const SCOPED: ReadonlySet<string> = new Set(["call", "send", "workflow", "promises", "streams", "events"]);
 
 const ANSWERS = { attach, output, status };
 
@@ -77,6 +79,15 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
       return;
     case "promises":
       handlePromise(exchange, path);
+      return;
+    case "streams":
+      handleStream(context, req, res, { path: rest, scope: flow.scope, query }).catch((error: unknown) =>
+        sendError(res, error, "ingress", context.onDefect),
+      );
+      return;
+    case "events":
+      requireMethod(req, "POST");
+      handleEvents(context, req, res, { path: rest, scope: flow.scope, query });
       return;
     case "health":
       if (rest.length > 0) break;

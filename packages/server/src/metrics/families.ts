@@ -175,6 +175,12 @@ const callers = {
     advice:
       "At `ingress.waitingCallsMax`, further calls are rejected. For long-running work, use a send and attach to the invocation later",
   },
+  holdfast_stream_readers: {
+    kind: "gauge",
+    meaning: "Number of open HTTP responses that read a stream, including those that followers forward",
+    advice:
+      "At `ingress.streamReadersMax`, further readers are rejected. Raise it together with `ingress.connectionsMax`",
+  },
   holdfast_ingress_requests_total: {
     kind: "counter",
     labels: ["status"],

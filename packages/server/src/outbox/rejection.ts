@@ -37,8 +37,14 @@ export function handlerOf(row: RowTarget): { readonly service: string; readonly 
   return { service, handler };
 }
 
-/** Returns a rejection if the row's handler is not registered with this engine. */
+/** Returns the name of the row's event, or undefined if the row calls a handler. A service name cannot contain a colon. */
+export function eventNameOf(row: RowTarget): string | undefined {
+  return /^event:(.*)$/s.exec(row.handler)?.[1];
+}
+
+/** Returns a rejection if the row's handler is not registered with this engine. An event needs no handler. */
 export function missingHandler(tables: Tables, row: RowTarget): Rejection | undefined {
+  if (eventNameOf(row) !== undefined) return undefined;
   const { service, handler } = handlerOf(row);
   if (service === "")
     return {
@@ -55,6 +61,7 @@ export function missingHandler(tables: Tables, row: RowTarget): Rejection | unde
 
 /** Returns the invocation that holds the row's workflow key or idempotency key, even if its handler is no longer registered. */
 export function keyOwner(engine: EngineAccess, row: RowTarget): Readonly<Invocation> | undefined {
+  if (eventNameOf(row) !== undefined) return undefined;
   const { tables } = engine;
   const { service, handler } = handlerOf(row);
   const { key = "", idempotencyKey } = row;

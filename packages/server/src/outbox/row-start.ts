@@ -15,7 +15,8 @@ import type { EngineAccess } from "../engine/engine-access.ts";
 import type { IngressSettings } from "../ingress/ingress-settings.ts";
 import { operatorSend } from "../ingress/operator-send.ts";
 import type { OutboxRow } from "./outbox-table.ts";
-import { handlerOf, missingHandler, type Rejection } from "./rejection.ts";
+import { eventNameOf, handlerOf, missingHandler, type Rejection } from "./rejection.ts";
+import { sendRowEvent } from "./row-event.ts";
 
 export type RowLimits = Pick<
   IngressSettings,
@@ -66,11 +67,11 @@ export async function startRow(
     contentType,
     ...flowOf(row),
   };
+  const name = eventNameOf(row);
   try {
-    await operatorSend(engine, limits, send, {
-      source: { kind: "outbox", id: row.id },
-      documents: [receipt],
-    });
+    await (name === undefined
+      ? operatorSend(engine, limits, send, { source: { kind: "outbox", id: row.id }, documents: [receipt] })
+      : sendRowEvent(engine, row, { name, value: body, depthMax: limits.jsonDepthMax }, receipt));
     return undefined;
   } catch (error) {
     if (!(error instanceof HoldfastError) || isEnginesFault(engine, error)) throw error;

@@ -35,6 +35,13 @@ export function authenticationOf(
   });
 }
 
+/** Static tokens belong to the operator's own programs by default, whereas an issuer also gives JWTs to end users. */
+export function backendsOf(values: Config): (principal: string) => boolean {
+  const listed = values["ingress.backends"];
+  return (principal) =>
+    listed.length === 0 ? values["ingress.auth"] === "token" : listed.includes(principal);
+}
+
 function jwtVerifier(
   values: Config,
   clock: Pick<Clock, "now" | "elapsed">,

@@ -361,6 +361,7 @@ class ClusterServer implements ClusterAccess {
         watch: this.#watch,
         client,
         rules: rules[source],
+        closing: this.#parts.listeners.closing,
         limit: {
           bytesMax: values[`${source}.bodyBytesMax`],
           name: `${source}.bodyBytesMax`,

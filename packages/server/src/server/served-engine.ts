@@ -1,5 +1,7 @@
 /** The components that a server adds around its engine: both APIs, queries, backups and problem monitoring. */
 
+import { addAbortListener } from "node:events";
+
 import { HOUR, withShownAddresses } from "@holdfast/protocol";
 import type { ConfigEntryInfo, VersionInfo } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
@@ -21,6 +23,7 @@ import { IncidentWatch } from "../incidents/incident-watch.ts";
 import { Admission } from "../ingress/admission.ts";
 import type { Authenticate } from "../ingress/auth/authenticator.ts";
 import { createIngress } from "../ingress/ingress.ts";
+import { StreamReaders } from "../ingress/stream-readers.ts";
 import { PROTOCOL_VERSION_DEFAULT, protocolVersions } from "../invoker/restate/protocol-versions.ts";
 import { parseClusters } from "../kafka/configured-clusters.ts";
 import { Kafka } from "../kafka/kafka.ts";
@@ -29,6 +32,7 @@ import type { ProcessMeter } from "../metrics/process-meter.ts";
 import { Outbox } from "../outbox/outbox.ts";
 import { QueryHost } from "../query/query-host.ts";
 import { warnOfStoredSchedules } from "../schedules/stored-warnings.ts";
+import { backendsOf } from "./authentication-settings.ts";
 import { limitsOf, type Config, type LoadedConfig } from "./config.ts";
 import type { Listeners } from "./listeners.ts";
 import { logOperator } from "./log-events.ts";
@@ -52,6 +56,7 @@ type OperatedParts = Omit<ServedParts, "authenticate"> & {
   readonly outbox: Outbox | undefined;
   readonly kafka: Kafka;
   readonly versions: VersionWatch;
+  readonly streamReaders?: StreamReaders;
 };
 
 export type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
@@ -77,13 +82,29 @@ export async function serveEngine(
     onWarning: log.warn,
   });
   opened.defer(() => kafka.close());
-  const admin = await serveOperators(engine, { ...parts, outbox, kafka, versions }, opened);
+  const streamReaders = new StreamReaders(
+    engine,
+    systemClock,
+    config.values["ingress.streamReadersMax"],
+    log.defect,
+  );
+  // End the readers as soon as the port starts to close, because it waits for their responses.
+  opened.use(addAbortListener(listeners.closing, () => streamReaders.close()));
+  opened.defer(() => streamReaders.close());
+  const admin = await serveOperators(engine, { ...parts, outbox, kafka, versions, streamReaders }, opened);
   const { budget } = listeners;
   const admission = new Admission(systemClock, budget, config.values["ingress.queuedRequestsMax"]);
   opened.defer(() => admission.close());
   const ingress = createIngress(
     engine,
-    { ...ingressSettings(config.values), authenticate, budget, admission },
+    {
+      ...ingressSettings(config.values),
+      authenticate,
+      budget,
+      admission,
+      streamReaders,
+      isBackend: backendsOf(config.values),
+    },
     log.defect,
   );
   return { ingress, admin };
@@ -95,10 +116,11 @@ export async function serveEngine(
  */
 export async function serveOperators(
   engine: Engine,
-  { config, store, listeners, tls, log, processMeter, outbox, kafka, versions, cluster }: OperatedParts,
+  parts: OperatedParts,
   opened: AsyncDisposableStack,
   shows: (key: string) => boolean = () => true,
 ): Promise<HttpHandler> {
+  const { config, store, listeners, tls, log, outbox, kafka, versions, cluster } = parts;
   const { values } = config;
   const { budget } = listeners;
   const queries = opened.adopt(queryHost(values), (part) => part.close());
@@ -151,15 +173,27 @@ export async function serveOperators(
       ...watch,
       versions,
       backup: () => backups.make(),
-      meters: [listeners, processMeter, backups, outbox, kafka, versions, incidents, cluster].filter(
-        (part) => part !== undefined,
-      ),
+      meters: [...metersOf(parts), backups, incidents],
       onAction: (action) => logOperator(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),
       ...(cluster === undefined ? {} : { cluster }),
     },
     log.defect,
+  );
+}
+
+function metersOf({
+  listeners,
+  processMeter,
+  outbox,
+  kafka,
+  versions,
+  cluster,
+  streamReaders,
+}: OperatedParts) {
+  return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders].filter(
+    (part) => part !== undefined,
   );
 }
 

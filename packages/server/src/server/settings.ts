@@ -11,6 +11,7 @@ import { SEGMENT_BYTES_DEFAULT } from "@holdfast/storage/internals";
 import { defaultEngineLimits as engine, RETENTION_INTERVAL_MS } from "../engine/engine.ts";
 import { jwtAlgorithms } from "../ingress/auth/jwt.ts";
 import { defaultCallLimits as call } from "../ingress/ingress-settings.ts";
+import { STREAM_READERS_MAX } from "../ingress/stream-readers.ts";
 import {
   PROTOCOL_VERSION_DEFAULT,
   PROTOCOL_VERSION_MAX,
@@ -108,6 +109,11 @@ export const settings = {
     "Maximum number of calls that wait for their result concurrently",
     "overloaded",
   ),
+  "ingress.streamReadersMax": count(
+    STREAM_READERS_MAX,
+    "Maximum number of open stream readers. Each also counts toward ingress.connectionsMax",
+    "overloaded",
+  ),
   "ingress.requestTimeout": duration(
     60 * SECOND,
     "Timeout for receiving the headers and body of a request",
@@ -144,6 +150,11 @@ export const settings = {
   ),
   "ingress.tokens": secret(
     list([], "Tokens of callers, each as NAME=SHA256, where SHA256 is the hash of the token in hex"),
+  ),
+  "ingress.backends": list(
+    [],
+    "Callers that may send events, access all streams and create stream tokens. If the list is empty, all callers in " +
+      "ingress.tokens may, and no caller with a JWT may. Applies only with ingress.auth",
   ),
   "ingress.jwt.jwksUrl": text(
     "",

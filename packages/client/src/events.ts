@@ -1,0 +1,64 @@
+/** Sends events over HTTP. As with calls, a request is retried on another server only if IDs make that safe. */
+import {
+  encodeEvent,
+  requireListLength,
+  validatePayload,
+  type EncodedEvent,
+  HoldfastError,
+  type EmitResponse,
+  type EmitResult,
+  type EventToSend,
+} from "@holdfast/protocol";
+
+import { pathWithin } from "./address.ts";
+import { HoldfastClientError } from "./errors.ts";
+import type { Transport } from "./transport.ts";
+
+/** The number of bytes that one call of `String.fromCharCode` takes as arguments. */
+const CHUNK_BYTES = 8_192;
+
+export async function emitEvent(transport: Transport, event: EventToSend): Promise<EmitResponse> {
+  const { name, key, id, scope, value } = await encode(event).catch(asClientError);
+  return transport.json([...pathWithin(scope === undefined ? {} : { scope }), "events", name], {
+    method: "POST",
+    query: { key: key || undefined, id },
+    body: value,
+    contentType: event.codec === undefined ? "application/json" : "application/octet-stream",
+    isRepeatable: id !== undefined,
+  });
+}
+
+export async function emitEvents(transport: Transport, list: readonly EventToSend[]): Promise<EmitResult[]> {
+  const encoded = await encodeAll(list).catch(asClientError);
+  // Base64 preserves the exact bytes, which the server would otherwise parse and serialize again.
+  const events = encoded.map(({ value, ...address }) => ({ ...address, base64: toBase64(value) }));
+  const { results } = await transport.json<{ results: EmitResult[] }>(["restate", "events"], {
+    method: "POST",
+    body: new TextEncoder().encode(JSON.stringify({ events })),
+    isRepeatable: events.every(({ id }) => id !== undefined),
+  });
+  return results;
+}
+
+async function encode(event: EventToSend): Promise<EncodedEvent> {
+  return encodeEvent(event, await validatePayload(event));
+}
+
+async function encodeAll(list: readonly EventToSend[]): Promise<EncodedEvent[]> {
+  requireListLength(list.length);
+  return await Promise.all(list.map(encode));
+}
+
+function toBase64(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+    text += String.fromCharCode(...bytes.subarray(at, at + CHUNK_BYTES));
+  return btoa(text);
+}
+
+/** Throws the error that the server would have returned for the same event. */
+function asClientError(error: unknown): never {
+  if (!(error instanceof HoldfastError)) throw error;
+  const { message, code, status, hint, details } = error;
+  throw new HoldfastClientError(message, { code, status, hint, details, source: "ingress" });
+}

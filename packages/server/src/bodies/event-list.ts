@@ -1,0 +1,64 @@
+/** Parses and validates the body of a request that sends a list of events. */
+
+import {
+  HoldfastError,
+  requireListLength,
+  requireValidEvent,
+  roundedInteger,
+  type EncodedEvent,
+} from "@holdfast/protocol";
+
+import { parseBody, rejectRounded, storable } from "../http/json-request.ts";
+import { checkInput } from "./input-check.ts";
+
+export type EventListRequest = {
+  readonly contentType: string | undefined;
+  readonly depthMax: number;
+  /** The scope in the path, which applies to events that do not have their own. */
+  readonly scope: string | undefined;
+};
+
+const TEXT_FIELDS = new Set(["name", "key", "id", "scope", "base64"]);
+
+/** Throws if any event is invalid. `details.index` identifies that event. */
+export function parseEventList(body: Uint8Array, request: EventListRequest): EncodedEvent[] {
+  const { events } = (parseBody(body, request.contentType) ?? {}) as { readonly events?: unknown };
+  if (!Array.isArray(events)) throw invalid('the body must have the form { "events": [...] }');
+  requireListLength(events.length);
+  rejectRounded(roundedInteger(body));
+  return events.map((entry: unknown, index) => {
+    try {
+      return requireValidEvent(eventOf(entry, request));
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      const message = `events[${index}]: ${error.message}`;
+      throw new HoldfastError(error.code, { ...error.details, index }, { message });
+    }
+  });
+}
+
+function eventOf(entry: unknown, { depthMax, scope: outer }: EventListRequest): EncodedEvent {
+  if (typeof entry !== "object" || entry === null) throw invalid("an event must be an object");
+  const { payload, ...fields } = entry as Record<string, unknown>;
+  for (const [field, value] of Object.entries(fields)) {
+    if (!TEXT_FIELDS.has(field)) throw invalid(`the field ${JSON.stringify(field.slice(0, 100))} is unknown`);
+    if (typeof value !== "string" || !value.isWellFormed())
+      throw invalid(`"${field}" must be a valid string`);
+  }
+  const { name = "", key = "", id, scope = outer, base64 } = fields as Partial<Record<string, string>>;
+  if (outer !== undefined && scope !== outer) throw invalid("its scope differs from the scope in the path");
+  if (base64 !== undefined) {
+    const value = Buffer.from(base64, "base64");
+    if (payload !== undefined || value.toString("base64") !== base64)
+      throw invalid('"base64" must be padded Base64, and cannot be combined with "payload"');
+    return { name, key, id, scope, value: new Uint8Array(value) };
+  }
+  const text = payload === undefined ? "" : JSON.stringify(storable(payload, "payload"));
+  const value = new TextEncoder().encode(text);
+  checkInput(value, undefined, { what: { service: "events", handler: name }, certain: undefined }, depthMax);
+  return { name, key, id, scope, value };
+}
+
+function invalid(reason: string): HoldfastError {
+  return new HoldfastError("event-invalid", { reason });
+}

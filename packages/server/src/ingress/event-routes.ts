@@ -1,0 +1,80 @@
+/** The routes under `/restate/events`, which send one event or a list. */
+
+import type { NewEvent } from "@holdfast/engine";
+import { EVENT_BYTES_MAX, HoldfastError, IngressHeader, requireValidEvent } from "@holdfast/protocol";
+
+import { decodeUtf8 } from "../base/strict-json.ts";
+import { sendEvent, sendEvents } from "../engine/send-events.ts";
+import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
+import { readBody } from "../http/request-body.ts";
+import { sendError, sendJson } from "../http/response.ts";
+import { requireBackend } from "./backends.ts";
+import type { IngressContext } from "./call.ts";
+import { readQuery } from "./query-parameters.ts";
+
+/** The content type of a payload that only the handlers' codec can read. */
+const BYTES = "application/octet-stream";
+
+/** `path` is the part after `/events`. All checks that do not need the body run before the body is read. */
+export function handleEvents(
+  context: IngressContext,
+  req: HttpRequest,
+  res: HttpResponse,
+  { path, scope, query }: { path: readonly string[]; scope: string | undefined; query: string },
+): void {
+  requireBackend(context, "send events");
+  const { engine, settings } = context;
+  const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
+  const contentType = req.headers["content-type"];
+  const refuse = (error: unknown): void => sendError(res, error, "ingress", context.onDefect);
+  const limit = { bytesMax: bodyBytesMax, name: "ingress.bodyBytesMax", budget };
+  if (path.length === 0) {
+    readQuery(query, {});
+    if (req.headers[IngressHeader.idempotencyKey] !== undefined)
+      throw invalid('a list takes no idempotency-key header. Give each event an "id" instead');
+    const sendList = async (body: Uint8Array): Promise<void> => {
+      const parsed = await engine.bodies.runOrReject("parseEventList", body, {
+        contentType,
+        depthMax,
+        scope,
+      });
+      const events = parsed.map((event, index) => repeatable(req, event, index));
+      sendJson(res, 200, { results: await sendEvents(engine, events, req.forwarded?.isRepeated) });
+    };
+    return readBody(req, limit, (body) => void sendList(body).catch(refuse), refuse);
+  }
+  const name = path.join("/");
+  const { key = "", id } = readQuery(query, { key: true, id: true });
+  const address = requireValidEvent({ name, key, id: idOf(req, id), scope, value: new Uint8Array(0) });
+  const sendOne = async (body: Uint8Array): Promise<void> => {
+    // The engine keeps the value, and the body may share its buffer with other requests.
+    const value = new Uint8Array(body);
+    const check = { what: { service: "events", handler: name }, certain: undefined, contentType, depthMax };
+    if (contentType !== BYTES) await engine.bodies.runOrReject("checkValue", value, check);
+    sendJson(res, 202, await sendEvent(engine, repeatable(req, { ...address, value }, 0)));
+  };
+  const eventLimit = { bytesMax: EVENT_BYTES_MAX, name: "the size of an event", budget };
+  const smaller = bodyBytesMax < EVENT_BYTES_MAX ? limit : eventLimit;
+  readBody(req, smaller, (body) => void sendOne(body).catch(refuse), refuse);
+}
+
+function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined {
+  const header = req.headers[IngressHeader.idempotencyKey];
+  if (typeof header !== "string") return inQuery;
+  // Node decodes header bytes as Latin-1, but the same ID in a query is UTF-8.
+  const id = decodeUtf8(Buffer.from(header, "latin1"));
+  if (id === undefined) throw invalid("the idempotency-key header is not valid UTF-8");
+  if (inQuery !== undefined && inQuery !== id)
+    throw invalid("the query and the idempotency-key header give different IDs");
+  return id;
+}
+
+/** Gives a forwarded event an ID if it has none, because the follower sends the request again after a failover. */
+function repeatable({ forwarded }: HttpRequest, event: NewEvent, index: number): NewEvent {
+  if (forwarded === undefined || event.id !== undefined) return event;
+  return { ...event, id: `evt_${forwarded.requestId}_${index}` };
+}
+
+function invalid(reason: string): HoldfastError {
+  return new HoldfastError("event-invalid", { reason });
+}

@@ -1,0 +1,30 @@
+import { HoldfastError } from "@holdfast/protocol";
+
+/**
+ * Parses a query string. `known` maps each parameter to its allowed values, or to true if any value is allowed. Throws
+ * `request-invalid` for anything else, because a misspelled restriction must not be ignored. The error contains no values,
+ * because one of them may be a token.
+ */
+export function readQuery<Name extends string>(
+  query: string,
+  known: Readonly<Record<Name, true | readonly string[]>>,
+): Partial<Record<Name, string>> {
+  const values: Partial<Record<Name, string>> = {};
+  for (const [given, value] of new URLSearchParams(query)) {
+    if (!Object.hasOwn(known, given))
+      throw invalid(
+        `the query has an unknown parameter. This route accepts: ${Object.keys(known).join(", ") || "none"}`,
+      );
+    const name = given as Name;
+    const allowed: true | readonly string[] = known[name];
+    if (values[name] !== undefined) throw invalid(`the query parameter "${name}" appears twice`);
+    if (allowed !== true && !allowed.includes(value))
+      throw invalid(`the query parameter "${name}" must be ${allowed.join(" or ")}`);
+    values[name] = value;
+  }
+  return values;
+}
+
+function invalid(reason: string): HoldfastError {
+  return new HoldfastError("request-invalid", { reason });
+}

@@ -1,0 +1,95 @@
+/** The routes under `/restate/streams/`. A name may contain slashes, so the method decides whether the last segment is a verb. */
+
+import { HoldfastError, type CancelStreamResponse, type StreamName } from "@holdfast/protocol";
+
+import { cancelWriters } from "../engine/cancel-writers.ts";
+import {
+  createStreamToken,
+  FULL_GRANT,
+  grantedInvocation,
+  requireStreamName,
+  STREAM_TOKEN_PREFIX,
+  verifyStreamToken,
+  type StreamGrant,
+} from "../engine/stream-tokens.ts";
+import type { HttpRequest, HttpResponse } from "../http/exchange.ts";
+import { sendJson } from "../http/response.ts";
+import { requireBackend } from "./backends.ts";
+import type { IngressContext } from "./call.ts";
+import { readQuery } from "./query-parameters.ts";
+
+const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
+const BEARER = /^bearer +(\S+)$/i;
+
+/** Returns the stream token of a request to one of these routes. Such a request is authenticated by that token alone. */
+export function streamTokenOf({ url = "", headers }: HttpRequest): string | undefined {
+  const match = STREAM_PATH.exec(url);
+  if (match === null) return undefined;
+  const bearer = BEARER.exec(headers.authorization ?? "")?.[1];
+  const isStreamToken = bearer?.startsWith(STREAM_TOKEN_PREFIX) === true;
+  return new URLSearchParams(match[1]).get("token") ?? (isStreamToken ? bearer : undefined);
+}
+
+/** `path` is the part after `/streams`. */
+export async function handleStream(
+  context: IngressContext,
+  req: HttpRequest,
+  res: HttpResponse,
+  { path, scope, query }: { path: readonly string[]; scope: string | undefined; query: string },
+): Promise<void> {
+  const { method = "" } = req;
+  const verb = method === "GET" ? undefined : path.at(-1);
+  if (method !== "GET" && (method !== "POST" || (verb !== "token" && verb !== "cancel")))
+    throw new HoldfastError("method-not-allowed", { method, allow: ["GET"] });
+  const stream = {
+    name: requireStreamName((verb === undefined ? path : path.slice(0, -1)).join("/")),
+    scope,
+  };
+  const token = streamTokenOf(req);
+  if (verb === "token") {
+    if (token !== undefined)
+      throw new HoldfastError("stream-token-insufficient", { action: "creating tokens" });
+    requireBackend(context, "create stream tokens");
+    const given = readQuery(query, { "expires-in": true, invocation: true, cancel: ["true", "false"] });
+    const { "expires-in": expiresIn, invocation: invocationId } = given;
+    const options = { expiresIn, invocationId, cancel: given.cancel === "true" };
+    sendJson(res, 200, await createStreamToken(context.engine, stream, options), [
+      "cache-control",
+      "no-store",
+    ]);
+  } else if (verb === "cancel") {
+    const grant = grantOf(context, stream, token);
+    const { invocation } = readQuery(query, { invocation: true, token: true });
+    // A backend could create a token for any invocation, so it has the rights of that token.
+    const rights = token === undefined ? { ...grant, invocationId: invocation } : grant;
+    const response: CancelStreamResponse = {
+      cancelled: await cancelWriters(context.engine, stream, rights, invocation),
+    };
+    sendJson(res, 202, response);
+  } else await read(context, req, res, { stream, query, grant: grantOf(context, stream, token) });
+}
+
+function grantOf(context: IngressContext, stream: StreamName, token: string | undefined): StreamGrant {
+  if (token !== undefined) return verifyStreamToken(context.engine, stream, token);
+  requireBackend(context, "access a stream without a stream token");
+  return FULL_GRANT;
+}
+
+function read(
+  { streamReaders }: IngressContext,
+  req: HttpRequest,
+  res: HttpResponse,
+  { stream, query, grant }: { stream: StreamName; query: string; grant: StreamGrant },
+): Promise<void> {
+  const given = readQuery(query, { after: true, from: ["start", "now"], invocation: true, token: true });
+  if (!("write" in res)) {
+    const reason = 'the path segments "restate", "scope" and "streams" must not be percent-encoded';
+    throw new HoldfastError("request-invalid", { reason });
+  }
+  // An EventSource reconnects with its original URL, so the header is newer than the query.
+  const last = req.headers["last-event-id"];
+  const after = typeof last === "string" && last !== "" ? last : given.after;
+  const invocationId = grantedInvocation(grant, given.invocation);
+  const from = given.from === "now" ? "now" : "start";
+  return streamReaders.serve(res, { ...stream, after, from, invocationId }, grant.expiresAt);
+}
