@@ -23,11 +23,7 @@ import {
   type AnyWorkflowRef,
   type ArgsOf,
   type Failure,
-  encodeEvent,
   requireListLength,
-  validatePayload,
-  type EncodedEvent,
-  type EventToSend,
   type CancelStreamOptions,
   type EmitResponse,
   type EmitResult,
@@ -76,7 +72,7 @@ import { schemaOfPromise } from "../ingress/promises.ts";
 import { requireFlow, requireQueueing, requireScope } from "../ingress/scopes.ts";
 import { workflowNotStarted } from "../ingress/targets.ts";
 import { changesOf, type LimitRules } from "./limit-rules.ts";
-import { prepareLocalInput } from "./local-input.ts";
+import { prepareLocalEvent, prepareLocalInput } from "./local-input.ts";
 import { describeInvocation, listInvocations } from "./local-invocations.ts";
 import { localSchedules } from "./local-schedules.ts";
 import { localStreamName, LocalStreams } from "./local-streams.ts";
@@ -351,7 +347,7 @@ export class LocalClient {
     payload: NoInfer<Input>,
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
-    return sendEvent(this.#engine, await encodedEvent({ ...options, event, payload }));
+    return sendEvent(this.#engine, await prepareLocalEvent({ ...options, event, payload }));
   }
 
   /**
@@ -364,7 +360,7 @@ export class LocalClient {
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
     requireListLength(events.length);
-    return sendEvents(this.#engine, await Promise.all(events.map(encodedEvent)));
+    return sendEvents(this.#engine, await Promise.all(events.map(prepareLocalEvent)));
   }
 
   async #propose(action: RecordBody): Promise<void> {
@@ -547,10 +543,6 @@ export class LocalClient {
       });
     });
   }
-}
-
-async function encodedEvent(event: EventToSend): Promise<EncodedEvent> {
-  return encodeEvent(event, await validatePayload(event));
 }
 
 function startTime(now: number, delay: string | number | undefined): number {

@@ -1,6 +1,15 @@
-/** Prepares the input of an in-process call, with the same rules for raw input and verifiers as the ingress. */
+/** Prepares the input of an in-process call or event, with the same rules for raw input and verifiers as the ingress. */
 
-import { encodeValue, requireRawBytes, type HandlerManifest, type Header } from "@holdfast/protocol";
+import {
+  encodeEvent,
+  encodeValue,
+  requireRawBytes,
+  validatePayload,
+  type EncodedEvent,
+  type EventToSend,
+  type HandlerManifest,
+  type Header,
+} from "@holdfast/protocol";
 
 import type { EngineAccess } from "../engine/engine-access.ts";
 import {
@@ -46,4 +55,8 @@ export function prepareLocalInput(
   const named = byName[name] ?? idempotencyKey;
   if (typeof named !== "string" || named === "") throw missingKeyHeader(name);
   return { key, idempotencyKey: named, value, headers };
+}
+
+export async function prepareLocalEvent(event: EventToSend): Promise<EncodedEvent> {
+  return encodeEvent(event, await validatePayload(event));
 }
