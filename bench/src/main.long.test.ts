@@ -43,3 +43,15 @@ test("every stall scenario completes and verifies its work", async (t) => {
   for (const { name, holdfast } of scenarios)
     assert.ok((figuresOf(holdfast)?.median ?? 0) > 0, `${name}: ${JSON.stringify(holdfast)}`);
 });
+
+test("the streams and chat scenarios complete and verify their work", async (t) => {
+  const json = join(temporaryDirectory(t), "results.json");
+  const args = [PROGRAM, "--only", "streams,chat", "--quick", "--json", json];
+  await using run = new Child({ command: process.execPath, args });
+  assert.equal((await run.ended).code, 0);
+  const { scenarios } = readResults(json);
+  assert.equal(scenarios.length, 2);
+  for (const { name, holdfast } of scenarios)
+    assert.ok((figuresOf(holdfast)?.median ?? 0) > 0, `${name}: ${JSON.stringify(holdfast)}`);
+  assert.equal(figuresOf(scenarios[0]?.holdfast)?.extra?.["lost"], 0);
+});

@@ -37,6 +37,14 @@ export function mainThreadCpuMs(pid: number): number {
   return Number(nanoseconds) / NANOS_PER_MS;
 }
 
+/** Returns the CPU time of a process's current threads, with the same precision as `mainThreadCpuMs`. */
+export function allThreadsCpuMs(pid: number): number {
+  let nanoseconds = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`))
+    nanoseconds += Number(read(`/proc/${pid}/task/${thread}/schedstat`).split(" ")[0]);
+  return nanoseconds / NANOS_PER_MS;
+}
+
 function cpuMicrosOf(pid: number): number {
   const fields = statOf(pid);
   const ticks = [

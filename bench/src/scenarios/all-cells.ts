@@ -13,6 +13,8 @@ import { sendCells } from "./sends.ts";
 import { sleeperCells } from "./sleepers.ts";
 import { stallCells } from "./stalls/stall-cells.ts";
 import { storedCells } from "./stored.ts";
+import { chatCell } from "./streams/chat.ts";
+import { streamsCell } from "./streams/streams.ts";
 
 /** Returns true if a contender appears in a cell, either with a measurement or with a reason why it cannot be measured. */
 export function takesPart({ name, scenarios }: Contender, cell: Cell): boolean {
@@ -30,6 +32,8 @@ export const allCells: readonly Cell[] = [
   ...storedCells,
   ...pageCells,
   ...stallCells,
+  streamsCell,
+  chatCell,
   ...overloadCells,
   ...clusterCells,
   ...memoryAfterCells,
