@@ -13,6 +13,7 @@ import { rates } from "./experiments/rates.ts";
 import { scarceDescriptors } from "./experiments/scarce-descriptors.ts";
 import { scarceMemory } from "./experiments/scarce-memory.ts";
 import { slowSyncs } from "./experiments/slow-syncs.ts";
+import { streamKills, streamKillsOnSharedLog } from "./experiments/stream-kills.ts";
 import { syscallKills } from "./experiments/syscall-kills.ts";
 
 export const allExperiments: readonly Experiment[] = [
@@ -30,6 +31,8 @@ export const allExperiments: readonly Experiment[] = [
   scarceDescriptors,
   lyingHandlers,
   rates,
+  streamKills,
+  streamKillsOnSharedLog,
   clusters,
   clustersOnNats,
 ];

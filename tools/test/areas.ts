@@ -27,7 +27,7 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "fault-tests",
-    minutes: 4,
+    minutes: 5,
     paths: ["fault-tests/"],
     dependsOn: ["packages/storage/", "packages/engine/", `${SERVER}engine/`, `${SERVER}partition/`],
   },
