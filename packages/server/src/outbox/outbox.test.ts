@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { service, workflow } from "@holdfast/sdk";
+import { event, handler, service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
@@ -381,4 +381,48 @@ it("a large row does not overtake a small one that the engine could not accept",
   await drain(taker);
   await until(() => calls.length === 2);
   assert.deepEqual(calls, [1, 2]);
+});
+
+it("sends the event of a row once, even if the engine crashes before the row is deleted", async (t) => {
+  const paid = event("order/paid");
+  const calls = [];
+  const note = (ctx, input) => ctx.run("note", () => void calls.push([ctx.scope, input]));
+  const mail = service("mail", {
+    send: handler({ on: paid }, note),
+    wait: (ctx) => ctx.waitFor(paid, "o1"),
+  });
+  const { db, tested, taker, takerOf, rows } = await manualOutbox(t, [mail]);
+  const { invocationId } = await tested.send(mail.wait, undefined, { scope: "acme" });
+  db.exec(`INSERT INTO jobs (handler, object_key, scope, idempotency_key, input) VALUES
+    ('event:order/paid', 'o1', 'acme', NULL, '1'),
+    ('event:order/paid', NULL, NULL, 'k', '2'),
+    ('event:order/paid', NULL, NULL, 'k', '3'),
+    ('event:unheard', NULL, NULL, NULL, NULL)`);
+  db.exec("CREATE TRIGGER keep BEFORE DELETE ON jobs BEGIN SELECT RAISE(IGNORE); END");
+  await assert.rejects(taker.takeNew(), /DELETE did not remove the rows/);
+  await tested.advance("1s");
+  db.exec("DROP TRIGGER keep");
+  await using second = await tested.restart();
+  await drain(await takerOf(second));
+  await second.settle();
+  assert.deepEqual(rows(), []);
+  assert.deepEqual(
+    calls.toSorted((a, b) => a[1] - b[1]),
+    [
+      ["acme", 1],
+      [undefined, 2],
+    ],
+  );
+  assert.equal(await second.handle(invocationId).attach(), 1);
+});
+
+it("reports an invalid event in its row", async (t) => {
+  const { db, taker, rows } = await manualOutbox(t, [shop().mail]);
+  db.exec(`INSERT INTO jobs (handler, input, delay) VALUES
+    ('event:', '1', NULL), ('event:paid', '{', NULL), ('event:paid', '1', '1h')`);
+  await taker.takeNew();
+  assert.deepEqual(
+    rows().map(({ error }) => error.split(":")[0]),
+    ["event-invalid", "body-invalid-json", "event-invalid"],
+  );
 });

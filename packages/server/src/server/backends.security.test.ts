@@ -1,0 +1,13 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { backendsOf } from "./authentication-settings.ts";
+
+it("trusts static tokens by default, and a JWT only if its subject is listed", () => {
+  const backends = (auth, listed) =>
+    ["api", "ada"].filter(backendsOf({ "ingress.auth": auth, "ingress.backends": listed }));
+  assert.deepEqual(backends("token", []), ["api", "ada"]);
+  assert.deepEqual(backends("token", ["api"]), ["api"]);
+  assert.deepEqual(backends("jwt", []), []);
+  assert.deepEqual(backends("jwt", ["api"]), ["api"]);
+});
