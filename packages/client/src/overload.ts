@@ -1,4 +1,6 @@
 /** Retries requests that an overloaded ingress has rejected. Such a request has had no effect, so a retry is always safe. */
+import type { AbortSignalLike } from "@holdfast/protocol";
+
 import { problemIn, retryAfterMs } from "./errors.ts";
 
 const TOO_MANY_REQUESTS = 429;
@@ -24,7 +26,7 @@ export async function retryOverloaded(
 }
 
 /** Resolves after `ms`, or as soon as the signal is aborted. */
-export function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
+export function sleep(ms: number, signal: AbortSignalLike | undefined): Promise<void> {
   return new Promise((resolve) => {
     const wake = (): void => {
       clearTimeout(timer);

@@ -3,6 +3,7 @@ import {
   decodeStreamEvent,
   STREAM_END_ID,
   STREAM_HEARTBEAT_MS,
+  type AbortSignalLike,
   type CancelStreamOptions,
   type CancelStreamResponse,
   type ReadStreamOptions,
@@ -85,13 +86,13 @@ export async function* readStream<Item>(
 /** Aborts one request if the caller aborts, or if the server stays silent while the reader is waiting for it. */
 class Connection {
   readonly #controller = new AbortController();
-  readonly #outer: AbortSignal | undefined;
+  readonly #outer: AbortSignalLike | undefined;
   readonly #timer: ReturnType<typeof setInterval>;
   /** The number of heartbeat intervals that the current wait has lasted. Undefined while the consumer has the turn. */
   #waited: number | undefined = 0;
   isSilent = false;
 
-  constructor(outer: AbortSignal | undefined) {
+  constructor(outer: AbortSignalLike | undefined) {
     this.#outer = outer;
     outer?.addEventListener("abort", this.close);
     this.#timer = setInterval(() => {

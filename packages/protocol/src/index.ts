@@ -469,6 +469,7 @@ export {
   decodeStreamEvent,
   STREAM_HEARTBEAT_MS,
   StreamItems,
+  type AbortSignalLike,
   type CancelStreamOptions,
   type CancelStreamResponse,
   type ReadStreamOptions,

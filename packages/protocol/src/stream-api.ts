@@ -6,6 +6,14 @@ import { decodeValue } from "./value-decoder.ts";
 /** How often the server sends a comment on an idle connection, in milliseconds. */
 export const STREAM_HEARTBEAT_MS = 15_000;
 
+/** The part of an `AbortSignal` that a reader needs. This package compiles without the types of Node and the DOM. */
+export interface AbortSignalLike {
+  readonly aborted: boolean;
+  throwIfAborted(): void;
+  addEventListener(type: "abort", listener: () => void): void;
+  removeEventListener(type: "abort", listener: () => void): void;
+}
+
 /** The part of a `ValueCodec` that a reader needs. */
 export interface StreamCodec {
   decode(
@@ -33,7 +41,7 @@ export interface ReadStreamOptions extends CancelStreamOptions {
   /** Default: "start", which is the oldest retained item. "now" is the time at which the iteration connects. */
   readonly from?: "start" | "now" | undefined;
   /** When aborted, the iteration throws the signal's reason. The writers continue. */
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: AbortSignalLike | undefined;
   /** The codec of the handlers that write the stream, if they have one. */
   readonly codec?: StreamCodec | undefined;
 }
