@@ -22,8 +22,8 @@ import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
 const FOLDERS = ["console", "node", "portable", "slipway", "types"];
 const HERE = "tools/package";
 /**
- * Source maps for the server and the CLI would add 4 MB. Their bundles are not minified and contain the name of each source
- * file.
+ * Source maps for the server and the CLI would add 4 MB, and those of the portable build 1.6 MB. These bundles are not
+ * minified and contain the name of each source file.
  */
 const WITHOUT_MAPS = /^packages\/(cli|server|engine|storage|log-\w+)\//;
 
@@ -165,7 +165,9 @@ async function compile(build) {
     for (const { path, contents, text } of outputFiles) {
       const name = relative(dist, path).replaceAll(sep, "/");
       const sources = metafile.outputs[`dist/${name.replace(/\.map$/, "")}`]?.inputs ?? {};
-      if (Object.keys(sources).every((source) => !WITHOUT_MAPS.test(source))) files.set(name, contents);
+      const hasMap =
+        platform === "node" && Object.keys(sources).every((source) => !WITHOUT_MAPS.test(source));
+      if (hasMap) files.set(name, contents);
       else if (!name.endsWith(".map"))
         files.set(name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "")));
     }
