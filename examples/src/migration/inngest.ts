@@ -1,31 +1,27 @@
 // The Holdfast versions of the examples in docs/guides/migrate-from-inngest.md.
 
-import { object, workflow, type ObjectContext } from "@holdfast/sdk";
-import { z } from "zod";
+import { event, handler, object, workflow, type ObjectContext } from "@holdfast/sdk";
 
 import { smtp } from "../sdk/outside.ts";
 
+type Invitation = { invitationId: string; email: string };
+
+const key = ({ invitationId }: Invitation): string => invitationId;
+export const created = event<Invitation>("team/invitation.created", { key });
+export const accepted = event<Invitation>("team/invitation.accepted", { key });
+
 const retry = { attempts: 5, initial: "10s" } as const;
 
-export const invitation = workflow(
-  "invitation",
-  { promises: { accepted: z.boolean() } },
-  async (ctx, email: string) => {
-    await ctx.run("invite", () => smtp.send(email, "Join your team."), { retry });
-    const accepted = await ctx.promise("accepted").get({ timeout: "2d" });
-    if (!accepted.ok) await ctx.run("remind", () => smtp.send(email, "Your team is waiting."), { retry });
-  },
-);
+export const invitation = workflow("invitation", { on: created }, async (ctx, { email }) => {
+  await ctx.run("invite", () => smtp.send(email, "Join your team."), { retry });
+  const { ok } = await ctx.waitFor(accepted, ctx.key, { timeout: "2d" });
+  if (!ok) await ctx.run("remind", () => smtp.send(email, "Your team is waiting."), { retry });
+});
+
+export const mentioned = event<string>("user/mentioned");
 
 export const digest = object("digest", {
-  add: async (ctx: ObjectContext, line: string): Promise<void> => {
-    ctx.state.set("lines", [...((await ctx.state.get<string[]>("lines")) ?? []), line]);
-    await ctx.send(digest.flush, ctx.key, undefined, { debounce: "10s", debounceMax: "1m" });
-  },
-  flush: async (ctx: ObjectContext): Promise<void> => {
-    const lines = await ctx.state.get<string[]>("lines");
-    if (lines === undefined) return;
-    await ctx.run("send", () => smtp.send(ctx.key, lines.join("\n")));
-    ctx.state.clear("lines");
-  },
+  send: handler({ on: mentioned, batch: { size: 100, within: "1m" } }, (ctx: ObjectContext, lines) =>
+    ctx.run("send", () => smtp.send(ctx.key, lines.join("\n"))),
+  ),
 });

@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { bank, smtp } from "../sdk/outside.ts";
 import { fulfill, start } from "./dbos.ts";
-import { digest, invitation } from "./inngest.ts";
+import { accepted, created, digest, invitation, mentioned } from "./inngest.ts";
 import { usage } from "./restate.ts";
 import { purchase } from "./temporal.ts";
 
@@ -67,13 +67,13 @@ test("DBOS example: the embedded engine starts the workflow", async () => {
 test("Inngest example: only an invitation that is not accepted gets a reminder", async (t) => {
   const send = t.mock.method(smtp, "send");
   await using engine = await createTestEngine({ services: [invitation] });
-  await engine.promise(invitation, "early", "accepted").resolve(true);
-  for (const key of ["early", "late", "never"])
-    await engine.workflow(invitation, key).submit(`${key}@example.com`);
+  const of = (invitationId: string) => ({ invitationId, email: `${invitationId}@example.com` });
+  for (const key of ["early", "late", "never"]) await engine.emit(created, of(key));
+  await engine.emit(accepted, of("early"));
   await engine.advance("1d");
   assert.equal(send.mock.callCount(), 3);
 
-  await engine.promise(invitation, "late", "accepted").resolve(true);
+  await engine.emit(accepted, of("late"));
   await engine.advance("1d");
   assert.deepEqual(
     send.mock.calls.slice(3).map((call) => call.arguments[0]),
@@ -85,7 +85,7 @@ test("Inngest example: the object sends the collected lines as one batch", async
   const send = t.mock.method(smtp, "send");
   await using engine = await createTestEngine({ services: [digest] });
   for (const line of ["a", "b", "c"]) {
-    await engine.call(digest.add, "ada@example.com", line);
+    await engine.emit(mentioned, line, { key: "ada@example.com" });
     await engine.advance("5s");
   }
   await engine.advance("1m");

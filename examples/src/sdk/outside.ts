@@ -41,3 +41,13 @@ export const certificates = {
 
 /** In a real program, this is a `fetch` that signs its requests. */
 export const s3 = { fetch };
+
+export const compiler = {
+  async *run(revision: string): AsyncGenerator<string> {
+    yield await Promise.resolve(`Compiled ${revision}`);
+  },
+};
+
+export const ledger = {
+  insert: async (_payments: readonly object[]): Promise<void> => {},
+};

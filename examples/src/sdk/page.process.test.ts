@@ -20,12 +20,14 @@ import { fillCart } from "./client.ts";
 import { cart, mail, signup } from "./definitions.ts";
 import { copyOnce, openWithConsole } from "./embedded.ts";
 import { baskets, stocks } from "./errors.ts";
+import { accounting, fulfillment, receipts, tills } from "./events.ts";
 import { database, domains, sites } from "./fencing.ts";
-import { bank, certificates, mirrors, s3, smtp, stock, warehouse } from "./outside.ts";
+import { bank, certificates, compiler, ledger, mirrors, s3, smtp, stock, warehouse } from "./outside.ts";
 import { checkout } from "./replay.ts";
 import { labels } from "./schemas.ts";
 import { counter } from "./state.ts";
 import { files, orders, payments } from "./steps.ts";
+import { build, readBuild, room } from "./streams.ts";
 import { books } from "./tenants.ts";
 import { timed } from "./timed.ts";
 import { approvals, playlists, trials } from "./waits.ts";
@@ -44,10 +46,12 @@ const PAGES = [
   "guides/compensation.md",
   "guides/embedding.md",
   "guides/error-handling.md",
+  "guides/events.md",
   "guides/fencing-tokens.md",
   "guides/schemas.md",
   "guides/state.md",
   "guides/steps.md",
+  "guides/streams.md",
   "guides/testing.md",
   "guides/timers-and-signals.md",
   "reference/client.md",
@@ -487,6 +491,41 @@ function importsOf(code: string): string[] {
       names.split(",").map((name) => `${PUBLIC_NAMES[from] ?? from}: ${name.trim()}`),
   );
 }
+
+test("a reader discards the lines of a build step that failed", async (t) => {
+  await using engine = await open([build, room]);
+  const { promise: hasRead, resolve } = Promise.withResolvers<void>();
+  let executions = 0;
+  replace(t, compiler, {
+    async *run() {
+      yield `execution ${++executions}`;
+      if (executions === 1) await hasRead.then(() => assert.fail("out of memory"));
+    },
+  });
+  const { invocationId } = await engine.send(build, "b1", "abc");
+  const lines = readBuild(engine, "b1", invocationId);
+  for await (const event of engine.stream("build/b1")) if (event.type === "item" && event.execution) break;
+  resolve();
+  await engine.advance("1m");
+  assert.deepEqual(await lines, ["Building abc", "execution 2"]);
+
+  await engine.call(room.post, "lobby", "hello");
+  assert.deepEqual(await engine.call(room.post, "lobby", "again"), ["hello", "again"]);
+});
+
+test("an event reaches a subscriber, a batch and a waiting workflow once", async (t) => {
+  await using engine = await open([receipts, tills, fulfillment, accounting]);
+  const [send, insert] = [t.mock.method(smtp, "send"), t.mock.method(ledger, "insert")];
+  const runs = [await engine.send(fulfillment, "o1"), await engine.send(fulfillment, "unpaid")];
+  for (const key of ["o1", "o1", "o2"]) await engine.call(tills.pay, key);
+  await engine.advance("3d");
+  assert.deepEqual(await Promise.all(runs.map((run) => run.attach())), ["shipped", "expired"]);
+  assert.equal(send.mock.callCount(), 2);
+  assert.deepEqual(
+    insert.mock.calls.map((call) => call.arguments[0]?.length),
+    [2],
+  );
+});
 
 test("every example in the manual is part of a program, and all of its code has run", async () => {
   const { result: scripts } = await coverage.post("Profiler.takePreciseCoverage");
