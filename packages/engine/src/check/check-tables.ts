@@ -13,7 +13,10 @@ import type { ScheduleRow } from "../schedule-rows.ts";
 import { inboxKey, objectKeyOf, splitObjectKey, type Tables } from "../tables/tables.ts";
 import { BucketCounts } from "./bucket-counts.ts";
 import { BacklogCheck } from "./check-backlog.ts";
+import { checkEvents } from "./check-events.ts";
 import { checkReady } from "./check-ready.ts";
+import { SequenceCheck } from "./check-sequences.ts";
+import { SliceTimers } from "./slice-timers.ts";
 
 export type TableProblem = {
   /** Invocation id, object, or timer key. */
@@ -42,6 +45,8 @@ export function checkTables(tables: Tables): TableReport {
   const byStatus: Record<string, number> = {};
   const buckets = new BucketCounts();
   const backlog = new BacklogCheck(tables);
+  const sequences = new SequenceCheck(tables, report);
+  const sliceTimers = new SliceTimers();
   let invocations = 0;
   let journalEntries = 0;
   for (const [id, row] of tables.invocations.all()) {
@@ -49,6 +54,7 @@ export function checkTables(tables: Tables): TableReport {
     byStatus[row.status] = (byStatus[row.status] ?? 0) + 1;
     journalEntries += row.journalLength;
     buckets.add(row);
+    sequences.addInvocation(row);
     report(id, checkJournal(tables, row));
     report(id, backlog.add(row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
@@ -62,6 +68,7 @@ export function checkTables(tables: Tables): TableReport {
   const unclaimed = new Set<string>();
   for (const [key, object] of tables.objects.all()) {
     objects += 1;
+    sequences.addObject(object);
     report(describeObject(key), checkObject(tables, key, object));
     if (isUnclaimed(object) && isThirdEdition(tables.settings)) unclaimed.add(key);
   }
@@ -71,6 +78,7 @@ export function checkTables(tables: Tables): TableReport {
   if (tables.deadlocks.hasSearches) unscheduled.add("deadlock search");
   for (const [key, timer] of tables.timers.all()) {
     timers += 1;
+    sliceTimers.add(timer);
     report(`timer ${key}`, checkTimer(tables, key, timer));
     if (timer.kind === "promises") unclaimed.delete(timer.id);
     if (timer.kind === "tasks") unscheduled.delete(timer.id);
@@ -86,6 +94,9 @@ export function checkTables(tables: Tables): TableReport {
   for (const bucket of buckets.wrongIn(tables))
     report(bucket, "has incorrect counts of running or waiting invocations");
   for (const problem of backlog.problems()) report("the backlog", problem);
+  sequences.finish(sliceTimers);
+  checkEvents(tables, sliceTimers, report);
+  for (const subject of sliceTimers.unclaimed()) report(subject, "has a timer, but does not exist");
   return { invocations, byStatus, objects, timers, journalEntries, problems };
 }
 

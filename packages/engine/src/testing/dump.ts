@@ -52,19 +52,23 @@ export function dumpTables(tables: Tables): Dump {
   return dump;
 }
 
+/** Returns the rows whose keys have a prefix, in key order. */
+export function rowsUnder<Row>(table: Table<Row>, prefix: string): Array<readonly [string, Readonly<Row>]> {
+  return table.scan(prefix, `${prefix}\uffff`, ROWS_MAX);
+}
+
 /** Returns the rows of streams, lists and events, except for the event log. */
 export function sequenceAndEventRows({ sequences, events }: Tables): Array<readonly [string, object]> {
-  const rows = <Row>(table: Table<Row>, prefix: string) => table.scan(prefix, `${prefix}\uffff`, ROWS_MAX);
   return [
-    ...rows(sequences.streams, "streams/"),
-    ...rows(sequences.lists, "lists/"),
-    ...rows(sequences.pages, "pages/"),
-    ...rows(events.topics, "topics/"),
-    ...rows(events.events, "events/"),
-    ...rows(events.ids, "event-ids/").map(([key, position]) => [key, { position }] as const),
-    ...rows(events.waiters, "event-waiters/"),
-    ...rows(events.pending, "pending-events/"),
-    ...rows(events.batches, "batches/"),
+    ...rowsUnder(sequences.streams, "streams/"),
+    ...rowsUnder(sequences.lists, "lists/"),
+    ...rowsUnder(sequences.pages, "pages/"),
+    ...rowsUnder(events.topics, "topics/"),
+    ...rowsUnder(events.events, "events/"),
+    ...rowsUnder(events.ids, "event-ids/").map(([key, position]) => [key, { position }] as const),
+    ...rowsUnder(events.waiters, "event-waiters/"),
+    ...rowsUnder(events.pending, "pending-events/"),
+    ...rowsUnder(events.batches, "batches/"),
   ];
 }
 
