@@ -297,7 +297,10 @@ export class World {
   /** Runs all pending slices, without advancing the clock or firing other timers. */
   finishSlices(): void {
     for (;;) {
-      const keys = [...this.#timers].filter((key) => isSlice(must(this.tables.timers.get(key), key).kind));
+      const due = [...this.#timers].filter(
+        (key) => timerDue(key) <= Math.max(this.now, this.tables.meta.now),
+      );
+      const keys = due.filter((key) => isSlice(must(this.tables.timers.get(key), key).kind));
       if (keys.length === 0) return;
       this.apply({ kind: "timers-fired", keys: keys.sort() });
     }
