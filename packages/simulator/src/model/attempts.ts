@@ -34,6 +34,7 @@ import { abort, complete, startAttempt, stopRunning, tellHeldCancel } from "./li
 import { Refused, Unacceptable, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { failAttempt, madeProgress } from "./retry.ts";
 import { noteSchema } from "./schemas.ts";
+import { closeExecutions, write } from "./streams.ts";
 import { ANY_WORDS } from "./texts.ts";
 
 type AttemptMessages = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
@@ -101,8 +102,13 @@ function applyMessage(
       return noteSchema(state, invocation, message);
     case MessageType.SetTags:
       return;
+    case MessageType.StepOutput:
+      if (openOf(invocation).get(message.completionId)?.type !== MessageType.Run) return;
+      return write(state, invocation, message, message.completionId);
+    case MessageType.StepStopped:
+      return closeExecutions(state, invocation, "stopped", message.completionId);
     case MessageType.RunAttemptFailed:
-      return stepFailed(invocation, message);
+      return stepFailed(state, invocation, message);
     case MessageType.Suspension:
       if (facts.hasOverfilled || (hasOpenStep(invocation) && isOverfull(state, invocation))) throw tooLong();
       return suspend(state, invocation, message);
@@ -133,6 +139,7 @@ function proposeResult(
   if (open?.type === MessageType.Run) {
     const failures = invocation.stepFailures.get(completionId)?.failures ?? 0;
     const cause = failures > 0 ? `handler:${failures}` : "handler";
+    closeExecutions(state, invocation, result.kind === "failure" ? "withdrawn" : "recorded", completionId);
     invocation.journal.push(entryOf(message, invocation.attempt, { cause }));
     madeProgress(invocation);
   } else if (
@@ -145,10 +152,11 @@ function proposeResult(
 }
 
 /** Counts a step's failed executions across attempts. A failure of a step that is not open is ignored. */
-function stepFailed(invocation: ModelInvocation, message: RunAttemptFailedMessage): void {
+function stepFailed(state: ModelState, invocation: ModelInvocation, message: RunAttemptFailedMessage): void {
   const command = openOf(invocation).get(message.completionId);
   if (command === undefined) return;
   if (command.type !== MessageType.Run) throw violation();
+  closeExecutions(state, invocation, "withdrawn", message.completionId);
   invocation.stepFailures.set(message.completionId, message);
 }
 
@@ -158,6 +166,7 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
   const isOver = hasArrived(invocation, message);
   // Reject the suspension, because the next attempt would start with the same journal and suspend in the same way.
   if (isOver && invocation.journal.length === invocation.knownEntries) throw violation();
+  closeExecutions(state, invocation, "withdrawn");
   madeProgress(invocation);
   invocation.failuresSinceCommand = 0;
   if (isOver) return startAttempt(state, invocation);

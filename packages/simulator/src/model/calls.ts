@@ -183,7 +183,7 @@ export function waitFor(
  * Returns true if waiting for `target` would make `waiter` wait for itself. A cycle counts only if at least one of its
  * handlers does not use a Restate SDK. If all of them use a Restate SDK, they are allowed to wait.
  */
-function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
+export function closesCircle(state: ModelState, waiter: ModelInvocation, target: ModelInvocation): boolean {
   const seen = new Set<string>();
   const todo = [{ id: target.id, isBreakable: usesHoldfastSdk(waiter) }];
   for (let one = todo.pop(); one !== undefined; one = todo.pop()) {

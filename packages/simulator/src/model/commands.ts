@@ -20,8 +20,10 @@ import {
 } from "@holdfast/protocol";
 
 import { attach, call, isBadKey, moveStart } from "./calls.ts";
+import { emitCommand, requestEvent } from "./events.ts";
 import { hasOpenStep, roomOf } from "./journal-limits.ts";
 import { ENTRY_OVERHEAD_BYTES, entryOf, idsOf, openOf } from "./journal.ts";
+import { appendList, readList } from "./lists.ts";
 import {
   latest,
   Refused,
@@ -34,6 +36,7 @@ import { accessState, requireState } from "./object-state.ts";
 import { accessPromise } from "./promises.ts";
 import { madeProgress } from "./retry.ts";
 import { sendSignal } from "./signals.ts";
+import { write } from "./streams.ts";
 
 type HandlerCommand = Exclude<Command, InputCommand>;
 
@@ -69,7 +72,8 @@ export function applyCommand(
   try {
     perform(state, invocation, message, record, takeId);
   } catch (error) {
-    if (error instanceof Refused) throw new Unacceptable(error.code, isBadKey(error));
+    if (error instanceof Refused)
+      throw new Unacceptable(error.code, error.code === "event-invalid" || isBadKey(error));
     throw error;
   }
 }
@@ -121,11 +125,16 @@ function perform(
     case MessageType.CompletePromise:
       return accessPromise(state, invocation, command, record);
     case MessageType.WriteStream:
+      return write(state, invocation, command, 0, record);
     case MessageType.AppendList:
+      return appendList(state, invocation, command, record);
     case MessageType.ReadList:
+      record();
+      return readList(state, invocation, command);
     case MessageType.EmitEvent:
+      return emitCommand(state, command, takeId(), { invocation, record });
     case MessageType.RequestEvent:
-      throw new Error("The model does not cover streams, lists and events");
+      return requestEvent(state, invocation, command, record);
     default:
       return accessState(state, invocation, command, record);
   }

@@ -106,9 +106,10 @@ function outcomeText(outcome: ModelOutcome | Outcome): string {
   if (!outcome.ok) return `refused ${outcome.code}`;
   const { detail } = outcome;
   if (detail === undefined) return "ok";
-  const { id, existed, result, removed, pending, unchanged, notes, version, rules, leftOut } = detail;
+  const { id, existed, result, removed, pending, unchanged, notes, version, rules, leftOut, started } =
+    detail;
   const shown = { id, existed, removed, pending, unchanged, notes: notes?.length, version, rules, leftOut };
-  return `ok ${textOf(shown)} ${result === undefined ? "" : resultText(result)}`;
+  return `ok ${textOf({ ...shown, started })} ${result === undefined ? "" : resultText(result)}`;
 }
 
 /**
@@ -135,6 +136,8 @@ function byInvocation(effects: readonly ModelEffect[]): Map<string, string[]> {
 }
 
 function toldBy(effect: Effect): ModelEffect[] {
+  if (effect.kind === "stream-written")
+    return [{ id: effect.key, told: `written ${effect.createdAt} ${effect.next}` }];
   const told = effectText(effect);
   return told === undefined || !("id" in effect) ? [] : [{ id: effect.id, told }];
 }

@@ -28,6 +28,7 @@ import { isOverdue, joinQueue, leaveQueue, nextToStart } from "./limit-turns.ts"
 import { latest, memberOf, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { endRun } from "./schedule-state.ts";
 import { durationFor, hasLazyState, usesRestateSdk, restateVersionFor, serviceOf } from "./services.ts";
+import { closeExecutions, endStreams } from "./streams.ts";
 import { failure, messageText, resultText, textOf } from "./texts.ts";
 import { limitUnclaimed } from "./unclaimed.ts";
 
@@ -48,6 +49,7 @@ export function start(state: ModelState, invocation: ModelInvocation): void {
 }
 
 export function startAttempt(state: ModelState, invocation: ModelInvocation): void {
+  closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
   if (isOverdue(state, invocation)) {
     invocation.status = "ready";
@@ -183,7 +185,9 @@ export function answer(
 
 export function complete(state: ModelState, invocation: ModelInvocation, result: Result): void {
   const { id, target } = invocation;
+  endStreams(state, invocation, result);
   state.clearTimers((timer) => timer.id === id);
+  state.eventWaits = state.eventWaits.filter((wait) => wait.id !== id);
   // A completed invocation waits for nothing, so remove it from all waiter lists. Only its own workflow's promises need to
   // be checked, because it cannot await any others.
   for (const waitedFor of invocation.targets.values())

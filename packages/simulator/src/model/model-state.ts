@@ -27,6 +27,7 @@ import type {
 } from "@holdfast/protocol";
 
 import { objectName, type ObjectAddress } from "../object-name.ts";
+import type { ModelBatch, ModelEvent, ModelEventWait, ModelList, ModelStream } from "./stream-state.ts";
 
 export type ModelEntry = {
   readonly message: JournalMessage;
@@ -96,6 +97,11 @@ export type ModelInvocation = {
   /** The latest failure report of each step. */
   readonly stepFailures: Map<number, RunAttemptFailedMessage>;
   readonly waiters: Array<{ readonly id: string; readonly completionId: number }>;
+  /** The keys of the streams that the invocation has written to, and the lists that its journal has read. */
+  readonly streams: string[];
+  readonly lists: Set<ModelList>;
+  /** The position after which the invocation sees events. */
+  readonly eventsAfter: number;
   result: Result | undefined;
   /** The times until which the journal (`journalUntil`) and the outcome (`keptUntil`) are retained. */
   journalUntil: number;
@@ -128,6 +134,7 @@ export type ModelObject = {
   /** The invocations that are waiting for the lock, in arrival order. */
   queue: string[];
   state: Map<string, Uint8Array>;
+  readonly lists: Map<string, ModelList>;
   version: number;
   /** The id of the workflow's `run` invocation. */
   runId: string | undefined;
@@ -136,8 +143,17 @@ export type ModelObject = {
 
 /** A timer. `due` is a window because the model does not predict retry jitter, which adds up to a third to the delay. */
 export type ModelTimer = {
-  readonly kind: "sleep" | "start" | "retry" | "expiry" | "promises" | "schedule";
-  /** An invocation id, a schedule name or, for a "promises" timer, the name of the workflow. */
+  readonly kind:
+    | "sleep"
+    | "start"
+    | "retry"
+    | "expiry"
+    | "promises"
+    | "schedule"
+    | "stream"
+    | "event"
+    | "batch";
+  /** An invocation id, or the name of a schedule, workflow, stream, topic or batch. */
   readonly id: string;
   readonly completionId: number;
   readonly due: Window;
@@ -246,6 +262,12 @@ export class ModelState {
   /** The rate-limit debts, keyed by bucket. */
   readonly debts = new Map<string, ModelDebt>();
   turnsTaken = 0;
+  readonly streams = new Map<string, ModelStream>();
+  /** The retained events and the open waits, oldest first. */
+  events: ModelEvent[] = [];
+  eventWaits: ModelEventWait[] = [];
+  eventPosition = 0;
+  readonly batches = new Map<string, ModelBatch>();
   /** The effects of the current record. */
   effects: ModelEffect[] = [];
 
@@ -271,6 +293,7 @@ export class ModelState {
         holder: undefined,
         queue: [],
         state: new Map(),
+        lists: new Map(),
         version: 0,
         runId: undefined,
         promises: new Map(),
@@ -280,9 +303,13 @@ export class ModelState {
     return object;
   }
 
+  /** Streams, lists and topics take their numbers from the same counter as timers. */
+  takeNumber(): number {
+    return ++this.timersSet;
+  }
+
   setTimer(timer: ModelTimer): void {
-    this.timersSet += 1;
-    this.timers.set(this.timersSet, timer);
+    this.timers.set(this.takeNumber(), timer);
   }
 
   clearTimers(isMeant: (timer: ModelTimer) => boolean): void {

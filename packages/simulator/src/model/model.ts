@@ -12,6 +12,7 @@ import { decodeMessage, MessageType, ProtocolError, type InputCommand } from "@h
 
 import { becomeDue, expireWaiting } from "./admission.ts";
 import { attemptLost, attemptMessages } from "./attempts.ts";
+import { emit, expireEvent, startBatch } from "./events.ts";
 import { answer, startAttempt, startReady } from "./lifecycle.ts";
 import { payDebt, setTimers } from "./limit-buckets.ts";
 import { changeLimitRules } from "./limit-turns.ts";
@@ -22,6 +23,7 @@ import { completePromise } from "./promises.ts";
 import { changeSchedule, followCode, tick } from "./schedules.ts";
 import { configure, register, remove, update } from "./services.ts";
 import { signal } from "./signals.ts";
+import { trim } from "./streams.ts";
 import { invoke } from "./submit.ts";
 import { forgetUnclaimed } from "./unclaimed.ts";
 
@@ -99,7 +101,7 @@ function applyBody(state: ModelState, body: RecordBody): Detail | undefined | vo
     case "keep-documents":
       return;
     case "emit-event":
-      throw new Error("The model does not cover events");
+      return emit(state, body.event, body.recipients);
     case "restart-slice":
       throw new Error("The model covers only restarts that fit into one slice");
     default:
@@ -141,6 +143,9 @@ function fire(state: ModelState, key: string): void {
   if (Number(due) > state.now || timer.kind === "schedule") return;
   state.timers.delete(Number(number));
   if (timer.kind === "promises") return forgetUnclaimed(state, timer.id);
+  if (timer.kind === "stream") return trim(state, timer.id);
+  if (timer.kind === "event") return expireEvent(state, timer.id);
+  if (timer.kind === "batch") return startBatch(state, timer.id);
   const invocation = state.invocations.get(timer.id);
   if (invocation === undefined) return;
   if (timer.kind === "sleep") answer(state, invocation, timer.completionId, { kind: "void" }, "timer");

@@ -37,11 +37,13 @@ const READS: ReadonlySet<number> = new Set([
   MessageType.GetLazyStateKeys,
   MessageType.GetEagerState,
   MessageType.GetEagerStateKeys,
+  MessageType.ReadList,
 ]);
 const WRITES: ReadonlySet<number> = new Set([
   MessageType.SetState,
   MessageType.ClearState,
   MessageType.ClearAllState,
+  MessageType.AppendList,
 ]);
 
 /** Rejects a state command that the handler's kind does not allow. */
@@ -90,7 +92,15 @@ function write(
   const isSet = command.type === MessageType.SetState;
   if (isSet && isTooLarge(state, command.value, after)) throw new Unacceptable("message-too-large", true);
   record();
-  if (isSet || after.size !== object.state.size) object.version += 1;
+  const hasChanged = isSet || after.size !== object.state.size;
+  if (command.type === MessageType.ClearAllState) {
+    if (hasChanged || object.lists.size > 0) object.version += 1;
+    object.lists.clear();
+  } else {
+    // A list and a value can have the same name. Clearing both counts as two changes.
+    if (!isSet && object.lists.delete(command.key)) object.version += 1;
+    if (hasChanged) object.version += 1;
+  }
   object.state = after;
 }
 

@@ -4,6 +4,7 @@ import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engin
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { reschedule, waitFor } from "./calls.ts";
+import { requestEvent } from "./events.ts";
 import { carriedOver, heirOf } from "./inheritance.ts";
 import { calleeOf, isNotification, openOf, prefixOf, withResult } from "./journal.ts";
 import { abort, answer, expire, forgetInvocation, kill, startAttempt } from "./lifecycle.ts";
@@ -165,6 +166,8 @@ function restart(state: ModelState, record: RecordOf<"restart">) {
     },
     deployment,
     restateVersion,
+    eventsAfter: old.eventsAfter,
+    lists: old.lists,
   });
   old.restartedAs = newId;
   return { id: newId };
@@ -174,6 +177,7 @@ const WAITS_AGAIN: ReadonlySet<number> = new Set([
   MessageType.Run,
   MessageType.Sleep,
   MessageType.GetPromise,
+  MessageType.RequestEvent,
 ]);
 
 function askAgain(
@@ -186,6 +190,7 @@ function askAgain(
     const due = latest(command.wakeUpAt);
     state.setTimer({ kind: "sleep", id: invocation.id, completionId, due: [due, due] });
   } else if (command.type === MessageType.GetPromise) awaitPromise(state, invocation, command);
+  else if (command.type === MessageType.RequestEvent) requestEvent(state, invocation, command);
   else if (command.type === MessageType.Call) {
     const callee = state.invocations.get(calleeOf(invocation.journal, command) ?? "");
     if (callee !== undefined) waitFor(state, invocation, completionId, callee);

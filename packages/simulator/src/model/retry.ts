@@ -11,6 +11,7 @@ import { hasSignal } from "./journal.ts";
 import { complete, startAttempt, stopRunning, stopWaiting } from "./lifecycle.ts";
 import { latest, type ModelInvocation, type ModelState, type Window } from "./model-state.ts";
 import { policyFor } from "./services.ts";
+import { closeExecutions } from "./streams.ts";
 
 const LOST_INTERVAL_MAX_MS = 10_000;
 /**
@@ -47,6 +48,7 @@ export type AttemptFailure = {
 
 export function failAttempt(state: ModelState, invocation: ModelInvocation, failed: AttemptFailure): void {
   const { code, failure, as, delayMs } = failed;
+  closeExecutions(state, invocation, "withdrawn");
   if (!staysInCrashCount(invocation, failed)) invocation.lastFailure = code;
   if (failed.mayMissCancel === true && hasSignal(invocation, CANCEL_SIGNAL, invocation.knownEntries)) {
     invocation.failuresSinceCommand += 1;
@@ -104,6 +106,7 @@ function retryAfter(
 
 /** Pauses an invocation. A notification in `awaiting` resumes it automatically. */
 export function pause(state: ModelState, invocation: ModelInvocation, awaiting?: AwaitingSet): void {
+  closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
   stopRunning(state, invocation, "paused");
   invocation.awaiting = awaiting;

@@ -15,6 +15,7 @@ import { forgetInvocation, hasBegun } from "./lifecycle.ts";
 import { queueingFor } from "./limit-rules.ts";
 import { latest, Refused, type ModelEntry, type ModelInvocation, type ModelState } from "./model-state.ts";
 import { handlerOf, isStrict, schemaStamp, serviceOf } from "./services.ts";
+import { POSITIONS_PER_MS, type ModelList } from "./stream-state.ts";
 
 type Invoke = Extract<RecordBody, { readonly kind: "invoke" }>;
 type Address = ObjectAddress & { readonly handler: string; readonly limitKey?: string };
@@ -36,6 +37,8 @@ export type Submission = {
   readonly inherited?: Inheritance | undefined;
   readonly restateVersion?: number;
   readonly deployment?: string | undefined;
+  readonly eventsAfter?: number;
+  readonly lists?: ReadonlySet<ModelList>;
   /** Called before the invocation starts. */
   readonly prepare?: (invocation: ModelInvocation) => void;
 };
@@ -133,6 +136,9 @@ export function submit(state: ModelState, submission: Submission): ModelInvocati
     targets: new Map(),
     stepFailures: new Map(),
     waiters: [],
+    streams: [],
+    lists: new Set(submission.lists),
+    eventsAfter: submission.eventsAfter ?? Math.max(state.eventPosition, state.now * POSITIONS_PER_MS - 1),
     result: undefined,
     journalUntil: 0,
     keptUntil: 0,

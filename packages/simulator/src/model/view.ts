@@ -32,6 +32,8 @@ import {
 } from "./model-state.ts";
 import { modelScheduleParts, scheduleRowParts } from "./schedule-view.ts";
 import { liveOn } from "./services.ts";
+import { topicName } from "./stream-state.ts";
+import { modelStreamParts, streamRowParts } from "./stream-view.ts";
 import { messageText, resultText, textOf } from "./texts.ts";
 
 /** A scan limit that exceeds the number of buckets in any run. */
@@ -65,6 +67,7 @@ const KINDS: ReadonlyMap<number, string> = new Map([
   [MessageType.Call, "call"],
   [MessageType.GetPromise, "promise"],
   [MessageType.AttachInvocation, "attach"],
+  [MessageType.RequestEvent, "event"],
 ]);
 
 export function viewInvocation(state: ModelState, invocation: ModelInvocation): Fields {
@@ -100,6 +103,7 @@ function nextExpiry({ journal, journalUntil, keptUntil }: ModelInvocation): Wind
 function detailOf(invocation: ModelInvocation, command: JournalMessage, completionId: number): string {
   if (command.type === MessageType.Run) return command.name ?? "";
   if (command.type === MessageType.GetPromise) return command.key;
+  if (command.type === MessageType.RequestEvent) return topicName(command.event, command.key, command.scope);
   return invocation.targets.get(completionId) ?? "";
 }
 
@@ -182,8 +186,9 @@ export function entryText({ type, body }: Pick<JournalEntry, "type" | "body">): 
 
 // -- objects, timers, deployments ------------------------------------------------------------------------------------
 
-export function viewObject({ holder, queue, state, version, runId, promises }: ModelObject): Fields {
-  return objectFields({ holder, queue, state, version, runId, promises });
+export function viewObject({ holder, queue, state, version, runId, promises, lists }: ModelObject): Fields {
+  const ids = new Map([...lists].map(([name, { id }]) => [name, id]));
+  return objectFields({ holder, queue, state, version, runId, promises, lists: ids });
 }
 
 export function viewObjectRow(tables: Tables, key: string, row: Readonly<ObjectRow>): Fields {
@@ -200,7 +205,8 @@ function objectFields({
   version,
   runId,
   promises,
-}: Omit<ModelObject, "address">): Fields {
+  lists = new Map(),
+}: Omit<ModelObject, "address" | "lists"> & Pick<ObjectRow, "lists">): Fields {
   const parts: Record<string, string | undefined> = {
     "lock holder": holder,
     queue: queue.length === 0 ? undefined : list(queue),
@@ -208,6 +214,7 @@ function objectFields({
     run: runId,
   };
   for (const [name, value] of state) parts[`state ${name}`] = textOf(value);
+  for (const [name, id] of lists) parts[`list ${name}`] = String(id);
   for (const [name, { result, waiters }] of promises) {
     if (result !== undefined) parts[`promise ${name}`] = resultText(result);
     if (waiters.length > 0)
@@ -225,8 +232,9 @@ function timerView({
   due,
 }: Omit<ModelTimer, "kind"> & { readonly kind: string }): [string, Fields] {
   // Include the due time in the name of a "promises" timer. A workflow can have several such timers if its run is removed
-  // and its promises are then settled again.
-  const which = kind === "sleep" ? ` under ${completionId}` : kind === "promises" ? ` due at ${due[0]}` : "";
+  // and its promises are then settled again. A topic has one timer for each event.
+  const hasSeveral = kind === "promises" || kind === "event";
+  const which = kind === "sleep" ? ` under ${completionId}` : hasSeveral ? ` due at ${due[0]}` : "";
   return [`${kind} timer of ${id}${which}`, fields({ due })];
 }
 
@@ -243,6 +251,7 @@ export function viewModel(state: ModelState): View {
   for (const [pattern, rule] of state.limitRules) view.set(`limit rule ${pattern}`, ruleView(rule));
   for (const [name, schedule] of state.schedules)
     view.set(`schedule ${name}`, fields(modelScheduleParts(schedule)));
+  for (const [name, parts] of modelStreamParts(state)) view.set(name, fields(parts));
   view.set("documents", fields(Object.fromEntries(state.documents)));
   for (const [id, { due }] of state.debts)
     view.set(...timerView({ kind: "rate", id, completionId: 0, due: [due, due] }));
@@ -275,6 +284,7 @@ export function viewTables(tables: Tables): View {
   for (const [pattern, rule] of tables.limitRules) view.set(`limit rule ${pattern}`, ruleView(rule));
   for (const row of tables.schedules.all())
     view.set(`schedule ${row.name}`, fields(scheduleRowParts(tables, row)));
+  for (const [name, parts] of streamRowParts(tables)) view.set(name, fields(parts));
   view.set("documents", fields(documentsIn(tables)));
   for (const top of [SCOPES, SERVICES])
     for (const [bucket, row] of tables.buckets.scan(`${top}/`, `${top}0`, BUCKETS_MAX))

@@ -1,0 +1,194 @@
+/**
+ * Models events (docs/guides/events.md). Rules:
+ *
+ * - An event is rejected as a whole if one of its subscribers cannot take it. Otherwise it starts every subscriber, and then
+ *   completes every wait for its name, key and scope.
+ * - An event with the name, scope and ID of a retained event is ignored.
+ * - A wait receives the oldest retained event after its position, or else the next event.
+ * - A batch starts when it is full, or when its first event has waited for `withinMs`.
+ *
+ * Every delivery happens in the record that accepts the event. The size limit of a batch is not modeled.
+ */
+
+import { defaultFoldSettings, type NewEvent, type Recipient, type Target } from "@holdfast/engine";
+import {
+  encodeReceivedEvent,
+  eventProblem,
+  EVENTS_HEADER,
+  flowProblem,
+  joinBatch,
+  MessageType,
+  type BatchRule,
+  type EmitEventCommand,
+  type RequestEventCommand,
+} from "@holdfast/protocol";
+
+import { closesCircle } from "./calls.ts";
+import { entryOf } from "./journal.ts";
+import { answer } from "./lifecycle.ts";
+import { latest, Refused, violation, type ModelInvocation, type ModelState } from "./model-state.ts";
+import { handlerOf, schemaStamp, serviceOf } from "./services.ts";
+import { POSITIONS_PER_MS, topicName, type ModelBatch, type ModelEvent } from "./stream-state.ts";
+import { existing, requirePlace, submit } from "./submit.ts";
+
+type Subscriber = { readonly id: string; readonly target: Target; readonly batch: BatchRule | undefined };
+/** The handler that sends an event. `record` is called if the event is valid. */
+type Sender = { readonly invocation: ModelInvocation; readonly record: () => void };
+
+export function emitCommand(
+  state: ModelState,
+  { event: name, key, scope, id, value }: EmitEventCommand,
+  recipients: string,
+  sender: Sender,
+): void {
+  const event = { name, key, scope: scope || undefined, id: id || undefined, value };
+  emit(state, event, JSON.parse(recipients) as Recipient[], sender);
+}
+
+export function emit(state: ModelState, sent: NewEvent, recipients: readonly Recipient[], sender?: Sender) {
+  if (!isValid(sent, sent.value.length)) throw new Refused("event-invalid");
+  const { name, scope = "", id } = sent;
+  const isDuplicate = state.events.some(
+    (each) => each.hasOwnId && each.id === id && each.name === name && each.scope === scope,
+  );
+  const subscribers = isDuplicate ? [] : recipients.flatMap((each) => resolve(state, sent, each, sender));
+  sender?.record();
+  if (isDuplicate) return { id, existed: true };
+  const event = store(state, sent);
+  for (const subscriber of subscribers) {
+    if (subscriber.batch === undefined) start(state, { ...subscriber, events: [event] }, false);
+    else collect(state, subscriber, subscriber.batch, event);
+  }
+  for (const wait of state.eventWaits.filter(({ topic }) => topic === event.topic)) {
+    state.eventWaits = state.eventWaits.filter((each) => each !== wait);
+    const waiting = state.invocations.get(wait.id);
+    if (waiting !== undefined) deliver(state, waiting, wait.completionId, event);
+  }
+  const started = subscribers.map(({ id: planned, target, batch }) => {
+    const run = target.kind === "run" ? state.object(target).runId : undefined;
+    return {
+      service: target.service,
+      handler: target.handler,
+      id: batch === undefined ? (run ?? planned) : "",
+    };
+  });
+  return { id: event.id, existed: false, started };
+}
+
+function isValid(address: Omit<NewEvent, "value">, bytes = 0): boolean {
+  const { scope } = address;
+  return (eventProblem(address, bytes) ?? flowProblem(scope === undefined ? {} : { scope })) === undefined;
+}
+
+/** Returns nothing if the recipient no longer subscribes to the event. */
+function resolve(
+  state: ModelState,
+  { name, key, scope }: NewEvent,
+  { service, handler, id }: Recipient,
+  sender: Sender | undefined,
+): Subscriber[] {
+  const manifest = handlerOf(serviceOf(state, service)?.manifest, handler);
+  if (manifest === undefined || !(manifest.on ?? []).includes(name)) return [];
+  const { kind, batch } = manifest;
+  if (kind !== "plain" && key === "") throw new Refused("event-invalid");
+  const flow = scope === undefined ? {} : { scope };
+  const target = { service, handler, kind, key: kind === "plain" ? "" : key, ...flow };
+  requirePlace(
+    state,
+    target,
+    (holder) => sender !== undefined && closesCircle(state, sender.invocation, holder),
+  );
+  return [{ id, target, batch }];
+}
+
+function store(state: ModelState, { name, key, scope = "", id, value }: NewEvent): ModelEvent {
+  const topic = topicName(name, key, scope);
+  useTopic(state, topic);
+  const position = Math.max(state.eventPosition + 1, state.now * POSITIONS_PER_MS);
+  state.eventPosition = position;
+  const identity = { id: id ?? `evt_${position.toString(36)}`, hasOwnId: id !== undefined };
+  const event = { topic, name, key, scope, position, ...identity, value };
+  state.events.push(event);
+  const due = latest(state.now + (state.settings.eventRetentionMs ?? defaultFoldSettings.eventRetentionMs));
+  state.setTimer({ kind: "event", id: topic, completionId: 0, due: [due, due] });
+  return event;
+}
+
+/** A topic takes a number when it gets its first event or wait. */
+function useTopic(state: ModelState, topic: string): void {
+  if (![...state.events, ...state.eventWaits].some((each) => each.topic === topic)) state.takeNumber();
+}
+
+/** Runs the timer of an event, which removes the oldest event of its topic. */
+export function expireEvent(state: ModelState, topic: string): void {
+  const oldest = state.events.find((each) => each.topic === topic);
+  state.events = state.events.filter((each) => each !== oldest);
+}
+
+function collect(state: ModelState, { id, target }: Subscriber, rule: BatchRule, event: ModelEvent): void {
+  const name = `batches/${target.scope ?? ""} ${target.service} ${target.handler} ${target.key}`;
+  const isFull = (): boolean => (state.batches.get(name)?.events.length ?? 0) >= rule.size;
+  // The batch can be full already if a new deployment has lowered the size.
+  if (isFull()) startBatch(state, name);
+  if (!state.batches.has(name)) {
+    const due = latest(state.now + rule.withinMs);
+    state.setTimer({ kind: "batch", id: name, completionId: 0, due: [due, due] });
+    state.batches.set(name, { id, target, events: [] });
+  }
+  state.batches.get(name)?.events.push(event);
+  if (isFull()) startBatch(state, name);
+}
+
+export function startBatch(state: ModelState, name: string): void {
+  const batch = state.batches.get(name);
+  state.batches.delete(name);
+  state.clearTimers(({ id }) => id === name);
+  if (batch !== undefined) start(state, batch, true);
+}
+
+/** Starts a subscriber, unless it is a workflow that already has a run. */
+function start(state: ModelState, { id, target, events }: ModelBatch, isBatch: boolean): void {
+  const last = events.at(-1);
+  if (last === undefined || existing(state, id, target) !== undefined) return;
+  const described = events.map((each) => [
+    each.name,
+    each.key,
+    each.id,
+    ...(isBatch ? [each.value.length] : []),
+  ]);
+  const input = {
+    type: MessageType.Input,
+    headers: [[EVENTS_HEADER, JSON.stringify(described)]],
+    value: isBatch ? joinBatch(events.map(({ value }) => value)) : last.value,
+  } as const;
+  submit(state, {
+    id,
+    target,
+    idempotencyKey: undefined,
+    inputHash: 0,
+    startAt: 0,
+    source: { kind: "event", id: `${last.name} ${last.id}` },
+    journal: [entryOf(input, 0, { cause: schemaStamp(state, target) })],
+    eventsAfter: last.position,
+  });
+}
+
+export function requestEvent(
+  state: ModelState,
+  invocation: ModelInvocation,
+  { event: name, key, scope, after, lookBackMs, completionId }: RequestEventCommand,
+  record: () => void = () => {},
+): void {
+  if (!isValid({ name, key, scope: scope || undefined })) throw violation();
+  record();
+  const topic = topicName(name, key, scope);
+  const from = after === 0 ? invocation.eventsAfter - lookBackMs * POSITIONS_PER_MS : after;
+  const event = state.events.find((each) => each.topic === topic && each.position > from);
+  if (event !== undefined) return deliver(state, invocation, completionId, event);
+  useTopic(state, topic);
+  state.eventWaits.push({ topic, id: invocation.id, completionId });
+}
+
+function deliver(state: ModelState, to: ModelInvocation, completionId: number, event: ModelEvent): void {
+  answer(state, to, completionId, { kind: "value", value: encodeReceivedEvent(event) });
+}
