@@ -54,6 +54,8 @@ export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
 export { standbyOf } from "./cluster/standby.ts";
 export { LocalClient } from "./embedded/local-client.ts";
 export { defaultEngineLimits, Engine, type EngineLimits, type EngineOptions } from "./engine/engine.ts";
+export { eventRecord } from "./engine/event-record.ts";
+export { StreamFeed } from "./engine/stream-feed.ts";
 export type { HttpHandler, HttpRequest } from "./http/exchange.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
 export { PlainConnection } from "./http/plain-connection.ts";

@@ -76,6 +76,7 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
     impossible: impossibleIn(plan),
     accidents: ACCIDENTS,
     usesModel: budgetOf(plan.tuning.fold) >= defaultFoldSettings.sliceSize,
+    hasStreams: plan.tuning.hasStreams === true,
     further: (fold) => {
       markers = new Markers(coverage, fold.tables);
       return markers;

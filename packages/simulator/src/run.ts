@@ -9,6 +9,7 @@ import type { RestFacts } from "./invariants/monitor.ts";
 import type { WorldEvent } from "./invariants/world-event.ts";
 import { ALWAYS_THROWN } from "./programs/interpret-library.ts";
 import { programServices } from "./programs/services.ts";
+import { subscriberServices } from "./programs/subscribers.ts";
 import { createRandom } from "./random.ts";
 import { addressOf, Chaos } from "./world/chaos.ts";
 import type { Plan } from "./world/plan.ts";
@@ -87,7 +88,10 @@ export async function run(options: RunOptions): Promise<RunResult> {
   const world = new World({
     random: random.fork("world"),
     tuning: plan.tuning,
-    services: programServices,
+    services: (host, version) => [
+      ...programServices(host, version),
+      ...(plan.tuning.hasStreams === true ? subscriberServices() : []),
+    ],
     observe: (event, at) => {
       requireNoCutOff(event, world.scheduler.now - healedAt);
       for (const observer of observers) observer.observe(event, at);

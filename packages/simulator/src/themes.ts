@@ -5,6 +5,7 @@
 
 import type { HistoryTheme } from "../../engine/src/testing/history-theme.ts";
 import { ratesHistory } from "../../engine/src/testing/rates-history.ts";
+import { streamsHistory } from "../../engine/src/testing/streams-history.ts";
 import { scheduleHistories } from "./model/history-schedules.ts";
 import type { Random } from "./random.ts";
 import { withBacklog } from "./world/plan-backlog.ts";
@@ -13,6 +14,7 @@ import { withRates } from "./world/plan-rates.ts";
 import { withSchedules } from "./world/plan-schedules.ts";
 import { withSince } from "./world/plan-since.ts";
 import { withSlices } from "./world/plan-slices.ts";
+import { withStreams } from "./world/plan-streams.ts";
 import type { Plan } from "./world/plan.ts";
 
 export type Theme = {
@@ -32,6 +34,7 @@ export const THEMES: Readonly<Record<string, Theme>> = {
   rates: { plan: withRates, history: ratesHistory },
   slices: { plan: withSlices },
   schedules: { plan: withSchedules, history: scheduleHistories },
+  streams: { plan: withStreams, history: streamsHistory() },
 };
 
 export function themeOf(seed: string): Theme | undefined {

@@ -67,6 +67,12 @@ function factsOf(event: WorldEvent): string {
     case "handlers-stopping":
     case "handlers-died":
       return `process ${event.process}`;
+    case "list-read":
+    case "event-received":
+    case "reader-opened":
+    case "reader-received":
+    case "reader-rejected":
+      return JSON.stringify({ ...event, kind: undefined });
     case "divided":
       return "";
     case "client-sent":

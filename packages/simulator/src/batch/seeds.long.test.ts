@@ -20,8 +20,9 @@ it("fixed seeds violate no invariant", async () => {
 /** Too few seeds for the batch to check coverage. */
 const THEME_SEEDS = 50;
 
-// "cluster-schedules" checks that a leader change does not repeat an occurrence of a schedule.
-for (const theme of [...Object.keys(THEMES), "cluster-schedules"]) {
+// "cluster-schedules" checks that a leader change does not repeat an occurrence of a schedule. "cluster-streams" checks
+// that readers and events continue after a leader change.
+for (const theme of [...Object.keys(THEMES), "cluster-schedules", "cluster-streams"]) {
   it(`fixed seeds with the verbs of ${theme} violate no invariant`, async () => {
     const seeds = Math.ceil(THEME_SEEDS / SHARDS);
     const options = {

@@ -102,7 +102,9 @@ export class DurableFold {
     const accessesBefore = this.tables.touched;
     const { outcome, effects } = this.#partition.apply(record);
     const rowAccesses = this.tables.touched - accessesBefore;
-    const touched = [...new Set([...before, ...namedAfter(record, outcome, effects)])];
+    // The record does not name the subscribers that it starts. They come first, in the order of their creation.
+    const subscribers = [...this.#born].flatMap(([id, { source }]) => (source.kind === "event" ? [id] : []));
+    const touched = [...new Set([...subscribers, ...before, ...namedAfter(record, outcome, effects)])];
     const created: Account[] = [];
     const removed: Account[] = [];
     const appended: Array<{ readonly account: Account; readonly entry: JournalEntry }> = [];
@@ -171,6 +173,7 @@ export class DurableFold {
       const command = message ?? decodeMessage(type, body);
       return [...("parameter" in command ? this.#runOf(command) : []), ...(id === undefined ? [] : [id])];
     }
+    if (type === MessageType.EmitEvent) ids.shift();
     if (!NAMING.has(type)) return [];
     const command = message ?? decodeMessage(type, body);
     switch (command.type) {

@@ -2,6 +2,7 @@
 
 import type { JournalEntry, RecordBody } from "@holdfast/engine";
 import {
+  decodeListRange,
   decodeMessage,
   isNotificationType,
   MessageType,
@@ -14,7 +15,18 @@ export function isSameBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 export function isSameEntry(a: JournalEntry, b: JournalEntry): boolean {
-  return a === b || (a.type === b.type && isSameBytes(a.body, b.body));
+  if (a === b || a.type !== b.type) return a === b;
+  return a.type === MessageType.ReadListCompletion ? rangeOf(a) === rangeOf(b) : isSameBytes(a.body, b.body);
+}
+
+/** Describes the completion of a list read without its items, which the journal does not store. LST-1 checks them. */
+function rangeOf(entry: JournalEntry): string {
+  const message = messageOf(entry);
+  if (!("result" in message) || message.result.kind !== "value") return JSON.stringify(message);
+  return JSON.stringify({
+    ...message,
+    result: { ...decodeListRange(message.result.value), items: [], hash: 0 },
+  });
 }
 
 export function messageOf(entry: JournalEntry): Message {

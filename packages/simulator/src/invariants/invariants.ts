@@ -13,8 +13,10 @@ import { AttemptMonitor } from "./attempts.ts";
 import { BoundedWorkMonitor } from "./bounded-work.ts";
 import { CancellationMonitor } from "./cancellations.ts";
 import { type Account, DurableFold } from "./durable-fold.ts";
+import { EventMonitor } from "./events.ts";
 import { ExecutionMonitor } from "./executions.ts";
 import { KillMonitor } from "./kills.ts";
+import { ListMonitor } from "./lists.ts";
 import { LogMonitor } from "./log.ts";
 import { Tally, type Monitor, type RestFacts } from "./monitor.ts";
 import { OperatorMonitor } from "./operators.ts";
@@ -25,6 +27,7 @@ import { ScheduleMonitor } from "./schedules.ts";
 import { StateReadMonitor } from "./state-reads.ts";
 import { StepKeyMonitor } from "./step-keys.ts";
 import { StepMonitor } from "./steps.ts";
+import { StreamMonitor } from "./streams.ts";
 import { TimerMonitor } from "./timers.ts";
 import type { WorldEvent } from "./world-event.ts";
 
@@ -35,6 +38,8 @@ export type InvariantsOptions = {
   readonly accidents: RegExp;
   /** False if operations take several slices in this run, because the model completes each operation in one record. */
   readonly usesModel: boolean;
+  /** True if the run uses streams, lists and events. */
+  readonly hasStreams: boolean;
   /** Creates an additional monitor that sees the same events. */
   readonly further: (fold: DurableFold) => Monitor;
 };
@@ -47,7 +52,7 @@ export class Invariants {
   readonly #monitors: readonly Monitor[];
   #sequence = 0;
 
-  constructor({ further, impossible, accidents, usesModel }: InvariantsOptions) {
+  constructor({ further, impossible, accidents, usesModel, hasStreams }: InvariantsOptions) {
     this.#tally = new Tally();
     const judge = this.#tally;
     this.#fold = new DurableFold();
@@ -73,6 +78,9 @@ export class Invariants {
       new OperatorMonitor(judge, this.#fold),
       new StepKeyMonitor(judge, this.#fold),
       new BoundedWorkMonitor(judge, this.#fold),
+      ...(hasStreams
+        ? [new StreamMonitor(judge, this.#fold), new EventMonitor(judge, this.#fold), new ListMonitor(judge)]
+        : []),
       ...(usesModel ? [new ModelMonitor(judge, this.#fold.tables)] : []),
       further(this.#fold),
     ];

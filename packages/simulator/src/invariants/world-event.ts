@@ -5,9 +5,9 @@
  */
 
 import type { JournalEntry, LogRecord, Tables } from "@holdfast/engine";
-import type { SdkMessage } from "@holdfast/protocol";
+import type { SdkMessage, StreamEvent } from "@holdfast/protocol";
 
-import type { StepExecution } from "../programs/host.ts";
+import type { Seen, StepExecution } from "../programs/host.ts";
 
 /** A batch as the log stores it. `hash` is the hash of the payload bytes. */
 export type LoggedBatch = {
@@ -111,6 +111,25 @@ export type WorldEvent =
       readonly name: string;
       readonly key: string;
       readonly ok: boolean;
+    }
+  /** A handler read a list or received an event. */
+  | Seen
+  /** A reader has connected. `after` is the position that it requested, and `position` is where its feed starts. */
+  | {
+      readonly kind: "reader-opened";
+      readonly reader: number;
+      readonly stream: string;
+      readonly invocationId: string | undefined;
+      readonly after: string | undefined;
+      readonly position: string;
+    }
+  | { readonly kind: "reader-received"; readonly reader: number; readonly event: StreamEvent }
+  /** A reader cannot continue from its position. */
+  | {
+      readonly kind: "reader-rejected";
+      readonly reader: number;
+      readonly stream: string;
+      readonly code: string;
     }
   /** A handler process has closed its endpoint. */
   | { readonly kind: "handlers-stopping"; readonly process: number }

@@ -119,9 +119,20 @@ export class VerbCoverage {
   }
 }
 
-/** The types of all commands and notifications. */
+/** Only the "streams" theme records these types. */
+const THEME_TYPES: ReadonlySet<number> = new Set([
+  MessageType.WriteStream,
+  MessageType.AppendList,
+  MessageType.ReadList,
+  MessageType.ReadListCompletion,
+  MessageType.EmitEvent,
+  MessageType.RequestEvent,
+  MessageType.RequestEventCompletion,
+]);
+
+/** The types of all other commands and notifications. */
 const JOURNAL_TYPES: readonly number[] = Object.values(MessageType).filter(
-  (type) => isCommandType(type) || isNotificationType(type),
+  (type) => (isCommandType(type) || isNotificationType(type)) && !THEME_TYPES.has(type),
 );
 
 function reachablePairs(verbs: readonly Verb[]): readonly VerbPair[] {

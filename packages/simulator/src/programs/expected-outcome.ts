@@ -142,6 +142,10 @@ function endingOfNode(node: Node, place: string): Ending {
       return node.error === "terminal" ? { failure: thrown(place) } : { value: "passed" };
     case "broken":
       return { failure: ANY };
+    case "stream":
+    case "list":
+    case "emit":
+    case "wait-for":
     case "flicker":
     case "late-wait":
     case "library":

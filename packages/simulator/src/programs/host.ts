@@ -56,7 +56,20 @@ export interface ProgramHost {
    * twice is harmless. The client might never respond, so the handler waits with a timeout.
    */
   handOver(what: HandedOver): void;
+  /** Called whenever a handler has read a list or received an event, including during a replay. */
+  saw(what: Seen): void;
 }
+
+/** `index` is the number of earlier list reads, or of earlier events of the topic, in the same attempt. */
+export type Seen = { readonly invocation: string; readonly index: number } & (
+  | { readonly kind: "list-read"; readonly items: readonly string[] }
+  | {
+      readonly kind: "event-received";
+      readonly topic: string;
+      readonly looksBack: boolean;
+      readonly payload: string;
+    }
+);
 
 export type HandedOver =
   | { readonly kind: "awakeable"; readonly id: string; readonly reject: boolean }

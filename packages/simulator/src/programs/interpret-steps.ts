@@ -3,6 +3,7 @@
 import { RetryableError, TerminalError, type RunOptions } from "@holdfast/sdk";
 
 import type { StepLimits } from "./host.ts";
+import { withOutput, type StreamedResult } from "./interpret-streams.ts";
 import type { RunNode } from "./program.ts";
 import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
 
@@ -12,6 +13,8 @@ import { cut, duration, ledgerStep, note, type Scope } from "./scope.ts";
  */
 const TOO_LONG = { heeding: 10, deaf: 2 };
 
+type StepResult = string | StreamedResult;
+
 export async function interpretRun(scope: Scope, node: RunNode, place: string): Promise<string | number> {
   const name = stepName(node, place);
   const work = ledgerStep(
@@ -20,7 +23,9 @@ export async function interpretRun(scope: Scope, node: RunNode, place: string): 
     (signal) => execute(scope, node, place, signal),
     limitsOf(node),
   );
-  const result = await scope.ctx.run(name, work, optionsOf(scope, node, place));
+  const step = node.writes === undefined ? work : withOutput(scope, node.writes, place, work);
+  const stored = await scope.ctx.run<StepResult>(name, step, optionsOf(scope, node, place));
+  const result = typeof stored === "string" ? stored : stored.result;
   return node.plan === "large" ? result.length : result;
 }
 
@@ -97,7 +102,7 @@ export function fault(place: string): string {
   return `fault at ${place}`;
 }
 
-function optionsOf(scope: Scope, node: RunNode, place: string): RunOptions<string> {
+function optionsOf(scope: Scope, node: RunNode, place: string): RunOptions<StepResult> {
   return {
     ...retryOf(node),
     ...stopOf(node),
@@ -124,7 +129,7 @@ function retryAfterOf({ ms, after }: RunNode): string | number {
   }
 }
 
-function retryOf({ plan, times, ms, fractions }: RunNode): RunOptions<string> {
+function retryOf({ plan, times, ms, fractions }: RunNode): RunOptions<StepResult> {
   const retry =
     fractions === true
       ? ({ initial: "0.7ms", factor: 1.5, max: "20.5s" } as const)
@@ -137,7 +142,7 @@ function retryOf({ plan, times, ms, fractions }: RunNode): RunOptions<string> {
   return plan === "timeout" ? { timeout: duration(ms), retry } : {};
 }
 
-function stopOf({ stopTimeoutMs }: RunNode): Pick<RunOptions<string>, "stopTimeout"> {
+function stopOf({ stopTimeoutMs }: RunNode): Pick<RunOptions<StepResult>, "stopTimeout"> {
   return stopTimeoutMs === undefined ? {} : { stopTimeout: duration(stopTimeoutMs) };
 }
 
@@ -146,7 +151,7 @@ function irreversible(place: string): string {
   return `cannot undo ${place}`;
 }
 
-function undoOf(scope: Scope, node: RunNode, place: string): NonNullable<RunOptions<string>["undo"]> {
+function undoOf(scope: Scope, node: RunNode, place: string): NonNullable<RunOptions<StepResult>["undo"]> {
   const { undo: how, ms, stopTimeoutMs } = node;
   const name = `undo ${stepName(node, place)}`.toWellFormed();
   const undo = async (signal: AbortSignal): Promise<string> => {

@@ -14,6 +14,7 @@ import {
 } from "./interpret-library.ts";
 import { increment, touchState } from "./interpret-state.ts";
 import { interpretRun } from "./interpret-steps.ts";
+import { emitEvent, touchList, waitForEvent, writeStream } from "./interpret-streams.ts";
 import {
   interpretAwakeable,
   interpretPromiseTouch,
@@ -113,6 +114,14 @@ async function interpret(scope: Scope, node: Node, place: string): Promise<unkno
       return interpretLibrary(scope, node, place);
     case "late-wait":
       return interpretLateWait(scope, node, place);
+    case "stream":
+      return writeStream(scope, node, place);
+    case "list":
+      return touchList(scope, node, place);
+    case "emit":
+      return emitEvent(scope, node, place);
+    case "wait-for":
+      return waitForEvent(scope, node, place);
     case "unstable":
       return unstable(scope, place);
   }

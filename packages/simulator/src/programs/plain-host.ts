@@ -27,6 +27,8 @@ export abstract class PlainHost implements ProgramHost {
 
   verb(): void {}
 
+  saw(): void {}
+
   stepBegan(): ExecutionObserver {
     this.executions += 1;
     return { stopped() {}, ended() {} };

@@ -8,6 +8,7 @@
  */
 
 import type { FlowControl } from "@holdfast/protocol";
+import type { ListRead } from "@holdfast/sdk";
 
 /** Describes one invocation by its target and its nodes. Its result is the list of the nodes' results. */
 export type Program = {
@@ -71,6 +72,10 @@ type NodeOfKind =
   | LibraryNode
   | LateWaitNode
   | FlickerNode
+  | StreamNode
+  | ListNode
+  | EmitNode
+  | WaitForNode
   | UnstableNode;
 
 /**
@@ -113,6 +118,8 @@ export type RunNode = {
    * terminally.
    */
   readonly undo?: "done" | "slow" | "flaky" | "refused";
+  /** Each execution writes `items` items of at least `size` characters when it starts, and one more when it ends. */
+  readonly writes?: { readonly stream: string; readonly items: number; readonly size: number };
 };
 
 /**
@@ -332,6 +339,34 @@ export type FlickerNode = { readonly kind: "flicker" };
 
 /** A step whose name depends on the attempt, which causes a journal mismatch on replay. */
 export type UnstableNode = { readonly kind: "unstable" };
+
+/** Writes to a stream outside a step. */
+export type StreamNode = { readonly kind: "stream"; readonly stream: string; readonly items: number };
+
+export type ListNode = {
+  readonly kind: "list";
+  readonly op: "append" | "read" | "clear";
+  readonly name: string;
+  readonly read?: ListRead;
+};
+
+export type EmitNode = {
+  readonly kind: "emit";
+  readonly name: string;
+  readonly key: string;
+  readonly id?: string;
+};
+
+/** Waits for an event. All waits of one program for the same event and key have the same `looksBack`. */
+export type WaitForNode = {
+  readonly kind: "wait-for";
+  readonly name: string;
+  readonly key: string;
+  /** If true, the wait also sees all events from before the invocation was created. */
+  readonly looksBack: boolean;
+  /** 0 means no timeout. */
+  readonly timeoutMs: number;
+};
 
 /** The state key of the counter. */
 export const COUNTER = "count";

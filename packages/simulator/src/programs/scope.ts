@@ -15,6 +15,9 @@ export type Scope = {
   /** The default value that the input schema generated, if the handler has a schema. */
   readonly drawn?: string | undefined;
   hasCancelledItself?: boolean;
+  /** The number of list reads so far, and the number of events that each topic has delivered. */
+  listReads?: number;
+  events?: Map<string, number>;
   /** Set for handlers that have a key. */
   readonly view?: OpenStateView;
   /** Set for handlers that may write state. */

@@ -1,6 +1,6 @@
 /** Defines the verbs that coverage counts. Each verb is an SDK operation or an important variant of one. */
 
-import type { AfterSend, CallNode, Node, RunNode, SendNode, Settler } from "./program.ts";
+import type { AfterSend, CallNode, ListNode, Node, RunNode, SendNode, Settler } from "./program.ts";
 
 export const VERBS = [
   "run-value",
@@ -94,7 +94,16 @@ export const VERBS = [
 /** Verbs that only the "cancels" theme generates. Coverage does not require them. */
 type CancelVerb = "throw-always" | "throw-on-replay" | "error-wrapped" | "cancel-signal" | "late-wait";
 
-export type Verb = (typeof VERBS)[number] | CancelVerb;
+/** Verbs that only the "streams" theme generates. Coverage does not require them. */
+type StreamVerb =
+  | "stream"
+  | "run-stream"
+  | `list-${ListNode["op"]}`
+  | "emit"
+  | "wait-for"
+  | "wait-for-timeout";
+
+export type Verb = (typeof VERBS)[number] | CancelVerb | StreamVerb;
 
 /** A sleep or delay of at least this duration ends the attempt. */
 export const LONG_MS = 3_600_000;
@@ -146,6 +155,12 @@ export function verbsOf(node: Node): readonly Verb[] {
       return ["throw-on-replay"];
     case "library":
       return [node.errors === "wraps" ? "error-wrapped" : "cancel-signal"];
+    case "list":
+      return [`list-${node.op}`];
+    case "wait-for":
+      return [node.timeoutMs === 0 ? "wait-for" : "wait-for-timeout"];
+    case "stream":
+    case "emit":
     case "cancel-self":
     case "send-signal":
     case "increment":
@@ -157,10 +172,11 @@ export function verbsOf(node: Node): readonly Verb[] {
   }
 }
 
-function runVerbs({ plan, undo, deaf }: RunNode): readonly Verb[] {
+function runVerbs({ plan, undo, deaf, writes }: RunNode): readonly Verb[] {
   const verbs: Verb[] = [`run-${plan}`];
   if (deaf === true) verbs.push("run-deaf");
   if (undo !== undefined) verbs.push("run-undo");
+  if (writes !== undefined) verbs.push("run-stream");
   return verbs;
 }
 

@@ -25,6 +25,7 @@ import { callHttp, type HttpAnswer, type HttpCall } from "./http-caller.ts";
 import type { Lifetime } from "./lifetime.ts";
 import type { Network } from "./network.ts";
 import { keyFor, type Operation, type ActionHow } from "./plan.ts";
+import type { StreamClients } from "./stream-clients.ts";
 
 const TIMEOUT_MS = 120_000;
 /** The delay before a retry, and the maximum number of attempts. */
@@ -55,6 +56,7 @@ export type ClientsOptions = {
   readonly network: Network;
   readonly lifetime: Lifetime;
   readonly emit: (event: WorldEvent) => void;
+  readonly streams: StreamClients;
   /** Adds an entry to the state of an object, as an operator would. */
   readonly patchState: (key: string) => void;
   /** Sets or removes the rule for a pattern. Returns false if the engine rejects the change or is down. */
@@ -117,11 +119,9 @@ export class Clients {
         void this.#setRule(operation);
         return;
       case "register":
-        this.register(operation.version);
-        return;
+        return this.register(operation.version);
       case "cell":
-        this.#callCell(operation);
-        return;
+        return this.#callCell(operation);
       case "stray": {
         const invocation = formatInvocationId(Uint8Array.from(operation.bytes));
         const id = formatAwakeableId(invocation, FIRST_AWAKEABLE_SIGNAL);
@@ -142,12 +142,22 @@ export class Clients {
       case "schedule":
         this.#ask({ verb: "schedule", to: ADMIN, call: { ...operation, method: "POST" } });
         return;
+      case "read":
+        return this.#read(operation);
+      case "emit":
+        return this.#options.streams.send(operation.id, operation);
       case "list":
         this.#ask({ verb: "view", to: ADMIN, call: get("/invocations?limit=50") });
         return;
       default:
         this.#about(operation.of, (id) => this.act(id, operation.kind, operation.how));
     }
+  }
+
+  #read(operation: Operation & { readonly kind: "read" }): void {
+    const read = (id?: string): void => this.#options.streams.read(operation.id, operation, id);
+    if (operation.of === undefined) read();
+    else this.#about(operation.of, read);
   }
 
   /** Polls until the bulk action has finished or the server no longer recognizes it. */

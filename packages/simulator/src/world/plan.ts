@@ -11,6 +11,7 @@ import type { Random } from "../random.ts";
 import type { ClusterFault } from "./cluster/cluster-fault.ts";
 import { drawActions, DRAWN_ACTIONS } from "./plan-actions.ts";
 import { drawAgain } from "./plan-again.ts";
+import type { EmitOperation, ReadOperation } from "./stream-clients.ts";
 import { drawTuning, SMALL_JOURNAL_ENTRIES, type Tuning } from "./tuning.ts";
 
 /**
@@ -49,6 +50,8 @@ export type OperationBody =
     }
   | { readonly kind: "register"; readonly version: ServicesVersion }
   | { readonly kind: "list" }
+  | ReadOperation
+  | EmitOperation
   /** A POST request to the admin API's schedule endpoints. */
   | { readonly kind: "schedule"; readonly path: string; readonly body: string }
   /** Settles a promise of a workflow that might not have started yet. */

@@ -27,6 +27,8 @@ export type Tuning = {
   readonly sessionsMax: number;
   /** If set, handlers are told how far earlier attempts got, as they are in production. */
   readonly takesPassed?: true;
+  /** If set, the deployments include the subscribers, and the invariants of streams, lists and events are checked. */
+  readonly hasStreams?: true;
   /** The number of handler processes at each address. Defaults to 1. */
   readonly replicas?: number;
   readonly retentionIntervalMs: number;

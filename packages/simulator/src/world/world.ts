@@ -24,6 +24,7 @@ import { patchState, setLimit, setRule } from "./operator.ts";
 import type { Fault } from "./plan.ts";
 import { WallClock } from "./process-clock.ts";
 import { Scheduler } from "./scheduler.ts";
+import { StreamClients } from "./stream-clients.ts";
 import { DRAIN_MS, type ClusterTuning, type Tuning } from "./tuning.ts";
 import type { WorldMarker } from "./world-markers.ts";
 
@@ -79,6 +80,7 @@ export class World {
   crashHow: "kill" | "power" = "kill";
   downMs = 1;
   readonly #options: WorldOptions;
+  readonly #streams: StreamClients;
   readonly #storeMemory = new StoreMemory();
   /** The live handler processes, behind one address per version, in the order in which they started. */
   readonly #handlers: Readonly<Record<ServicesVersion, HandlerProcess[]>> = { 1: [], 2: [] };
@@ -111,7 +113,13 @@ export class World {
     });
     this.disk.writeBytesMax = tuning.writeBytesMax;
     this.clientsLifetime = new Lifetime(this.scheduler);
+    this.#streams = new StreamClients({
+      lifetime: this.clientsLifetime,
+      server: () => this.engine,
+      emit: (event) => this.emit(event),
+    });
     this.clients = new Clients({
+      streams: this.#streams,
       network: this.network,
       lifetime: this.clientsLifetime,
       emit: (event) => this.emit(event),
@@ -142,6 +150,7 @@ export class World {
   emit(event: WorldEvent): void {
     // Stop reporting events once the shared log has lost acknowledged entries, because the guarantees no longer hold.
     if (this.failure !== undefined || this.cluster?.hasForgotten === true) return;
+    if (event.kind === "recovered") this.#streams.reconnect();
     try {
       this.#options.observe(event, this.wall.now());
     } catch (error) {
@@ -430,6 +439,7 @@ export class World {
         this.#failures.set(key, count + 1);
         return true;
       },
+      saw: tell,
       draw: () => this.#defaults.draw(),
       firstTold: (invocation, place, told) =>
         this.#defaults.firstTold(this.#options.accountOf?.(invocation) ?? invocation, place, told),
