@@ -11,6 +11,7 @@ import { rateMutants } from "./mutants-rates.ts";
 import { scheduleMutants } from "./mutants-schedules.ts";
 import { sdkMutants } from "./mutants-sdk.ts";
 import { serverMutants } from "./mutants-server.ts";
+import { STREAM_MUTANTS } from "./mutants-streams.ts";
 import { TREE_MUTANTS } from "./mutants-trees.ts";
 
 export const mutants: readonly Mutant[] = [
@@ -25,4 +26,5 @@ export const mutants: readonly Mutant[] = [
   ...cancelMutants,
   ...TREE_MUTANTS,
   ...backlogMutants,
+  ...STREAM_MUTANTS,
 ];
