@@ -353,6 +353,8 @@ export type PatchStateRecord = {
   readonly expectedVersion: number;
   /** Replaces the whole state. */
   readonly entries: ReadonlyArray<readonly [key: string, value: Uint8Array]>;
+  /** If set, the key's lists are deleted too. */
+  readonly clearsLists?: true;
   /**
    * The same entries as a map, which the proposer can build in slices. It is not stored. The state machine takes ownership of
    * the map, so a record that has one must be applied only once.

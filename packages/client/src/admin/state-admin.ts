@@ -82,7 +82,7 @@ export class StateAdmin {
     return this.#transport.exchange("PATCH", ["services", service, "state", key], change, { scope });
   }
 
-  /** Replaces the whole state of a key. */
+  /** Replaces all state entries of a key. Its lists are unchanged. */
   replace(
     service: string,
     key: string,
@@ -92,7 +92,7 @@ export class StateAdmin {
     return this.#transport.exchange("PUT", ["services", service, "state", key], change, { scope });
   }
 
-  /** Deletes the whole state of a key. */
+  /** Deletes the whole state of a key, including its lists. */
   clear(
     service: string,
     key: string,

@@ -154,6 +154,7 @@ function Queue({ value: { queue, queued }, now, all }: QueueProps): JSX.Element 
 function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.Element {
   if (invokedBy?.kind === "schedule") return <>called by schedule {invokedBy.name}</>;
   if (invokedBy?.kind === "subscription") return <>called from Kafka topic {invokedBy.topic}</>;
+  if (invokedBy?.kind === "event") return <>started by event {invokedBy.name}</>;
   if (invokedBy?.kind === "outbox") return <>called from the outbox</>;
   if (invokedBy?.kind !== "invocation") return <>called by an external client</>;
   return (

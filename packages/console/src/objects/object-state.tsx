@@ -1,5 +1,6 @@
 /** Shows the state of a key. Each edit includes the expected version, so that it cannot overwrite a concurrent change. */
-import { errorText, shownCount } from "@holdfast/ui";
+import { counted, shownLine, type StateInfo } from "@holdfast/protocol";
+import { errorText, Facts, shownCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -31,7 +32,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
   const [edited, setEdited] = useState<string>();
   const mayAct = useMay("operator");
   if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
-  const { entries, version } = value;
+  const { entries, version, lists } = value;
   const names = Object.keys(entries);
   const done = (): void => {
     setEdited(undefined);
@@ -58,7 +59,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
           The state has changed since it was loaded. <button onClick={askAgain}>Refresh</button>
         </p>
       )}
-      {names.length === 0 && <p class="lead">This key has no state.</p>}
+      {names.length === 0 && lists === undefined && <p class="lead">This key has no state.</p>}
       {names.length > 0 && (
         <ul class="lines entries">
           {names.map((entry) => (
@@ -81,6 +82,21 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
       ) : (
         <div class="actions">{mayAct && <button onClick={() => setEdited("")}>Add an entry…</button>}</div>
       )}
+      {lists !== undefined && <Lists lists={lists} />}
+    </>
+  );
+}
+
+function Lists({ lists }: Required<Pick<StateInfo, "lists">>): JSX.Element {
+  return (
+    <>
+      <h2>Lists</h2>
+      <Facts
+        facts={lists.map(({ name, length, bytes }) => [
+          shownLine(name),
+          `${counted(length, "item")}, ${counted(bytes, "byte")}`,
+        ])}
+      />
     </>
   );
 }

@@ -150,7 +150,7 @@ function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly 
 }
 
 function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number }): JSX.Element {
-  const { service, key, scope, heldBy, heldSince = "", lockedBy, queued, entries } = item;
+  const { service, key, scope, heldBy, heldSince = "", lockedBy, queued, entries, lists } = item;
   return (
     <tr role="row">
       <td role="cell" class="of">
@@ -185,7 +185,7 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
         {queued === 0 ? "" : shownCount(queued)}
       </td>
       <td role="cell" class="number optional">
-        {shownCount(entries)}
+        {shownCount(entries + (lists ?? 0))}
       </td>
     </tr>
   );

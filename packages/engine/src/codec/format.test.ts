@@ -385,6 +385,7 @@ type Sample = {
   readonly decode: (bytes: Uint8Array) => unknown;
 };
 
+const SCOPED_KEY = { service: "chat", key: "k", scope: "s" };
 const ITEM = Uint8Array.of(0x37);
 const SEQUENCE = { id: 1, next: 2, bytes: 3, pages: [{ first: 0, bytes: 3, firstAt: 4, lastAt: 5 }] };
 const NAMED_EVENT = { position: 1, id: "e", value: ITEM, name: "paid", key: "k" };
@@ -542,6 +543,7 @@ const SAMPLES: readonly Sample[] = [
     },
     0,
   ),
+  recordSample({ kind: "patch-state", ...SCOPED_KEY, expectedVersion: 3, entries: [], clearsLists: true }, 0),
   codecSample("page", PAGE_CODEC, {
     entries: [
       { kind: "item", writer: "inv_1", tag: 3, value: ITEM },

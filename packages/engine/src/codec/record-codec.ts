@@ -115,7 +115,7 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
       writeDocuments(writer, documents);
     }
     const flow = flowOf(body);
-    const extras = body.kind === "invoke" ? body.extras : undefined;
+    const extras = extrasOf(body);
     const release = body.kind === "register-deployment" ? body.release : undefined;
     if (extras !== undefined || release !== undefined) writer.byte(WITH_EXTRAS);
     else
@@ -131,6 +131,11 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
     writer.truncate(start);
     throw error;
   }
+}
+
+function extrasOf(body: RecordBody): object | undefined {
+  if (body.kind === "patch-state") return body.clearsLists && { clearsLists: true };
+  return body.kind === "invoke" ? body.extras : undefined;
 }
 
 function formatOf(body: RestartRecord): number {
@@ -423,6 +428,8 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
   }
   if (version === WITH_EXTRAS && body.kind === "register-deployment")
     return { at, body: { ...body, release: reader.json() as ReleaseRequest } };
+  if (version === WITH_EXTRAS && body.kind === "patch-state")
+    return { at, body: { ...body, ...readFlow(reader), ...(reader.json() as object) } };
   if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlow(reader)) };
   return { at, body: body.kind === "restart" ? withRestartRest(reader, body, version) : body };
 }

@@ -3,6 +3,7 @@ import type { Outcome } from "../effect.ts";
 import type { PatchStateRecord } from "../record.ts";
 import type { ObjectRow } from "../rows.ts";
 import type { Fold } from "../rules/fold.ts";
+import { clearLists } from "../rules/lists.ts";
 import { editObject } from "../rules/locks.ts";
 import { objectKeyOf } from "../tables/tables.ts";
 
@@ -61,6 +62,7 @@ export function patchState(fold: Fold, record: PatchStateRecord): Outcome {
     };
   }
   const changed = editObject(fold.tables, record);
+  if (record.clearsLists === true) clearLists(fold, changed);
   changed.state = state;
   changed.stateBytes = total;
   changed.stateVersion += 1;

@@ -13,10 +13,20 @@ import {
 
 import { assert, must } from "../assert.ts";
 import type { Invocation, JournalEntry, ObjectRow } from "../rows.ts";
+import type { ListRow } from "../sequence-rows.ts";
 import { listKey } from "../tables/sequence-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 import { setExtras, type Fold } from "./fold.ts";
 import { continueLater, spend } from "./slices.ts";
+
+/** Returns the lists of an object, by name. */
+export function listsOf(
+  { sequences }: Tables,
+  object: Readonly<ObjectRow> | undefined,
+): ReadonlyMap<string, Readonly<ListRow>> {
+  const ids = [...(object?.lists ?? [])];
+  return new Map(ids.map(([name, id]) => [name, must(sequences.lists.get(listKey(id)), `list ${id}`)]));
+}
 
 /** Keeps a list for as long as the invocation's journal exists. */
 export function holdList({ tables }: Fold, row: Invocation, id: number): void {

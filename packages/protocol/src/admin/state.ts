@@ -17,13 +17,15 @@ export type StateInfo = {
    * that the token's role is not allowed to see has the form `{"$hidden": <number of bytes>}`.
    */
   readonly entries: Readonly<Record<string, unknown>>;
+  /** The key's lists. `bytes` is the stored size. Absent if there are none. */
+  readonly lists?: ReadonlyArray<{ readonly name: string; readonly length: number; readonly bytes: number }>;
   /** Invocation that holds the key's lock. */
   readonly lockedBy?: string;
   /** The number of invocations that are waiting for the lock. */
   readonly queued: number;
 };
 
-/** `PUT` replaces the whole state. `PATCH` sets the given entries, and removes those in `remove`. */
+/** `PUT` replaces all entries. `PATCH` sets the given entries, and removes those in `remove`. Neither changes a list. */
 export type StateChangeRequest = {
   /** Rejects the change if the state has a different version. */
   readonly expectedVersion?: number;
@@ -40,6 +42,8 @@ export type StateKeyInfo = {
   readonly version: number;
   readonly entries: number;
   readonly bytes: number;
+  /** The number of lists, which `entries` and `bytes` do not include. Absent if there are none. */
+  readonly lists?: number;
   readonly lockedBy?: string;
   readonly queued: number;
 };

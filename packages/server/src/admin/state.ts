@@ -1,6 +1,6 @@
 /** The `/services/{service}/state` routes, which read and repair the state of objects and workflows. */
 
-import { objectKey, objectKeyOf, splitObjectKey, type ObjectRow } from "@holdfast/engine";
+import { listsOf, objectKey, objectKeyOf, splitObjectKey, type ObjectRow } from "@holdfast/engine";
 import {
   HoldfastError,
   type StateChangeResponse,
@@ -19,6 +19,8 @@ import { hiddenValue, seesPayloads } from "./payloads.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
 type Address = { readonly service: string; readonly key: string; readonly scope?: string };
+/** Only "clear" deletes the key's lists. */
+type Mode = "patch" | "replace" | "clear";
 
 const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
@@ -50,11 +52,17 @@ export async function listState(exchange: AdminExchange): Promise<AdminAnswer> {
 export async function getState(exchange: AdminExchange): Promise<undefined> {
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const row = stateRow(exchange, address);
+  const lists = Array.from(listsOf(exchange.engine.tables, row), ([name, { next, bytes }]) => ({
+    name,
+    length: next,
+    bytes,
+  }));
   const rest: Omit<StateInfo, "entries"> = {
     ...address,
     version: row?.stateVersion ?? 0,
     ...(row?.holder === undefined ? {} : { lockedBy: row.holder }),
     queued: row?.inboxLength ?? 0,
+    ...(lists.length === 0 ? {} : { lists }),
   };
   const pieces: Uint8Array[] = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"entries":{`)];
   // Iterate over a copy, because the state may change while the loop yields to other work.
@@ -68,19 +76,22 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
 }
 
 export function putState(exchange: AdminExchange): Promise<AdminAnswer> {
-  return changeFromBody(exchange, false);
+  return changeFromBody(exchange, "replace");
 }
 
 export function patchState(exchange: AdminExchange): Promise<AdminAnswer> {
-  return changeFromBody(exchange, true);
+  return changeFromBody(exchange, "patch");
 }
 
-async function changeFromBody(exchange: AdminExchange, isPatch: boolean): Promise<AdminAnswer> {
+async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<AdminAnswer> {
   const { engine, body, req } = exchange;
   const address = requireAddress(exchange, readQuery(exchange, "scope"));
   const contentType = req.headers["content-type"];
-  const given = await engine.bodies.runOrReject("readStateChange", body, { contentType, isPatch });
-  return change(exchange, address, given, isPatch);
+  const given = await engine.bodies.runOrReject("readStateChange", body, {
+    contentType,
+    isPatch: mode === "patch",
+  });
+  return change(exchange, address, given, mode);
 }
 
 /** Returns the entries that result from applying the edits to `base`. Pauses regularly if there are many. */
@@ -110,7 +121,7 @@ export function clearState(exchange: AdminExchange): Promise<AdminAnswer> {
     expectedVersion === undefined
       ? undefined
       : queryCount(expectedVersion, "expectedVersion", 0, STATE_VERSION_MAX);
-  return change(exchange, address, { expectedVersion: version, edits: new Uint8Array(0) }, false);
+  return change(exchange, address, { expectedVersion: version, edits: new Uint8Array(0) }, "clear");
 }
 
 /** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
@@ -118,19 +129,20 @@ async function change(
   exchange: AdminExchange,
   address: Address,
   { expectedVersion, edits }: StateChange,
-  isPatch: boolean,
+  mode: Mode,
 ): Promise<AdminAnswer> {
   const { engine } = exchange;
   for (let tries = 1; ; tries++) {
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
     // If the state changes while this pauses, its version changes too, and the record is rejected.
-    const edited = await editedEntries(engine, edits, isPatch ? row?.state : undefined);
+    const edited = await editedEntries(engine, edits, mode === "patch" ? row?.state : undefined);
     const outcome = await engine.propose({
       kind: "patch-state",
       ...address,
       expectedVersion: version,
       ...edited,
+      ...(mode === "clear" && row?.lists !== undefined ? { clearsLists: true } : {}),
     });
     if (outcome.ok) {
       const body: StateChangeResponse = { version: outcome.detail?.version ?? version + 1 };
@@ -168,6 +180,7 @@ export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
     version: row.stateVersion,
     entries: row.state.size,
     bytes: row.stateBytes,
+    ...(row.lists === undefined ? {} : { lists: row.lists.size }),
     ...(row.holder === undefined ? {} : { lockedBy: row.holder }),
     queued: row.inboxLength,
   };

@@ -1,3 +1,5 @@
+import { counted } from "@holdfast/protocol";
+
 import { confirmOption, changeOptions, defineCommand, type Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { connectTo } from "../../shared/connect-to.ts";
@@ -9,7 +11,7 @@ export const clear: Command = defineCommand({
     { name: "object", help: OBJECT_HELP },
     {
       name: "name",
-      help: "entries to remove; omit them to remove all entries after confirmation",
+      help: "entries to remove; omit them to remove all entries and lists after confirmation",
       optional: true,
       many: true,
     },
@@ -17,7 +19,7 @@ export const clear: Command = defineCommand({
   options: { ...versionOption, ...confirmOption, ...changeOptions },
   examples: [
     { line: "holdfast state clear counter/visits draft", help: "remove one entry" },
-    { line: "holdfast state clear counter/visits -y", help: "remove all entries" },
+    { line: "holdfast state clear counter/visits -y", help: "remove all entries and lists" },
   ],
   async run({ args, options, out, environment }) {
     const [object = "", ...names] = args;
@@ -28,9 +30,11 @@ export const clear: Command = defineCommand({
     if (names.length > 0)
       return reportChange(address, await state.patch(service, key, { remove: names, ...version }), out);
     if (!options.yes) {
-      const { entries } = await state.get(service, key);
+      const { entries, lists } = await state.get(service, key);
       const count = Object.keys(entries).length;
-      if (!(await out.confirm(`Remove all ${count} entries of ${object}?`))) return ExitCode.failed;
+      const andLists = lists === undefined ? "" : ` and ${counted(lists.length, "list")}`;
+      if (!(await out.confirm(`Remove all ${count} entries${andLists} of ${object}?`)))
+        return ExitCode.failed;
     }
     return reportChange(address, await state.clear(service, key, version), out);
   },

@@ -14,7 +14,7 @@ export const get: Command = defineCommand({
   ],
   options: connectionOptions,
   examples: [
-    { line: "holdfast state get counter/visits", help: "show all entries" },
+    { line: "holdfast state get counter/visits", help: "show all entries and lists" },
     {
       line: "holdfast state get counter/visits count",
       help: "print one entry; the exit code is 3 if it does not exist",
@@ -38,12 +38,19 @@ export const get: Command = defineCommand({
       return;
     }
     out.result(state, () => {
-      const { version, lockedBy, queued, entries } = state;
+      const { version, lockedBy, queued, entries, lists = [] } = state;
       const queue = queued > 0 ? `, ${queued} queued` : "";
       const lock = lockedBy === undefined ? "not locked" : `locked by ${lockedBy}${queue}`;
       out.print(`${out.paint("bold", shownLine(`${service}/${key}`))}  version ${version}, ${lock}`);
-      if (Object.keys(entries).length === 0) out.note("No state found.");
-      else showEntries(entries, out);
+      if (Object.keys(entries).length > 0) showEntries(entries, out);
+      else if (lists.length === 0) out.note("No state found.");
+      if (lists.length === 0) return;
+      out.heading("Lists");
+      out.list(lists, [
+        ["NAME", (list) => list.name, "shrinks"],
+        ["ITEMS", ({ length }) => length, "right"],
+        ["BYTES", ({ bytes }) => bytes, "right"],
+      ]);
     });
   },
 });

@@ -14,6 +14,7 @@ const KEY_COLUMNS: ReadonlyArray<ItemColumn<StateKeyInfo>> = [
   ["VERSION", ({ version }) => version, "right"],
   ["ENTRIES", ({ entries }) => entries, "right"],
   ["BYTES", ({ bytes }) => bytes, "right"],
+  ["LISTS", ({ lists }) => lists, "right"],
   ["LOCKED BY", ({ lockedBy }) => lockedBy],
   ["QUEUED", ({ queued }) => queued, "right"],
 ];
@@ -83,6 +84,7 @@ function showObjects({ items, hasMore }: ObjectList, out: Output): void {
     ["HELD BY", ({ heldBy, lockedBy }) => (heldBy === undefined ? "" : `${heldBy}, ${lockedBy}`)],
     ["SINCE", ({ heldSince }) => relativeTime(heldSince, out.now)],
     ["ENTRIES", ({ entries }) => entries, "right"],
+    ["LISTS", ({ lists }) => lists, "right"],
   ];
   out.list(items, columns, "No matching keys have state or are locked.");
   if (hasMore) out.note("More keys are available. Specify a service or --prefix to narrow the list.");

@@ -188,6 +188,7 @@ function ofState(tables: Tables, body: Of<"patch-state">): AuditEntryText {
       inScope(body),
       changed.length > 0 && `set ${changed.map(([name]) => name).join(", ")}`,
       removed.length > 0 && `removed ${removed.join(", ")}`,
+      body.clearsLists === true && "deleted its lists",
     ),
     ...(values.length === 0 ? {} : { value: values.join(", ") }),
   };

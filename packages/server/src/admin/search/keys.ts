@@ -79,7 +79,7 @@ async function keysWithState(engine: EngineAccess, query: KeyQuery): Promise<rea
 
 /** A row remains after its state has been cleared, because it holds the state version. */
 function hasState(row: ReturnType<Tables["objects"]["get"]>): boolean {
-  return row !== undefined && row.state.size > 0;
+  return row !== undefined && (row.state.size > 0 || row.lists !== undefined);
 }
 
 function keyedKind(tables: Tables, service: string): "object" | "workflow" | undefined {
