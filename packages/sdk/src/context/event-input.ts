@@ -33,19 +33,22 @@ export function decodeEvents(
   const takesBatches = subscription?.batch !== undefined;
   if (isBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
-  // Without a custom codec the batch is a JSON array, which an operator may have edited for a restart.
+  // Without a custom codec, the batch is one JSON array.
   if (isBatch(events) && codec.decode === decodeValue) return decodeValue(input);
-  const values = isBatch(events)
-    ? splitBatch(
-        input,
-        events.map(([, , , bytes = 0]) => bytes),
-      )
-    : [input];
-  if (values === undefined) throw new PauseError("a batch of events cannot be edited if a codec is in use");
-  const payloads = events.map(([name, key], index) =>
-    codec.decode(values[index] ?? input, { kind: "event", name, key, ...scopeOf(start) }),
-  );
+  const lengths = events.map(([, , , bytes = 0]) => bytes);
+  const values = isBatch(events) ? (splitBatch(input, lengths) ?? splitEdited(input)) : [input];
+  const payloads = values.map((value, index) => {
+    const [name = "", key = ""] = events[index] ?? events.at(-1) ?? [];
+    return codec.decode(value, { kind: "event", name, key, ...scopeOf(start) });
+  });
   return takesBatches ? payloads : payloads[0];
+}
+
+/** Splits a batch that an operator has edited for a restart, or from which an export has omitted fields. */
+function splitEdited(input: Uint8Array): Uint8Array[] {
+  const items: unknown = JSON.parse(new TextDecoder().decode(input));
+  if (!Array.isArray(items)) throw new PauseError("the edited input of a batch must be an array");
+  return items.map((item) => new TextEncoder().encode(JSON.stringify(item)));
 }
 
 const batchSchemas = new WeakMap<StandardSchema, StandardSchema>();

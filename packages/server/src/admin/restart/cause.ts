@@ -31,7 +31,7 @@ export type Cause = {
 };
 
 /**
- * A step or handler whose name starts or ends with one of these words is treated as a report, which neither compensates for
+ * A step, handler or event whose name starts or ends with one of these words is treated as a report, which neither compensates for
  * a failure nor reverses a step. docs/concepts/idempotency.md lists the words.
  */
 export const REPORT_WORDS = [
@@ -136,8 +136,10 @@ function lastFailures(
 /** Returns true if a command is only a report (see `REPORT_WORDS`), or cancels work that the handler started. */
 function onlyTells({ command }: Step): boolean {
   if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
-  if (command.type !== MessageType.Run && !("handler" in command)) return false;
-  const names = "handler" in command ? [command.service, command.handler] : [command.name ?? ""];
+  let names: readonly string[] = [];
+  if (command.type === MessageType.Run) names = [command.name ?? ""];
+  else if (command.type === MessageType.EmitEvent) names = [command.event];
+  else if ("handler" in command) names = [command.service, command.handler];
   return names.some((name) => {
     const words: readonly string[] =
       name

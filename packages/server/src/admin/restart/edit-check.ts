@@ -5,6 +5,7 @@
  */
 import { ROW_COST, type Invocation, type Tables, type Work } from "@holdfast/engine";
 
+import { refuseSecondEmit } from "./event-check.ts";
 import {
   failureOf,
   hasEffect,
@@ -17,6 +18,7 @@ import {
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
+import { appends } from "./list-check.ts";
 import { isWrite, StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
 import { refuseSecondCommit } from "./transactions.ts";
@@ -59,7 +61,7 @@ function* hasDoneNothing(tables: Tables, callee: Readonly<Invocation>, isMadeGoo
   const { work, undone } = withoutUndo((yield* readHistory(tables, callee)).steps);
   const isVoid = (step: Step): boolean =>
     isMadeGood && failureOf(callee) !== undefined && (undone.has(step) || wasRefused(step));
-  return work.every((step) => !isWrite(step) && (!hasEffect(step) || isVoid(step)));
+  return work.every((step) => !isWrite(step) && !appends(step) && (!hasEffect(step) || isVoid(step)));
 }
 
 /**
@@ -81,6 +83,7 @@ export function refuseSecondRun(tables: Tables, edit: InputEdit, call: Step, his
   try {
     refuseSecondCommit(steps, steps, 1);
     new StateCheck(tables, history).requireRepeatable(() => true);
+    refuseSecondEmit(tables, history, () => true);
   } catch (error) {
     if (!(error instanceof UnsafeRestart)) throw error;
     throw new UnsafeRestart(`${callee} may run again with a different input, and ${error.message}`);

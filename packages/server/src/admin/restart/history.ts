@@ -143,7 +143,7 @@ export function stepFailureOf(failure: Failure): StepFailure {
   };
 }
 
-/** Commands that change nothing outside the handler and its state. */
+/** Commands that change nothing outside the handler, its state and its streams. */
 const HARMLESS: ReadonlySet<number> = new Set([
   MessageType.Input,
   MessageType.Sleep,
@@ -156,6 +156,10 @@ const HARMLESS: ReadonlySet<number> = new Set([
   MessageType.SetState,
   MessageType.ClearState,
   MessageType.ClearAllState,
+  MessageType.AppendList,
+  MessageType.ReadList,
+  MessageType.WriteStream,
+  MessageType.RequestEvent,
 ]);
 
 /** `ctx.date.now()` is a step with this name. */
@@ -226,6 +230,9 @@ export function nameOf({ command, index }: Step): string {
       return `the call to ${[command.service, ...(command.key === "" ? [] : [command.key]), command.handler].join("/")}`;
     case MessageType.GetPromise:
       return `promise \`${command.key}\``;
+    case MessageType.EmitEvent:
+    case MessageType.RequestEvent:
+      return `event \`${command.event}\``;
     default:
       return `command ${index}`;
   }

@@ -24,6 +24,7 @@ import {
 } from "@holdfast/protocol";
 
 import { refuseRenamed, refuseSecondRun } from "./edit-check.ts";
+import { refuseSecondEmit, refuseStaleEvent } from "./event-check.ts";
 import {
   countNames,
   failureOf,
@@ -99,6 +100,8 @@ export function* inheritanceOf(tables: Tables, diagnosis: Diagnosis, cut: Cut): 
     if (callee.journalLength === 0) return { inherited: yield* sameWorkAs(tables, step, callee, cut) };
     const found = yield* diagnose(yield* readHistory(tables, callee), takesAll);
     new StateCheck(tables, found.history).requireRepeatable(repeatedFrom(found, 0));
+    refuseSecondEmit(tables, found.history, repeatedFrom(found, 0));
+    refuseStaleEvent(found.work, found.takenBack);
     return { inherited: yield* inheritanceOf(tables, found, below(cut)) };
   });
   // A step may have started although its command had not reached the journal when the handler was stopped.

@@ -126,7 +126,11 @@ export class InputEdit {
     const names =
       "parameter" in command
         ? [command.key, command.idempotencyKey, command.scope]
-        : [command.name, "key" in command ? command.key : undefined];
+        : [
+            command.name,
+            "key" in command ? command.key : undefined,
+            "id" in command ? command.id : undefined,
+          ];
     for (const words of names.map((name) => wordsOf(name ?? ""))) {
       for (let from = 0; from < words.length; from++) {
         for (let to = from + 1; to <= Math.min(words.length, from + this.#wordsMax); to++) {
@@ -150,8 +154,9 @@ export class InputEdit {
     if (command.type === MessageType.GetEagerState) return false;
     const holder = "result" in command ? command.result : command;
     const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
-    const values =
-      bytes instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(bytes) })] : [];
+    const values = ("items" in command ? command.items : [bytes]).flatMap((each) =>
+      each instanceof Uint8Array ? [...valuesIn({ field: undefined, value: parsed(each) })] : [],
+    );
     // Match a number or a boolean only under the same field name, because such values often coincide by chance.
     const isSame = (old: Value, { field, value }: Value): boolean =>
       isDeepStrictEqual(old.value, value) &&

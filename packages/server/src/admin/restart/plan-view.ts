@@ -28,6 +28,10 @@ const SHOWN: ReadonlySet<string> = new Set([
   "SendSignal",
   "CompleteAwakeable",
   "Reschedule",
+  "EmitEvent",
+  "RequestEvent",
+  "AppendList",
+  "WriteStream",
 ]);
 
 export function* planOf(history: History, record: RestartRecord): Work<RestartPlan> {

@@ -35,7 +35,7 @@ function preconditionsOf(
   const object = target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(target));
   if (needsLock && object?.holder !== undefined) return undefined;
   if (state === undefined) return { createdAt, restart, needsLock };
-  return state.isValidFor(object?.state)
+  return state.isValidFor(object)
     ? { createdAt, restart, needsLock, stateVersion: object?.stateVersion ?? 0 }
     : undefined;
 }

@@ -6,6 +6,7 @@ import { ROW_COST, type Work } from "@holdfast/engine";
 
 import { failureOf, newestOf, UnsafeRestart } from "./history.ts";
 import { DEPTH_MAX } from "./inheritance.ts";
+import { readsList } from "./list-check.ts";
 import { passOver } from "./pausing.ts";
 import { restartFromFailure, type FailureOptions, type Planner, type Restart } from "./restart-records.ts";
 import { isRead } from "./state-check.ts";
@@ -40,7 +41,7 @@ function* keepsWork(
   if (!history.isEndedByHandler) return true;
   const dropped = new Set(record.carryOver?.dropped);
   const steps = history.steps.slice(0, record.fromCommand + 1).filter((step) => step.at >= from);
-  const results = steps.filter((step) => !isRead(step)).map(({ doneAt }) => doneAt);
+  const results = steps.filter((step) => !isRead(step) && !readsList(step)).map(({ doneAt }) => doneAt);
   yield passOver(history.steps);
   if ([...results, ...history.signals].some((at) => at >= from && at < Infinity && !dropped.has(at)))
     return true;

@@ -7,6 +7,7 @@ import { canWaitAgain, ROW_COST, type Invocation, type Tables, type Work } from 
 import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, MessageType } from "@holdfast/protocol";
 
 import { causeOf, type Cause } from "./cause.ts";
+import { refuseSecondEmit, refuseStaleEvent } from "./event-check.ts";
 import {
   failureOf,
   hasEffect,
@@ -17,6 +18,7 @@ import {
   type Step,
 } from "./history.ts";
 import type { InputEdit } from "./input-edit.ts";
+import { appends } from "./list-check.ts";
 import { BYTES_PER_COST, find, passOver } from "./pausing.ts";
 import type { StateCheck } from "./state-check.ts";
 import { withoutUndo } from "./taken-back.ts";
@@ -131,6 +133,8 @@ export function* restartPointOf(
     limit = step === first ? "" : `, and ${nameOf(step)} ${why}`;
   }
   state.requireRepeatable(repeatedFrom(diagnosis, before));
+  refuseSecondEmit(tables, history, repeatedFrom(diagnosis, before));
+  refuseStaleEvent(work, takenBack);
   yield passOver(work);
   const stale = staleSignals(diagnosis, before);
   const cancels = cause.kind === "cancelled" ? history.cancels : [];
@@ -179,7 +183,7 @@ function judgedStep({ history: { signals }, cause, work }: Diagnosis): Step | un
   const last = work.findLast(hasEffect);
   if (cause.kind !== "threw" || last?.command.type !== MessageType.Run || !hasSucceeded(last))
     return undefined;
-  if (transactionsIn(work).has(last)) return undefined;
+  if (transactionsIn(work).has(last) || work.slice(last.index).some(appends)) return undefined;
   const isAlone = work.every(
     (step) => step === last || !("completionId" in step.command) || step.doneAt < last.issuedAt,
   );

@@ -27,6 +27,7 @@ import { refusalOf } from "../../ingress/outcome.ts";
 import { hasEffect, readHistory, UnsafeRestart, wasRefused, type History, type Step } from "./history.ts";
 import { inheritanceOf, unknownOutcomesOf } from "./inheritance.ts";
 import type { InputEdit } from "./input-edit.ts";
+import { appends } from "./list-check.ts";
 import { find, passOver } from "./pausing.ts";
 import {
   diagnose,
@@ -220,7 +221,7 @@ function hasLeftNothing({ history, cause, work, takenBack }: Diagnosis): boolean
   const [, first] = work;
   // The input was rejected, or the handler threw before issuing any command.
   if (first === undefined && cause.kind === "threw") return history.row.inherited === undefined;
-  if (first?.command.type !== MessageType.Run || !hasEffect(first)) return false;
+  if (first?.command.type !== MessageType.Run || !hasEffect(first) || work.some(appends)) return false;
   if (
     history.row.settledSignals.size + history.signals.length > 0 ||
     history.row.inherited !== undefined ||

@@ -2,10 +2,11 @@
  * Detects state that a restart cannot safely reuse. A restart replays the state values that the old invocation read, and
  * repeats the writes that followed the kept commands. Either can produce values that the handler does not expect.
  */
-import { objectKeyOf, type Tables } from "@holdfast/engine";
+import { objectKeyOf, type ObjectRow, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { UnsafeRestart, type History, type Step } from "./history.ts";
+import { ListCheck } from "./list-check.ts";
 
 export class StateCheck {
   /** The current values of the entries that the handler used. A copy, so that a plan is based on one version of the state. */
@@ -14,10 +15,12 @@ export class StateCheck {
   readonly isLocked: boolean;
   /** The reads and writes of each state entry, by name and in order. */
   readonly #uses = new Map<string, Step[]>();
+  readonly #lists: ListCheck;
 
   constructor(tables: Tables, { row, steps }: History) {
     const object = row.target.kind === "plain" ? undefined : tables.objects.get(objectKeyOf(row.target));
     this.isLocked = row.target.kind === "exclusive" && object?.holder !== undefined;
+    this.#lists = new ListCheck(tables, object, steps);
     for (const step of steps) {
       const { command } = step;
       if (command.type === MessageType.ClearAllState) for (const uses of this.#uses.values()) uses.push(step);
@@ -30,20 +33,20 @@ export class StateCheck {
   }
 
   get isUsed(): boolean {
-    return this.#uses.size > 0;
+    return this.#uses.size > 0 || this.#lists.isUsed;
   }
 
-  /** Returns true if every check has the same result for `state`. A value may change, unless it matches one in the journal. */
-  isValidFor(state: ReadonlyMap<string, Uint8Array> | undefined): boolean {
+  /** Returns true if every check has the same result for `object`. A value may change, unless it matches one in the journal. */
+  isValidFor(object: Readonly<ObjectRow> | undefined): boolean {
     for (const [name, uses] of this.#uses) {
-      const current = state?.get(name);
+      const current = object?.state.get(name);
       if (this.#holds(name, current)) continue;
       const values = uses.map(({ command, value }) =>
         command.type === MessageType.SetState ? command.value : value,
       );
       if (values.some((value) => this.#holds(name, value) || areEqual(current, value))) return false;
     }
-    return true;
+    return this.#lists.isValidFor(object);
   }
 
   /**
@@ -60,11 +63,13 @@ export class StateCheck {
         ? writes.findLast(({ issuedAt }) => issuedAt < since)
         : undefined;
     });
+    found.push(...this.#lists.outdatedReads(since, rereads));
     return found.filter((step) => step !== undefined).toSorted((a, b) => a.index - b.index)[0];
   }
 
   /** Throws if the reissued commands would apply an update twice, or overwrite later writes by other invocations. */
   requireRepeatable(isRepeated: (step: Step) => boolean): void {
+    this.#lists.requireRepeatable(isRepeated);
     for (const [name, uses] of this.#uses) {
       const repeated = uses.filter(isRepeated);
       const [first] = repeated;

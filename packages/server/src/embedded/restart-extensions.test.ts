@@ -1,0 +1,201 @@
+/** Tests that restarts neither repeat nor lose the events and list items of an invocation. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { event, handler, object, service, TerminalError, type Context } from "@holdfast/sdk";
+
+import { performAction } from "../admin/actions/invocation-actions.ts";
+import { createTestEngine } from "./test-engine.ts";
+import { Bank, FROM_FAILED, restart } from "./testing/bank.ts";
+import { rowOf } from "./testing/semantics-harness.ts";
+import { emit, leftovers, readNow } from "./testing/stream-harness.ts";
+
+const shipped = event<string>("order/shipped");
+const tick = event<number>("tick");
+
+/** Starts `body`, whose charge of the account "ada" is rejected until `restart` is called. */
+async function open(body, { input = null as unknown, settings = {} } = {}) {
+  const bank = new Bank();
+  bank.refused.add("ada");
+  const received: string[] = [];
+  const mail = service("mail", {
+    send: handler({ on: shipped }, (ctx: Context, what) => ctx.run("send", () => void received.push(what))),
+  });
+  const shop = object("shop", {
+    run: (ctx, given) =>
+      body({ ctx, given, log: ctx.state.list("log"), pay: (...rest) => bank.charge(ctx, ...rest) }),
+    add: async (ctx, item: string) => ctx.state.list("log").append(item),
+    set: async (ctx) => ctx.state.set("price", 2),
+    items: (ctx) => ctx.state.list("log").read(),
+  });
+  const engine = await createTestEngine({ services: [mail, shop], settings, log: () => {} });
+  const { invocationId: id } = await engine.send(shop.run, "k", input);
+  await engine.advance("1m");
+  return {
+    engine,
+    shop,
+    id,
+    received,
+    items: () => engine.call(shop.items, "k"),
+    /** Returns the result of the new invocation. */
+    async restart(request = FROM_FAILED) {
+      bank.clearFailures();
+      const { result } = rowOf(engine, await restart(engine, id, request));
+      assert.equal(result?.kind, "value");
+      return result.value.length === 0 ? undefined : JSON.parse(Buffer.from(result.value).toString());
+    },
+    [Symbol.asyncDispose]: () => engine.close(),
+  };
+}
+
+async function everything({ ctx, log, pay }) {
+  ctx.stream("out").write("started");
+  log.append("a");
+  ctx.emit(shipped, "o1");
+  const first = await ctx.waitFor(tick, "k");
+  const items = await log.read();
+  await pay();
+  log.append("b");
+  return [first, await ctx.waitFor(tick, "k"), items];
+}
+
+describe("a restart from the failed step", () => {
+  for (const settings of [{}, { sliceSize: 1 }]) {
+    it(`keeps writes and events, and receives only the next event (${JSON.stringify(settings)})`, async () => {
+      await using site = await open(everything, { settings });
+      for (const count of [1, 2]) await emit(site.engine, tick, "k", count);
+      await site.engine.advance("1m");
+      assert.deepEqual(await site.restart(), [1, 2, ["a"]]);
+      assert.deepEqual([await site.items(), site.received], [["a", "b"], ["o1"]]);
+      assert.deepEqual(await readNow(site.engine, { name: "out" }), ["started", "<failed>"]);
+    });
+
+    it(`waits again for an event that had not arrived (${JSON.stringify(settings)})`, async () => {
+      const body = async ({ ctx, pay }) => (await Promise.all([ctx.waitFor(tick, "k"), pay()]))[0];
+      await using site = await open(body, { settings });
+      await emit(site.engine, tick, "k", 7);
+      assert.equal(await site.restart(), 7);
+      await site.engine.advance("40d");
+      assert.deepEqual(leftovers(site.engine), []);
+    });
+  }
+
+  it("reads a list again if it has changed", async () => {
+    await using site = await open(async ({ log, pay }) => (await Promise.all([log.read(), pay()]))[0]);
+    await site.engine.call(site.shop.add, "k", "late");
+    assert.deepEqual(await site.restart(), ["late"]);
+  });
+
+  it("treats a stream write and an append in a catch block as error handling", async () => {
+    await using site = await open(({ ctx, log, pay }) =>
+      pay().catch((error) => {
+        ctx.stream("out").write("failed");
+        log.append("failed");
+        throw error;
+      }),
+    );
+    await site.restart();
+    assert.deepEqual(await site.items(), ["failed"]);
+  });
+
+  it("keeps the last step if the handler appended its result and then threw", async () => {
+    let isBroken = true;
+    await using site = await open(async ({ ctx, log }) => {
+      log.append(await ctx.run("answer", () => "a"));
+      if (isBroken) throw new TerminalError("a bug");
+    });
+    isBroken = false;
+    await site.restart();
+    assert.deepEqual(await site.items(), ["a"]);
+  });
+
+  /** The price changes after the failure, so the restart must reissue everything after the read. */
+  const afterRead = (write) => async (given) => {
+    await given.ctx.state.get("price");
+    await write(given);
+    await given.pay();
+  };
+  const UNSAFE = {
+    "append to the list `log` a second time": afterRead(({ log }) => log.append("a")),
+    "clear the list `log` a second time": afterRead(({ log }) => log.read().then(() => log.clear())),
+    "and the event has no ID": afterRead(({ ctx }) => ctx.emit(shipped, "o1")),
+    "and the event's ID may change": afterRead(async ({ ctx }) =>
+      ctx.emit(shipped, "o1", { id: String(await ctx.date.now()) }),
+    ),
+    "cleared the list `log` after its failure": async ({ log, pay }) => {
+      log.append("a");
+      await pay().finally(() => log.clear());
+    },
+    "receive event `tick` again": async ({ ctx, pay }) => {
+      await pay("bob", { undo: () => {} });
+      await ctx.waitFor(tick, "k");
+      await pay();
+    },
+  };
+  for (const [reason, body] of Object.entries(UNSAFE)) {
+    it(`is rejected with "${reason}"`, async () => {
+      await using site = await open(body);
+      await emit(site.engine, tick, "k", 1);
+      await site.engine.call(site.shop.set, "k");
+      await assert.rejects(site.restart(), { code: "restart-unsafe", message: new RegExp(reason) });
+    });
+  }
+
+  it("sends an event again only while its ID is retained", async () => {
+    const body = afterRead(({ ctx }) => ctx.emit(shipped, "o1", { id: "e1" }));
+    await using site = await open(body);
+    await site.engine.call(site.shop.set, "k");
+    await site.restart();
+    assert.deepEqual(site.received, ["o1"]);
+    await using late = await open(body, { settings: { eventRetentionMs: 1_000 } });
+    await late.engine.call(late.shop.set, "k");
+    await assert.rejects(late.restart(), { message: /no longer retained/ });
+  });
+
+  it("rejects an edit of an input that was appended", async () => {
+    const body = async ({ log, given, pay }) => [log.append(given.name), await pay()];
+    await using site = await open(body, { input: { name: "old" } });
+    await assert.rejects(site.restart({ ...FROM_FAILED, patch: { name: "new" } }), {
+      message: /append to the list/,
+    });
+  });
+});
+
+describe("a restart from the start", () => {
+  it("lists the events and writes that it repeats, and receives the same events", async () => {
+    await using site = await open(everything);
+    for (const count of [1, 2]) await emit(site.engine, tick, "k", count);
+    await site.engine.advance("1m");
+    const request = { action: "restart", fromCommand: 0 } as const;
+    const row = rowOf(site.engine, site.id);
+    const { plan } = await performAction(site.engine.engine, row, { ...request, dryRun: true });
+    assert.deepEqual(
+      plan?.again.map(({ type }) => type),
+      ["WriteStream", "AppendList", "EmitEvent", "RequestEvent", "Run"],
+    );
+    assert.deepEqual(await site.restart(request), [1, 2, ["a", "a"]]);
+  });
+
+  it("accepts an edited batch with a custom codec", async () => {
+    const batches: number[][] = [];
+    let id = "";
+    const sum = service("sum", {
+      add: handler({ on: tick, batch: { size: 2, within: "1s" } }, async (ctx, counts) => {
+        id ||= ctx.invocationId;
+        batches.push(counts);
+      }),
+    });
+    const codec = {
+      encode: (value) => Buffer.from(JSON.stringify(value ?? null)),
+      decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()),
+    };
+    await using engine = await createTestEngine({ services: [sum], codec });
+    for (const count of [1, 2]) await emit(engine, tick, "", count);
+    await engine.advance("1m");
+    await restart(engine, id, { action: "restart", fromCommand: 0, input: [10, 20, 30] });
+    assert.deepEqual(batches, [
+      [1, 2],
+      [10, 20, 30],
+    ]);
+  });
+});
